@@ -5,7 +5,7 @@ use zeroize::Zeroizing;
 use crate::bind_request::{Authentication, BindRequest};
 use crate::element::ElementError;
 use crate::frame::Peek;
-use crate::{build, edit, frame};
+use crate::{bind_request, build, edit, frame};
 
 /// How a bind proves the client's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +99,15 @@ impl Bind {
     #[must_use]
     pub fn is_simple(&self) -> bool {
         matches!(self.method, Method::NoPassword | Method::Password)
+    }
+
+    /// Returns the password of an LDAPv3 simple bind without critical controls, and `None` for any other bind.
+    #[must_use]
+    pub fn ordinary_password(&self) -> Option<&[u8]> {
+        let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
+        let BindRequest { version, name, authentication, controls } = bind_request::parse(&self.octets, &peek).ok()?;
+        let Authentication::Simple(password @ [_, ..]) = authentication else { return None };
+        (version == 3 && !name.is_empty() && controls.iter().all(|control| !control.critical)).then_some(password)
     }
 
     /// Returns whether the request has the password policy control, so that the answer needs it too.

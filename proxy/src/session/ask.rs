@@ -54,13 +54,7 @@ impl Session {
                 return;
             }
         };
-        // A failed bind makes the session anonymous (RFC 4511 section 4.2.1).
-        let success = answer.verdict.as_ref().is_some_and(|verdict| verdict.code() == code::SUCCESS);
-        self.login = if success && bind.method() == Method::Password {
-            Login::Bound(bind.name().into())
-        } else {
-            Login::Anonymous
-        };
+        self.login = Login::after(bind, answer.verdict.as_ref());
         self.record_bind(bind, &answer);
         self.log_answer(bind, &answer);
         if let Some(attempt) = admitted.attempt {

@@ -34,9 +34,11 @@ impl Session {
                 }
             }
             Login::Unattached(held) => return self.refuse_unattached(request, held.clone()),
-            Login::Bound(_) | Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped => {
-                CheckoutError::Unavailable
-            }
+            Login::Bound(_)
+            | Login::Restricted(_)
+            | Login::SaslUnderWay
+            | Login::Opaque
+            | Login::OpaqueMaybeWrapped => CheckoutError::Unavailable,
         };
         self.refuse_request(request, &error);
         Flow::Continue
