@@ -84,7 +84,8 @@ pub struct UpstreamPolicy {
     /// Seconds to wait for the answer to a bind or an extended operation.
     #[schemars(range(min = 1, max = 3600))]
     pub request_timeout_seconds: i32,
-    /// The most connections from one pod to one server, used and idle. Each logged-in client needs one.
+    /// The most connections from one pod to one server, used and idle. Each logged-in client needs one, unless it
+    /// shares.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub max_connections_per_pod: i32,
     /// Connections that are reserved for binds, so that logins work however many clients stay connected. Default: 16,
@@ -127,23 +128,35 @@ impl Default for UpstreamPolicy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Sharing {
-    /// Which clients share connections: Off (none) or Anonymous (those that have not logged in).
-    pub mode: SharingMode,
-    /// The most shared connections from one thread of a pod to one server.
+    /// Which clients share connections: Off (none), Anonymous (those that have not logged in) or SameCredentials (also
+    /// those that have logged in with the same name and password).
+    /// Default: SameCredentials, or Anonymous if cache.requestPasswordPolicy is Never.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<SharingMode>,
+    /// The shared connections of one identity from one pod to one server. They are divided among the threads, rounded up.
     #[schemars(range(min = 1, max = 1000))]
-    pub connections: i32,
+    pub connections_per_identity: i32,
+    /// Milliseconds for which a client keeps its own connection after its login.
+    #[schemars(range(min = 0, max = 3_600_000))]
+    pub after_milliseconds: i32,
     /// The most unanswered requests on one shared connection. OpenLDAP closes a connection with more than 100.
     #[schemars(range(min = 1, max = 90))]
     pub max_in_flight: i32,
-    /// The most bytes of answers on one shared connection that clients have not read yet. Above it, the slowest client
-    /// is disconnected.
+    /// The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
+    /// disconnected.
     #[schemars(range(min = 65_536, max = 1_073_741_824))]
     pub max_backlog_bytes: i32,
 }
 
 impl Default for Sharing {
     fn default() -> Self {
-        Self { mode: SharingMode::default(), connections: 4, max_in_flight: 64, max_backlog_bytes: 8 << 20 }
+        Self {
+            mode: None,
+            connections_per_identity: 4,
+            after_milliseconds: 500,
+            max_in_flight: 64,
+            max_backlog_bytes: 8 << 20,
+        }
     }
 }
 

@@ -46,12 +46,6 @@ pub fn has_control(frame: &[u8], peek: &Peek, oid: &[u8]) -> bool {
     split(frame, peek).is_ok_and(|(_, controls)| controls.find(oid).is_some())
 }
 
-/// Returns true if `is_allowed` is true for the object identifiers of all controls, and false if they cannot be read.
-#[must_use]
-pub fn has_only_controls(frame: &[u8], peek: &Peek, is_allowed: impl Fn(&[u8]) -> bool) -> bool {
-    split(frame, peek).is_ok_and(|(_, controls)| controls.iter().all(|control| is_allowed(control.oid)))
-}
-
 /// Builds a message from an encoded operation and encoded controls.
 pub fn assemble<'a>(message_id: u32, operation: &[u8], controls: impl Iterator<Item = &'a [u8]> + Clone) -> Vec<u8> {
     let mut out = Vec::new();
@@ -81,6 +75,7 @@ pub fn assemble_into<'a>(
 }
 
 /// Appends the start of a message, up to its operation. `rest` is the length of the operation and the controls.
+#[inline]
 pub fn put_message_header(out: &mut Vec<u8>, message_id: u32, rest: usize) {
     let id = message_id.to_be_bytes();
     // The shortest encoding that stays positive: the top bit of the first octet is the sign.
@@ -92,7 +87,9 @@ pub fn put_message_header(out: &mut Vec<u8>, message_id: u32, rest: usize) {
     out.extend_from_slice(id);
 }
 
-fn split<'a>(frame: &'a [u8], peek: &Peek) -> Result<(&'a [u8], Controls<'a>), ElementError> {
+/// Returns the encoded operation and the controls of a message.
+#[inline]
+pub fn split<'a>(frame: &'a [u8], peek: &Peek) -> Result<(&'a [u8], Controls<'a>), ElementError> {
     let mut rest = frame.get(peek.op_offset..peek.total).ok_or(ElementError::Truncated)?;
     let operation = element::take(&mut rest)?.whole;
     let controls = if rest.is_empty() {

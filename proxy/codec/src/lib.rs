@@ -20,8 +20,10 @@ mod filter;
 pub mod frame;
 pub mod modify;
 pub mod multiplex;
+pub mod paged;
 pub mod result;
 pub mod search;
+pub mod well_formed;
 
 /// Tags of `protocolOp` (RFC 4511 section 4.1.1), as encoded.
 pub mod op {
@@ -94,7 +96,7 @@ pub mod oid {
     pub const PAGED_RESULTS: &[u8] = b"1.2.840.113556.1.4.319";
 
     /// Controls that concern only the request that carries them. The directory ties nothing about them to the connection.
-    pub const WITHOUT_TRACES: [&[u8]; 13] = [
+    pub const WITHOUT_TRACES: [&[u8]; 18] = [
         // ManageDsaIT (RFC 3296), subentries (RFC 3672), assertion (RFC 4528), pre-read and post-read (RFC 4527),
         // matched values (RFC 3876).
         b"2.16.840.1.113730.3.4.2",
@@ -111,6 +113,13 @@ pub mod oid {
         SD_FLAGS,
         b"1.2.840.113556.1.4.529",
         b"1.2.840.113556.1.4.417",
+        // Search options, show recycled, tree delete.
+        b"1.2.840.113556.1.4.1340",
+        b"1.2.840.113556.1.4.2064",
+        b"1.2.840.113556.1.4.805",
+        // Attribute scoped query and dereference, with which sssd reads the members of groups.
+        b"1.2.840.113556.1.4.1504",
+        b"1.3.6.1.4.1.4203.666.5.16",
     ];
 }
 

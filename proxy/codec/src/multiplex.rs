@@ -1,40 +1,65 @@
 //! Several clients on one connection to a directory: each request gets a message ID of its own, and each answer goes to
 //! its client with the client's message ID.
 
-use std::collections::HashMap;
+use std::collections::VecDeque;
+
+use thiserror::Error;
 
 use crate::frame::{self, FrameError, Peek};
 use crate::{build, edit, element, extended, oid, op};
 
+/// Answers up to this size are passed on only when they are complete. If the connection is lost, a client with half a
+/// message could not be sent an error.
+pub const WHOLE_ANSWER_BYTES: usize = 32 * 1024;
 /// The message ID of no request. A cancel of an unknown operation names it.
 const UNUSED_ID: u32 = i32::MAX as u32;
-/// After this message ID, the connection takes no more requests.
+/// After this message ID, they begin again with 1.
 const LAST_ID: u32 = 1 << 30;
+/// slapd queues abandons like other requests, and closes a connection with more than 100 waiting ones.
+const MAX_ABANDONS_AT_ONCE: usize = 8;
+
+/// The connection cannot be used any more.
+#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
+pub enum AnswerError {
+    #[error("not an LDAP answer: {0}")]
+    Garbage(#[from] FrameError),
+    #[error("the directory sent a notice of disconnection")]
+    Disconnected,
+}
 
 /// The requests of several clients on one connection.
 #[derive(Debug)]
 pub struct Multiplexer<Client> {
-    /// The unanswered requests, by message ID on this connection.
-    requests: HashMap<u32, Request<Client>>,
+    /// The unanswered requests with their message IDs on this connection, oldest first.
+    requests: VecDeque<(u32, Request<Client>)>,
     last_id: u32,
-    /// True if a request was abandoned. The directory may still answer it.
+    /// False if no request is [`Request::Unwanted`].
+    has_unwanted: bool,
     expects_strays: bool,
-    /// The answer of which a part has arrived.
+    /// The long answer of which a part has arrived.
     passing: Option<Passing<Client>>,
-    header: Vec<u8>,
 }
 
-#[derive(Debug)]
-struct Request<Client> {
-    client: Client,
-    /// The client's message ID.
-    message_id: u32,
+#[derive(Debug, PartialEq)]
+enum Request<Client> {
+    /// With the client's message ID.
+    Of(Client, u32),
+    /// The client has abandoned it or left, and the directory does not know yet.
+    Unwanted,
+    /// It still counts as outstanding, until the answer to the ping behind its abandon shows that the directory has
+    /// taken both from its queue.
+    Abandoned,
+    Ping,
 }
 
 #[derive(Debug)]
 struct Passing<Client> {
-    /// `None` if nobody waits for the answer any more.
-    receiver: Option<Receiver<Client>>,
+    /// The message ID on this connection.
+    id: u32,
+    /// `None` if no client waits for the answer.
+    client: Option<Client>,
+    /// True if the client gets no further answer to this request.
+    is_last: bool,
     /// Number of octets that have not arrived yet.
     left: usize,
 }
@@ -47,137 +72,224 @@ pub enum Receiver<Client> {
     All,
 }
 
-impl<Client> Default for Multiplexer<Client> {
-    fn default() -> Self {
-        Self { requests: HashMap::new(), last_id: 0, expects_strays: false, passing: None, header: Vec::new() }
+/// An answer, or a part of a long one.
+#[derive(Debug)]
+pub struct Piece<'a> {
+    /// For the first part: the client's message ID, and the length of all that follows it in the message.
+    header: Option<(u32, usize)>,
+    octets: &'a [u8],
+    /// True if it ends the last answer to a request.
+    pub is_last: bool,
+}
+
+impl Piece<'_> {
+    #[inline]
+    pub fn append_to(&self, out: &mut Vec<u8>) {
+        if let Some((message_id, rest)) = self.header {
+            edit::put_message_header(out, message_id, rest);
+        }
+        out.extend_from_slice(self.octets);
     }
 }
 
-impl<Client: Copy + Eq> Multiplexer<Client> {
-    /// Returns the number of unanswered requests.
+impl<Client> Default for Multiplexer<Client> {
+    fn default() -> Self {
+        Self { requests: VecDeque::new(), last_id: 0, has_unwanted: false, expects_strays: false, passing: None }
+    }
+}
+
+impl<Client> Request<Client> {
+    fn client(&self) -> Option<&Client> {
+        match self {
+            Self::Of(client, _) => Some(client),
+            Self::Unwanted | Self::Abandoned | Self::Ping => None,
+        }
+    }
+}
+
+impl<Client: Clone + PartialEq> Multiplexer<Client> {
+    /// Returns the number of requests that the directory may be working on.
     #[must_use]
     pub fn outstanding(&self) -> usize {
         self.requests.len()
     }
 
-    /// Returns whether answers to abandoned requests may arrive.
+    /// Returns the clients that wait for answers, some of them more than once.
+    pub fn clients(&self) -> impl Iterator<Item = &Client> {
+        let passing = self.passing.iter().filter_map(|passing| passing.client.as_ref());
+        self.requests.iter().filter_map(|(_, request)| request.client()).chain(passing)
+    }
+
+    #[must_use]
+    pub fn has_clients(&self) -> bool {
+        self.clients().next().is_some()
+    }
+
+    #[must_use]
+    pub fn is_abandoning(&self) -> bool {
+        self.requests.iter().any(|(_, request)| matches!(request, Request::Unwanted | Request::Abandoned))
+    }
+
+    /// Returns whether a request was abandoned and never answered. The directory may still do so.
     #[must_use]
     pub fn expects_strays(&self) -> bool {
-        self.expects_strays || self.passing.is_some()
+        self.expects_strays
     }
 
-    /// Returns whether the connection has used up its message IDs.
+    /// Returns whether the directory has answered every request.
     #[must_use]
-    pub fn is_spent(&self) -> bool {
-        self.last_id >= LAST_ID
+    pub fn is_clean(&self) -> bool {
+        self.requests.is_empty() && self.passing.is_none() && !self.expects_strays
     }
 
-    /// Appends a client's request to `out`. An abandon of an unknown operation is left out.
+    /// Appends a client's request, which must not be an abandon, to `out`.
     pub fn request(&mut self, client: Client, request: &[u8], peek: &Peek, out: &mut Vec<u8>) {
-        if peek.op == op::ABANDON_REQUEST {
-            let mut operation = &request[peek.op_offset..];
-            let target = element::take(&mut operation).ok().and_then(|abandon| message_id(abandon.body));
-            if let Some(id) = target.and_then(|target| self.newest(client, target)) {
-                self.abandon(id, out);
-            }
-            return;
-        }
-        let canceled = canceled_by(request, peek).map(|target| self.newest(client, target).unwrap_or(UNUSED_ID));
         let id = self.next_id();
-        self.requests.insert(id, Request { client, message_id: peek.message_id });
-        if let Some(target) = canceled {
+        if let Some(target) = canceled_by(request, peek) {
+            let target = self.oldest(&client, target).map_or(UNUSED_ID, |(id, _)| *id);
             out.extend_from_slice(&build::cancel(id, target));
         } else {
             let rest = &request[peek.op_offset..peek.total];
             edit::put_message_header(out, id, rest.len());
             out.extend_from_slice(rest);
         }
+        self.requests.push_back((id, Request::Of(client, peek.message_id)));
     }
 
-    /// Abandons the requests of a client that leaves the connection, and appends the messages for that to `out`.
-    pub fn leave(&mut self, client: Client, out: &mut Vec<u8>) {
-        let of_client = self.requests.iter().filter(|(_, request)| request.client == client);
-        for id in of_client.map(|(&id, _)| id).collect::<Vec<_>>() {
-            self.abandon(id, out);
+    /// Appends a request whose answer no client gets.
+    pub fn ping(&mut self, out: &mut Vec<u8>) {
+        let id = self.next_id();
+        self.requests.push_back((id, Request::Ping));
+        out.extend_from_slice(&build::base_search(id, "", &["1.1"], 0));
+    }
+
+    /// Processes a client's abandon. Returns true if that ends a request without a [`Piece`] that is its last.
+    pub fn abandon(&mut self, client: &Client, abandon: &[u8], peek: &Peek) -> bool {
+        let target = element::take(&mut &abandon[peek.op_offset..]).ok().and_then(|abandon| message_id(abandon.body));
+        let Some((id, request)) = target.and_then(|target| self.oldest(client, target)) else { return false };
+        let id = *id;
+        *request = Request::Unwanted;
+        self.has_unwanted = true;
+        // The client needs the rest of a message that it has a part of.
+        let Some(passing) = self.passing.as_mut().filter(|passing| passing.id == id) else { return true };
+        passing.is_last = true;
+        false
+    }
+
+    /// Gives up the requests of a client that leaves the connection.
+    pub fn leave(&mut self, client: &Client) {
+        for (_, request) in self.requests.iter_mut().filter(|(_, request)| request.client() == Some(client)) {
+            *request = Request::Unwanted;
+            self.has_unwanted = true;
         }
-        if let Some(passing) = &mut self.passing
-            && passing.receiver == Some(Receiver::One(client))
-        {
-            passing.receiver = None;
+        if let Some(passing) = &mut self.passing {
+            passing.client.take_if(|other| other == client);
         }
     }
 
-    /// Hands the answers in `octets` to `deliver`, in pieces. Returns the number of octets that were processed. Call again
-    /// with the others in front when more have arrived.
-    ///
-    /// # Errors
-    /// The octets are no LDAP message, so the connection must be closed.
+    /// Appends the abandons that are due to `out`. Call it before every write.
+    pub fn send_abandons(&mut self, out: &mut Vec<u8>) {
+        if !self.has_unwanted || self.requests.iter().any(|(_, request)| *request == Request::Ping) {
+            return;
+        }
+        let mut due = Vec::new();
+        let unwanted = self.requests.iter_mut().filter(|(_, request)| *request == Request::Unwanted);
+        for (id, request) in unwanted.take(MAX_ABANDONS_AT_ONCE) {
+            *request = Request::Abandoned;
+            due.push(*id);
+        }
+        self.has_unwanted = !due.is_empty();
+        if self.has_unwanted {
+            due.into_iter().for_each(|id| out.extend_from_slice(&build::abandon(self.next_id(), id)));
+            self.ping(out);
+        }
+    }
+
+    /// Hands the answers in `octets` to `deliver`. Returns the number of octets that were processed. Call again with the
+    /// others in front when more have arrived.
     pub fn answers(
         &mut self,
         octets: &[u8],
-        mut deliver: impl FnMut(Receiver<Client>, &[u8]),
-    ) -> Result<usize, FrameError> {
-        let mut at = 0;
-        while at < octets.len() {
-            if let Some(Passing { receiver, left }) = &mut self.passing {
-                let piece = &octets[at..octets.len().min(at + *left)];
-                if let Some(receiver) = *receiver {
-                    deliver(receiver, piece);
-                }
-                at += piece.len();
-                *left -= piece.len();
-                if *left == 0 {
-                    self.passing = None;
-                }
-                continue;
+        mut deliver: impl FnMut(Receiver<&Client>, &Piece<'_>),
+    ) -> Result<usize, AnswerError> {
+        let mut rest = octets;
+        if let Some(Passing { id: _, client, is_last, left }) = &mut self.passing {
+            let octets;
+            (octets, rest) = rest.split_at(rest.len().min(*left));
+            *left -= octets.len();
+            if let Some(client) = client {
+                deliver(Receiver::One(client), &Piece { header: None, octets, is_last: *is_last && *left == 0 });
             }
-            let Some(peek) = frame::peek(&octets[at..], usize::MAX)? else { break };
-            let left = peek.total - peek.op_offset;
-            let receiver = self.receiver_of(&peek);
-            if let Some((receiver, message_id)) = receiver {
-                self.header.clear();
-                edit::put_message_header(&mut self.header, message_id, left);
-                deliver(receiver, &self.header);
-            }
-            self.passing = Some(Passing { receiver: receiver.map(|(receiver, _)| receiver), left });
-            at += peek.op_offset;
+            self.passing.take_if(|passing| passing.left == 0);
         }
-        Ok(at)
+        while let Some(peek) = frame::peek(rest, usize::MAX)? {
+            if rest.len() < peek.total && peek.total <= WHOLE_ANSWER_BYTES {
+                break;
+            }
+            let message;
+            (message, rest) = rest.split_at(rest.len().min(peek.total));
+            self.answer(message, &peek, &mut deliver)?;
+        }
+        Ok(octets.len() - rest.len())
     }
 
-    /// Returns who gets this answer, and with which message ID. `None` if the request was abandoned.
-    fn receiver_of(&mut self, answer: &Peek) -> Option<(Receiver<Client>, u32)> {
-        if answer.message_id == 0 {
-            return Some((Receiver::All, 0));
+    fn answer(
+        &mut self,
+        message: &[u8],
+        peek: &Peek,
+        deliver: &mut impl FnMut(Receiver<&Client>, &Piece<'_>),
+    ) -> Result<(), AnswerError> {
+        let (left, is_final) = (peek.total - message.len(), !op::is_intermediate(peek.op));
+        let piece = |message_id, is_last| Piece {
+            header: Some((message_id, peek.total - peek.op_offset)),
+            octets: &message[peek.op_offset..],
+            is_last,
+        };
+        if peek.message_id == 0 {
+            if left > 0 || extended::response_name(message, peek) == Some(oid::NOTICE_OF_DISCONNECTION) {
+                return Err(AnswerError::Disconnected);
+            }
+            deliver(Receiver::All, &piece(0, false));
+            return Ok(());
         }
-        let &Request { client, message_id } = self.requests.get(&answer.message_id)?;
-        if !op::is_intermediate(answer.op) {
-            self.requests.remove(&answer.message_id);
+        let place = self.requests.iter().position(|(id, _)| *id == peek.message_id);
+        let request = place.map(|place| &self.requests[place].1);
+        if let Some(Request::Of(client, message_id)) = request {
+            deliver(Receiver::One(client), &piece(*message_id, is_final && left == 0));
         }
-        Some((Receiver::One(client), message_id))
-    }
-
-    fn abandon(&mut self, id: u32, out: &mut Vec<u8>) {
-        self.requests.remove(&id);
-        self.expects_strays = true;
-        let abandon = build::abandon(self.next_id(), id);
-        out.extend_from_slice(&abandon);
+        if left > 0 {
+            let client = request.and_then(Request::client).cloned();
+            self.passing = Some(Passing { id: peek.message_id, client, is_last: is_final, left });
+        }
+        if is_final && let Some((_, Request::Ping)) = place.and_then(|place| self.requests.remove(place)) {
+            let before = self.requests.len();
+            self.requests.retain(|(_, request)| *request != Request::Abandoned);
+            self.expects_strays |= self.requests.len() < before;
+        }
+        Ok(())
     }
 
     fn next_id(&mut self) -> u32 {
-        self.last_id += 1;
+        self.last_id = self.last_id % LAST_ID + 1;
+        // The requests are in the order of their IDs, so only the oldest can still have this one.
+        if self.requests.front().is_some_and(|(id, _)| *id == self.last_id) {
+            self.requests.rotate_left(1);
+            return self.next_id();
+        }
         self.last_id
     }
 
-    /// Returns the ID of the client's last unanswered request with this message ID. Clients may use one again too early.
-    fn newest(&self, client: Client, message_id: u32) -> Option<u32> {
-        let same = self.requests.iter().filter(|(_, of)| of.client == client && of.message_id == message_id);
-        same.map(|(&id, _)| id).max()
+    /// Returns the client's oldest unanswered request with this message ID. Clients may use one again too early.
+    fn oldest(&mut self, client: &Client, message_id: u32) -> Option<&mut (u32, Request<Client>)> {
+        let is_it =
+            |request: &Request<Client>| matches!(request, Request::Of(of, id) if of == client && *id == message_id);
+        self.requests.iter_mut().find(|(_, request)| is_it(request))
     }
 }
 
 /// Returns which operation a request cancels (RFC 3909), or `None` if it is no cancel. An operation that cannot be read is
 /// 0, which is the message ID of no request.
+#[inline]
 fn canceled_by(request: &[u8], peek: &Peek) -> Option<u32> {
     if peek.op != op::EXTENDED_REQUEST {
         return None;
@@ -193,137 +305,4 @@ fn message_id(integer: &[u8]) -> Option<u32> {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-    use crate::control;
-
-    const ABANDON: u32 = 1;
-
-    fn peek(message: &[u8]) -> Peek {
-        frame::peek(message, message.len()).unwrap().unwrap()
-    }
-
-    fn messages(mut octets: &[u8]) -> Vec<&[u8]> {
-        let mut messages = Vec::new();
-        while !octets.is_empty() {
-            let (message, rest) = octets.split_at(peek(octets).total);
-            messages.push(message);
-            octets = rest;
-        }
-        messages
-    }
-
-    /// An answer that tells which search it belongs to.
-    fn answer(message_id: u32, op: u8, text: &str) -> Vec<u8> {
-        let mut operation = Vec::new();
-        element::put_header(&mut operation, op, text.len());
-        operation.extend_from_slice(text.as_bytes());
-        edit::assemble(message_id, &operation, std::iter::empty())
-    }
-
-    fn search(message_id: u32, base: &str) -> Vec<u8> {
-        build::base_search(message_id, base, &["cn"], 0)
-    }
-
-    fn sent(shared: &mut Multiplexer<u8>, client: u8, request: &[u8]) -> Vec<u8> {
-        let mut out = Vec::new();
-        shared.request(client, request, &peek(request), &mut out);
-        out
-    }
-
-    proptest! {
-        /// Clients use the same few message IDs, the directory answers in any order, and the network cuts anywhere.
-        #[test]
-        fn every_client_gets_the_answers_to_its_requests(
-            requests in prop::collection::vec((0_u8..4, 1_u32..5, 0_usize..3), 1..40),
-            order in any::<prop::sample::Index>(),
-            cut in 1_usize..50,
-        ) {
-            let mut shared = Multiplexer::default();
-            let mut expected = vec![Vec::new(); 4];
-            let mut answers = Vec::new();
-            for (number, &(client, message_id, entries)) in requests.iter().enumerate() {
-                let text = format!("{number}");
-                let upstream = sent(&mut shared, client, &search(message_id, &text));
-                let ops = std::iter::repeat_n(op::SEARCH_RESULT_ENTRY, entries).chain([op::SEARCH_RESULT_DONE]);
-                let both = |id| ops.clone().flat_map(|op| answer(id, op, &text)).collect::<Vec<u8>>();
-                answers.push((client, both(peek(&upstream).message_id), both(message_id)));
-            }
-            prop_assert_eq!(shared.outstanding(), requests.len());
-            let first = order.index(answers.len());
-            answers.rotate_left(first);
-            for (client, _, translated) in &answers {
-                expected[usize::from(*client)].extend_from_slice(translated);
-            }
-            let mut received = vec![Vec::new(); 4];
-            let mut unread = Vec::new();
-            for part in answers.iter().flat_map(|(_, octets, _)| octets.clone()).collect::<Vec<u8>>().chunks(cut) {
-                unread.extend_from_slice(part);
-                let taken = shared.answers(&unread, |receiver, octets| match receiver {
-                    Receiver::One(client) => received[usize::from(client)].extend_from_slice(octets),
-                    Receiver::All => panic!("no notification was sent"),
-                });
-                unread.drain(..taken.unwrap());
-            }
-            prop_assert_eq!(received, expected);
-            prop_assert_eq!((shared.outstanding(), unread.len()), (0, 0));
-        }
-    }
-
-    #[test]
-    fn an_abandon_and_a_cancel_name_the_clients_own_operation() {
-        let mut shared = Multiplexer::default();
-        let [mine, other] = [7, 8].map(|client| peek(&sent(&mut shared, client, &search(5, "dc=a"))).message_id);
-        let cancel = sent(&mut shared, 7, &build::cancel(6, 5));
-        assert_eq!(canceled_by(&cancel, &peek(&cancel)), Some(mine));
-        let unknown = sent(&mut shared, 7, &build::cancel(6, other + 10));
-        assert_eq!(canceled_by(&unknown, &peek(&unknown)), Some(UNUSED_ID));
-
-        let abandon = sent(&mut shared, 8, &build::abandon(ABANDON, 5));
-        assert_eq!(abandon, build::abandon(peek(&abandon).message_id, other));
-        assert!(sent(&mut shared, 8, &build::abandon(ABANDON, 5)).is_empty(), "it is abandoned already");
-        let late = answer(other, op::SEARCH_RESULT_DONE, "late");
-        assert_eq!(shared.answers(&late, |to, _| panic!("an answer for {to:?}")), Ok(late.len()));
-    }
-
-    #[test]
-    fn a_client_may_leave_in_the_middle_of_an_answer() {
-        let mut shared = Multiplexer::default();
-        let [first, second] = [5, 6].map(|id| peek(&sent(&mut shared, 7, &search(id, "dc=a"))).message_id);
-        let staying = peek(&sent(&mut shared, 8, &search(5, "dc=a"))).message_id;
-        let long = answer(first, op::SEARCH_RESULT_ENTRY, "a long entry");
-        let mut received = Vec::new();
-        shared.answers(&long[..10], |_, octets| received.extend_from_slice(octets)).unwrap();
-        assert_eq!(received, answer(5, op::SEARCH_RESULT_ENTRY, "a long entry")[..10]);
-        let mut abandons = Vec::new();
-        shared.leave(7, &mut abandons);
-        let mut targets: Vec<u32> = messages(&abandons)
-            .iter()
-            .map(|abandon| message_id(&abandon[peek(abandon).op_offset + 2..]).unwrap())
-            .collect();
-        targets.sort_unstable();
-        assert_eq!((targets, shared.outstanding()), (vec![first, second], 1));
-        let rest = [&long[10..], &answer(staying, op::SEARCH_RESULT_DONE, "")].concat();
-        let mut receivers = Vec::new();
-        shared.answers(&rest, |to, _| receivers.push(to)).unwrap();
-        assert_eq!(receivers, [Receiver::One(8); 2]);
-    }
-
-    #[test]
-    fn everybody_gets_a_notification_and_controls_stay() {
-        let mut shared = Multiplexer::default();
-        let request =
-            edit::with_control(&search(5, ""), &peek(&search(5, "")), b"1.2", &control::encoded(b"1.2", None));
-        let upstream = sent(&mut shared, 7, &request.unwrap());
-        assert!(edit::has_control(&upstream, &peek(&upstream), b"1.2"));
-        let notice = build::notice_of_disconnection(52, "shutdown");
-        let mut received = Vec::new();
-        let taken = shared.answers(&notice, |to, octets| {
-            assert_eq!(to, Receiver::All);
-            received.extend_from_slice(octets);
-        });
-        assert_eq!((taken, received), (Ok(notice.len()), notice));
-    }
-}
+mod tests;

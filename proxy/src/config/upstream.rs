@@ -6,7 +6,7 @@ use rustls::pki_types::ServerName;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{RequestPasswordPolicy, Seconds};
 use crate::tls::{self, ServerNameError, TlsVersion};
 
 /// A directory server. Set exactly one of `host` and `socket`.
@@ -118,7 +118,8 @@ pub struct UpstreamPolicy {
     pub connect_timeout_seconds: Seconds,
     /// Seconds to wait for the answer to a bind or an extended operation.
     pub request_timeout_seconds: Seconds,
-    /// The most connections to one server, used and idle. Each logged-in client needs one.
+    /// The most connections to one server, used and idle. Each logged-in client needs one, unless it
+    /// shares.
     pub max_connections: u32,
     /// Connections that are reserved for binds, so that logins work however many clients stay connected.
     /// Must be less than `maxConnections`. Default: 16, or a quarter of `maxConnections` if that is less.
@@ -167,23 +168,36 @@ impl UpstreamPolicy {
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Sharing {
     /// Which clients share connections.
-    pub mode: SharingMode,
-    /// The most shared connections from one thread to one server.
+    /// Default: SameCredentials, or Anonymous if cache.requestPasswordPolicy is Never.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<SharingMode>,
+    /// The shared connections of one identity to one server. They are divided among the threads, rounded up.
     pub connections: u32,
+    /// Milliseconds for which a client keeps its own connection after its login.
+    pub after_milliseconds: u32,
     /// The most unanswered requests on one shared connection.
     pub max_in_flight: u32,
-    /// The most bytes of answers on one shared connection that clients have not read yet. Above it, the slowest client
-    /// is disconnected.
+    /// The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
+    /// disconnected.
     pub max_backlog_bytes: u32,
 }
 
 impl Default for Sharing {
     fn default() -> Self {
-        Self { mode: SharingMode::default(), connections: 4, max_in_flight: 64, max_backlog_bytes: 8 << 20 }
+        Self { mode: None, connections: 4, after_milliseconds: 500, max_in_flight: 64, max_backlog_bytes: 8 << 20 }
     }
 }
 
 impl Sharing {
+    /// Returns `mode` or its default. Only the password policy control tells who must change the password.
+    #[must_use]
+    pub fn effective_mode(&self, control: RequestPasswordPolicy) -> SharingMode {
+        self.mode.unwrap_or(match control {
+            RequestPasswordPolicy::Auto | RequestPasswordPolicy::Always => SharingMode::SameCredentials,
+            RequestPasswordPolicy::Never => SharingMode::Anonymous,
+        })
+    }
+
     #[must_use]
     pub fn is_default(&self) -> bool {
         *self == Self::default()
@@ -191,13 +205,14 @@ impl Sharing {
 }
 
 /// Which clients share connections.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum SharingMode {
     /// Each client has a connection of its own.
-    #[default]
     Off,
     /// Clients that have not logged in share connections.
     Anonymous,
+    /// So do clients that have logged in with the same name and password.
+    SameCredentials,
 }
 
 /// When requests carry the session tracking control, which OpenLDAP and newer versions of 389 DS log.

@@ -429,6 +429,21 @@ closed_label! {
         Idle = "idle",
         /// In use by a session.
         Busy = "busy",
+        /// In use by the sessions of one identity.
+        Shared = "shared",
+    }
+}
+
+closed_label! {
+    /// The reason why a session cannot share its connection.
+    OwnReason {
+        /// The user must change the password, or the bind was of LDAPv2 or had a critical control.
+        Restricted = "restricted",
+        Sasl = "sasl",
+        Control = "control",
+        Extended = "extended",
+        /// A paged search of an anonymous client.
+        Paging = "paging",
     }
 }
 

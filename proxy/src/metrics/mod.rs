@@ -11,6 +11,7 @@ mod listener;
 mod process;
 mod register;
 mod relay;
+mod sharing;
 pub mod table;
 mod upstream;
 
@@ -23,8 +24,8 @@ use prometheus::{Encoder, IntCounter, IntGauge, IntGaugeVec, Registry, TextEncod
 pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{
-    AccountRead, AuditResult, BindDecision, BindResult, CloseReason, ConnectFailure, Operation, RelayResult, Removal,
-    RequestResult, UpstreamResult, Would,
+    AccountRead, AuditResult, BindDecision, BindResult, CloseReason, ConnectFailure, Operation, OwnReason, RelayResult,
+    Removal, RequestResult, UpstreamResult, Would,
 };
 use labels::{AnswerPath, Lookup, Origin, Reload, TimedOperation};
 use listener::ListenerFamilies;
@@ -33,6 +34,7 @@ use process::ProcessMetrics;
 use register::Registrar;
 use relay::RelayFamilies;
 pub use relay::{RelayMetrics, RelayTargetMetrics};
+pub use sharing::SharingMetrics;
 use upstream::UpstreamFamilies;
 pub use upstream::UpstreamMetrics;
 
@@ -102,6 +104,7 @@ pub struct Metrics {
     cache: CacheMetrics,
     cluster: ClusterMetrics,
     queue: PoolQueueMetrics,
+    pub sharing: SharingMetrics,
     account_reads: AccountReads,
     lockout_safe: IntGauge,
     audited: Vec<IntCounter>,
@@ -178,6 +181,7 @@ impl Metrics {
                 waiting: gauge(&table::QUEUE_WAITING),
                 timeouts: counter(&table::QUEUE_TIMEOUTS),
             },
+            sharing: SharingMetrics::new(&registrar),
             account_reads: AccountReads(each(&table::ACCOUNT_READS, AccountRead::LABELS)),
             lockout_safe: gauge(&table::LOCKOUT_SAFE),
             audited: each(&table::AUDIT_EVENTS, AuditResult::LABELS),

@@ -4,8 +4,9 @@
 
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
-    ConnectFailure, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, PeerState, PoolState,
-    RelayResult, Reload, Removal, RequestResult, StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
+    ConnectFailure, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason, PeerState,
+    PoolState, RelayResult, Reload, Removal, RequestResult, StreamDirection, SyncResult, TimedOperation,
+    UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -127,6 +128,16 @@ families! {
         "Open connections to the directory server.";
     UPSTREAM_EXHAUSTED = Kind::Gauge, "bindproxy_upstream_exhausted", [UPSTREAM],
         "1 while logged-in clients hold all connections to the directory server. Other clients can then log in, but do nothing else.";
+    SHARED_SESSIONS = Kind::Gauge, "bindproxy_shared_sessions", [UPSTREAM],
+        "Clients that use shared connections to the directory server.";
+    SHARED_IDENTITIES = Kind::Gauge, "bindproxy_shared_identities", [],
+        "Identities whose clients share connections. Each counts once for every thread that serves it.";
+    SHARED_BACKLOG_CLOSED = Kind::Counter, "bindproxy_shared_backlog_closed_total", [],
+        "Clients that were disconnected because they read the answers from a shared connection too slowly.";
+    SHARED_REFUSED = Kind::Counter, "bindproxy_shared_refused_total", [],
+        "Requests that were answered with busy because no shared connection could be spared for them.";
+    OWN_CONNECTIONS = Kind::Counter, "bindproxy_own_connection_total", [closed("reason", OwnReason::LABELS)],
+        "Logins and requests for which a client needed a connection of its own.";
     UPSTREAM_REQUESTS = Kind::Counter, "bindproxy_upstream_requests_total",
         [UPSTREAM, closed("op", Operation::LABELS), closed("result", UpstreamResult::LABELS)],
         "Requests that were sent to the directory server, by result.";

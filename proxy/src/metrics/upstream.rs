@@ -21,6 +21,9 @@ pub struct UpstreamMetrics {
     pub idle: IntGauge,
     /// Connections in use by a session.
     pub busy: IntGauge,
+    /// Connections in use by the sessions of one identity.
+    pub shared: IntGauge,
+    pub shared_sessions: IntGauge,
     /// Messages that answer no request. One counter for all upstreams.
     pub unexpected: IntCounter,
     counters: Arc<Counters>,
@@ -35,6 +38,15 @@ struct Counters {
 }
 
 impl UpstreamMetrics {
+    #[must_use]
+    pub fn connections(&self, state: PoolState) -> &IntGauge {
+        match state {
+            PoolState::Idle => &self.idle,
+            PoolState::Busy => &self.busy,
+            PoolState::Shared => &self.shared,
+        }
+    }
+
     /// Counts a request when its result is known.
     pub fn request(&self, operation: Operation, result: UpstreamResult) {
         self.counters.requests[operation as usize][result as usize].inc();
@@ -63,6 +75,7 @@ pub(super) struct UpstreamFamilies {
     exhausted: IntGaugeVec,
     distrusted: IntGaugeVec,
     connections: IntGaugeVec,
+    shared_sessions: IntGaugeVec,
     requests: IntCounterVec,
     durations: HistogramFamily,
     connect_failures: IntCounterVec,
@@ -76,6 +89,7 @@ impl UpstreamFamilies {
             exhausted: registrar.gauges(&table::UPSTREAM_EXHAUSTED),
             distrusted: registrar.gauges(&table::UPSTREAM_DISTRUSTED),
             connections: registrar.gauges(&table::UPSTREAM_CONNECTIONS),
+            shared_sessions: registrar.gauges(&table::SHARED_SESSIONS),
             requests: registrar.counters(&table::UPSTREAM_REQUESTS),
             durations: registrar.histograms(&table::UPSTREAM_REQUEST_DURATION),
             connect_failures: registrar.counters(&table::UPSTREAM_CONNECT_FAILURES),
@@ -112,6 +126,8 @@ impl UpstreamFamilies {
             exhausted: self.exhausted.with_label_values(&[upstream]),
             idle: self.connections.with_label_values(&[upstream, PoolState::Idle.label()]),
             busy: self.connections.with_label_values(&[upstream, PoolState::Busy.label()]),
+            shared: self.connections.with_label_values(&[upstream, PoolState::Shared.label()]),
+            shared_sessions: self.shared_sessions.with_label_values(&[upstream]),
             unexpected: unexpected.clone(),
             counters: Arc::new(Counters {
                 requests,
@@ -136,6 +152,7 @@ impl UpstreamFamilies {
         let _ = self.up.remove_label_values(&[upstream]);
         let _ = self.exhausted.remove_label_values(&[upstream]);
         let _ = self.distrusted.remove_label_values(&[upstream]);
+        let _ = self.shared_sessions.remove_label_values(&[upstream]);
         for state in PoolState::LABELS {
             let _ = self.connections.remove_label_values(&[upstream, state]);
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Session;
 use super::attach::code_of;
+use super::paging::Paging;
 use super::state::Login;
 use crate::account::{AccountState, decide};
 use crate::bind::{Failed, Outcome, PolicyError, Verdict};
@@ -11,12 +12,14 @@ use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
 use crate::gate::Attempt;
 use crate::logging::LoggedName;
-use crate::metrics::{BindDecision, BindResult, Operation, UpstreamResult, Would};
+use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult, Would};
 use crate::net::stream::Liveness;
-use crate::upstream::attachment::{Attachment, OwnConnection};
+use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::holds::HeldByClients;
+use crate::upstream::own::OwnConnection;
 use crate::upstream::pool::CheckoutError;
+use crate::upstream::shared::member::Member;
 
 /// Active Directory's sub-code for a locked account.
 const AD_LOCKED: &[u8] = b"data 775";
@@ -45,6 +48,7 @@ impl Session {
     /// Forwards the bind, records the verdict, and answers the client.
     pub(super) async fn ask_directory(&mut self, bind: &Bind, attempt: Option<Attempt>) {
         let Some(admitted) = self.admit(bind, attempt).await else { return };
+        let serial = self.worker.groups.next_serial();
         let answer = match self.send_bind(bind).await {
             Ok(answer) => answer,
             Err(Unanswered { code, text }) => {
@@ -81,7 +85,8 @@ impl Session {
                 }
             }
         }
-        if let Err(held) = self.keep_or_detach().await {
+        let member = matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
+        if let Err(held) = self.keep_or_detach(member).await {
             self.login = Login::Unattached(held);
         }
         self.client.queue().extend_from_slice(&answer.message);
@@ -92,7 +97,9 @@ impl Session {
         let worker = self.worker.clone();
         self.attach_for_bind(bind).await?;
         let addressed = self.bind_with_client_address(bind);
-        let Some(Attachment::Own(attached)) = &mut self.attached else { return Err(CheckoutError::Unavailable.into()) };
+        let Some(attached) = self.attached.as_mut().and_then(Attachment::own) else {
+            return Err(CheckoutError::Unavailable.into());
+        };
         let bind = addressed.as_ref().unwrap_or(bind);
         let (adds, timeout) = worker.with_settings(|settings| {
             (settings.targets.adds_password_policy(attached.target()), settings.request_timeout)
@@ -133,7 +140,7 @@ impl Session {
         self.leave_unfit_connection(bind)?;
         if self.attached.is_none() {
             let need = worker.pool.need_of(bind);
-            self.attached = Some(Attachment::Own(worker.pool.checkout(need).await?));
+            self.attached = Some(Attachment::Own(worker.pool.checkout(need).await?, None));
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
     }
@@ -144,7 +151,7 @@ impl Session {
         // All steps of a SASL or NTLM login must use the same connection.
         let continues =
             !bind.is_simple() && matches!(self.login, Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped);
-        let is_fit = continues || (attached.takes_binds() && self.worker.pool.is_right_server(attached, bind));
+        let is_fit = continues || (attached.takes_binds() && self.worker.pool.is_right_server(attached.target(), bind));
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {
             Liveness::Quiet => false,
@@ -203,16 +210,25 @@ impl Session {
     ///
     /// # Errors
     /// The login has no connection, because the next bind of another client needs it.
-    pub(super) async fn keep_or_detach(&mut self) -> Result<(), HeldByClients> {
+    pub(super) async fn keep_or_detach(&mut self, member: Option<Member>) -> Result<(), HeldByClients> {
         let worker = self.worker.clone();
-        let kept = match &mut self.attached {
-            Some(Attachment::Own(own)) if self.login != Login::Anonymous => worker.pool.keep(own).await,
-            Some(Attachment::Own(_) | Attachment::Shared(_)) | None => {
+        let never_shares = match self.login {
+            Login::Anonymous => {
                 self.detach();
                 return Ok(());
             }
+            Login::Restricted(_) => Some(OwnReason::Restricted),
+            Login::Opaque | Login::OpaqueMaybeWrapped => Some(OwnReason::Sasl),
+            Login::Bound(_) | Login::Unattached(_) | Login::SaslUnderWay => None,
         };
-        kept.inspect_err(|_| self.detach())
+        if let Some(reason) = never_shares {
+            worker.shared.metrics.sharing.own_connection(reason);
+        }
+        self.paging = Paging::default();
+        if let Some(Attachment::Own(own, _)) = self.attached.take() {
+            self.attached = Some(worker.groups.keep(own, member).await?);
+        }
+        Ok(())
     }
 }
 

@@ -1,54 +1,165 @@
 //! The upstream connection of a session. It is taken when the first operation needs one, and given back when nothing of
 //! the session is left on it.
 
-use super::sharing::Class;
+use std::task::Context;
+
+use super::paging::Paging;
+use super::sharing::{Class, is_harmless};
 use super::state::Login;
 use super::{Flow, Session};
+use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::{build, code};
-use crate::metrics::{CloseReason, Operation, RequestResult, UpstreamResult};
+use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::holds::HeldByClients;
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::shared::member::Member;
+use crate::worker::sessions::Phase;
+
+const LOST: &str = "the connection to the directory was lost";
+const LOGIN_LOST: Flow =
+    Flow::Dismiss(CloseReason::UpstreamLost, code::UNAVAILABLE, "the connection to the directory was lost; bind again");
 
 impl Session {
-    /// Attaches a connection for the client's next request, or answers that request with an error. Only an anonymous
-    /// session gets a connection, because the operations of any other would run as anonymous on it.
-    pub(super) async fn attach_for(&mut self, request: &Peek, class: Class) -> Flow {
-        let worker = self.worker.clone();
-        let error = match &self.login {
-            Login::Anonymous => {
-                let attached = match class {
-                    Class::Shared => worker.pool.share().await,
-                    Class::Own => {
-                        self.detach();
-                        worker.pool.checkout(Need::Anonymous).await.map(Attachment::Own)
-                    }
-                };
-                match attached {
-                    Ok(attached) => {
-                        self.attached = Some(attached);
-                        return Flow::Continue;
-                    }
-                    Err(error) => error,
+    /// Prepares the attached connection for a request. Returns false if that takes [`Self::attach_for`].
+    pub(super) fn is_attached_for(&mut self, request: &[u8], peek: &Peek, class: Class) -> bool {
+        match (&mut self.attached, class) {
+            (None, _) | (Some(Attachment::Shared(_)), Class::Own(_)) => false,
+            (Some(Attachment::Own(..)), Class::Shared | Class::Paged) => true,
+            (Some(own @ Attachment::Own(..)), Class::Own(reason)) => {
+                if own.keep_to_itself() {
+                    self.worker.shared.metrics.sharing.own_connection(reason);
                 }
+                true
             }
+            (Some(Attachment::Shared(port)), Class::Shared) => {
+                (!port.is_anonymous() || is_harmless(request, peek)) && port.choose_line()
+            }
+            (Some(Attachment::Shared(port)), Class::Paged) => {
+                port.has_paging_place() && self.paging.allows(request, peek) && port.choose_line()
+            }
+        }
+    }
+
+    /// Attaches a connection for the client's next request, or answers that request with an error. Only an anonymous
+    /// session gets one from the pool, because the operations of any other would run as anonymous on it.
+    pub(super) async fn attach_for(&mut self, request: &Peek, class: Class) -> Flow {
+        let error = match &self.login {
+            Login::Anonymous => match self.attach_anonymous(request, class).await {
+                Ok(attached) => {
+                    self.attached = Some(attached);
+                    return Flow::Continue;
+                }
+                Err(error) => error,
+            },
+            Login::Bound(_) => return self.attach_in_group(request, class).await,
             Login::Unattached(held) => return self.refuse_unattached(request, held.clone()),
-            Login::Bound(_)
-            | Login::Restricted(_)
-            | Login::SaslUnderWay
-            | Login::Opaque
-            | Login::OpaqueMaybeWrapped => CheckoutError::Unavailable,
+            Login::Restricted(_) | Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped => {
+                CheckoutError::Unavailable
+            }
         };
-        self.refuse_request(request, &error);
+        self.refuse_request(request, code_of(&error), &error.to_string());
         Flow::Continue
+    }
+
+    async fn attach_anonymous(&mut self, request: &Peek, class: Class) -> Result<Attachment, CheckoutError> {
+        self.detach();
+        let worker = self.worker.clone();
+        match class {
+            Class::Shared if is_harmless(&self.client.unread[..request.total], request) => {
+                return worker.groups.attach_anonymous().await;
+            }
+            // Not on a paging place, which any client without an account could occupy.
+            Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
+            Class::Shared | Class::Own(_) => {}
+        }
+        Ok(Attachment::Own(worker.pool.checkout(Need::Anonymous).await?, Some(worker.groups.anonymous_member())))
+    }
+
+    /// Finds a connection for a logged-in session among those of its group.
+    async fn attach_in_group(&mut self, request: &Peek, class: Class) -> Flow {
+        const NEEDS_OWN: &str = "the request needs a connection of its own; bind again";
+        let Some(Attachment::Shared(port)) = &mut self.attached else { return LOGIN_LOST };
+        let metrics = &self.worker.shared.metrics.sharing;
+        if !port.has_paging_place() {
+            self.paging = Paging::default();
+        }
+        let (code, text, flow) = match class {
+            _ if !port.has_line() => (code::UNAVAILABLE, LOST, LOGIN_LOST),
+            Class::Shared => return Flow::Continue,
+            Class::Paged if !self.paging.allows(&self.client.unread[..request.total], request) => {
+                (code::UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old", Flow::Continue)
+            }
+            Class::Paged => {
+                if port.take_paging_place().await || !port.has_line() {
+                    return Flow::Continue;
+                }
+                metrics.refused.inc();
+                let text =
+                    "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections";
+                (code::BUSY, text, Flow::Continue)
+            }
+            Class::Own(reason) => {
+                if let Some(own) = port.claim().await {
+                    metrics.own_connection(reason);
+                    self.attached = Some(Attachment::Own(own, None));
+                    return Flow::Continue;
+                }
+                metrics.refused.inc();
+                tracing::info!(source = %self.source, reason = reason.label(), "a client must bind again, because its request cannot use a shared connection");
+                // Programs do not read the text, but they do bind again after a disconnection.
+                (code::BUSY, NEEDS_OWN, Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, NEEDS_OWN))
+            }
+        };
+        self.refuse_request(request, code, text);
+        flow
+    }
+
+    /// Records the result of a paged search.
+    pub(super) fn note_page(&mut self, result: &[u8], peek: &Peek, now: Tick) {
+        self.paging.answer(result, peek);
+        if let Some(Attachment::Shared(port)) = &self.attached {
+            port.note_page(now);
+        }
+    }
+
+    /// Lets the next client page, if this one has finished.
+    pub(super) fn free_paging_place(&self) {
+        if let Some(Attachment::Shared(port)) = &self.attached
+            && !self.paging.is_open()
+        {
+            port.free_paging_place();
+        }
+    }
+
+    /// Returns the membership of a session that nothing ties to its own connection.
+    pub(super) fn could_share(&self) -> Option<&Member> {
+        self.attached.as_ref()?.could_share().filter(|_| !self.paging.is_open())
+    }
+
+    /// Returns whether a session that is about to sleep should call [`Self::detach_or_share`] first.
+    pub(super) fn is_due_to_detach(&self, cx: &Context<'_>, phase: Phase) -> bool {
+        let is_waited_for = |attached: &Attachment| attached.target().state.is_waited_for();
+        phase == Phase::IdleAttached && self.attached.as_ref().is_some_and(is_waited_for)
+            || matches!(phase, Phase::Idle | Phase::IdleAttached)
+                && self.could_share().is_some_and(|member| member.is_due_to_share(cx))
+    }
+
+    /// Gives up the connection of an idle session, which keeps its identity.
+    pub(super) fn detach_or_share(&mut self) {
+        if self.login == Login::Anonymous {
+            self.detach();
+        } else {
+            self.attached = self.attached.take().map(Attachment::into_shared);
+        }
     }
 
     /// Refuses an operation of a bound client that could not keep its connection.
     fn refuse_unattached(&mut self, request: &Peek, held: HeldByClients) -> Flow {
         self.worker.shared.metrics.pool_queue().timeouts.inc();
         let is_over = self.worker.with_settings(|settings| settings.targets.has_room_again(&held));
-        self.refuse_request(request, &held.into());
+        self.refuse_request(request, code::BUSY, &CheckoutError::from(held).to_string());
         if is_over {
             // The proxy cannot restore the login without the password, so the client must bind again.
             let text = "connections to the directory are available again; bind again";
@@ -59,31 +170,28 @@ impl Session {
 
     /// Gives the upstream connection back. The pool closes it if the next session could notice traces of this one.
     pub(super) fn detach(&mut self) {
+        self.paging = Paging::default();
         let Some(mut attached) = self.attached.take() else { return };
         if !self.operations.is_empty() {
             attached.taint();
         }
         match attached {
-            Attachment::Own(own) => self.worker.pool.give_back(own),
+            Attachment::Own(own, _) => self.worker.pool.give_back(own),
             Attachment::Shared(port) => drop(port),
         }
     }
 
     /// Answers all outstanding operations with result 52, because the upstream connection is lost. A session that was
-    /// bound must end, because the proxy cannot restore its login without the password.
+    /// bound must end unless its group has another connection: the proxy cannot restore a login without the password.
     pub(super) fn lose_upstream(&mut self, detail: &str) -> Flow {
+        self.paging = Paging::default();
         if let Some(attached) = self.attached.take() {
             tracing::debug!(upstream = %attached.target().name, detail, "upstream connection lost");
             for operation in self.operations.take_all() {
                 let kind = Operation::from_tag(operation.request);
                 attached.target().metrics.request(kind, UpstreamResult::ConnectionLost);
                 self.worker.shared.metrics.request(kind, RequestResult::Error);
-                let answer = build::fault_response(
-                    operation.message_id,
-                    operation.request,
-                    code::UNAVAILABLE,
-                    "the connection to the directory was lost",
-                );
+                let answer = build::fault_response(operation.message_id, operation.request, code::UNAVAILABLE, LOST);
                 // If a message was being streamed, it is incomplete, so the client could not read an answer after it.
                 if !attached.is_mid_message() {
                     self.client.queue().extend_from_slice(&answer.unwrap_or_default());
@@ -92,21 +200,25 @@ impl Session {
             if attached.is_mid_message() {
                 return Flow::End(CloseReason::UpstreamLost);
             }
+            if let Attachment::Shared(mut port) = attached {
+                if port.is_cut_off() {
+                    let text = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
+                    return Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, text);
+                }
+                if port.has_line() {
+                    port.start_over();
+                    self.attached = Some(Attachment::Shared(port));
+                    return Flow::Continue;
+                }
+            }
         }
-        if self.login != Login::Anonymous {
-            return Flow::Dismiss(
-                CloseReason::UpstreamLost,
-                code::UNAVAILABLE,
-                "the connection to the directory was lost; bind again",
-            );
-        }
-        Flow::Continue
+        if self.login == Login::Anonymous { Flow::Continue } else { LOGIN_LOST }
     }
 
     /// Answers the client's next request with the reason for the missing connection, and removes it.
-    fn refuse_request(&mut self, request: &Peek, error: &CheckoutError) {
-        let answer = build::fault_response(request.message_id, request.op, code_of(error), &error.to_string());
-        self.client.queue().extend_from_slice(&answer.unwrap_or_default());
+    fn refuse_request(&mut self, request: &Peek, code: u32, text: &str) {
+        let answer = build::fault_response(request.message_id, request.op, code, text);
+        self.answer_between_messages(&answer.unwrap_or_default());
         self.worker.shared.metrics.request(Operation::from_tag(request.op), RequestResult::Error);
         self.client.unread.drain(..request.total.min(self.client.unread.len()));
     }

@@ -9,7 +9,8 @@ use super::close::reason_of;
 use super::{Flow, Session};
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
-use crate::upstream::attachment::{Attachment, OwnConnection};
+use crate::upstream::attachment::Attachment;
+use crate::upstream::own::OwnConnection;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.

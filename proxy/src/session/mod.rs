@@ -16,6 +16,7 @@ pub mod exchange;
 mod hold;
 pub mod listener;
 pub mod outstanding;
+mod paging;
 pub mod pass;
 pub mod requests;
 pub mod responses;
@@ -31,6 +32,7 @@ use std::rc::Rc;
 use self::bind_plan::BindPlan;
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
+use self::paging::Paging;
 use self::sharing::Class;
 use self::state::{Login, Operations};
 use crate::bind::Source;
@@ -56,9 +58,8 @@ pub struct Session {
     login: Login,
     operations: Operations,
     attached: Option<Attachment>,
-    /// True if the last search asked for pages (RFC 2696). The next page must be requested on the same connection.
-    pages: bool,
-    /// True while the next request waits for the answers to earlier ones, because it needs a connection of its own.
+    paging: Paging,
+    /// True while the next request waits for the answers to earlier ones, because it needs another connection.
     awaits_answers: bool,
 }
 
@@ -117,7 +118,7 @@ impl Session {
             login: Login::Anonymous,
             operations: Operations::default(),
             attached: None,
-            pages: false,
+            paging: Paging::default(),
             awaits_answers: false,
         })
     }

@@ -17,6 +17,7 @@ use super::{Session, Step};
 use crate::clock::Tick;
 use crate::codec::frame;
 use crate::metrics::CloseReason;
+use crate::upstream::shared::member::Member;
 use crate::worker::sessions::{Command, Phase};
 use crate::worker::{READ_BYTES, Scratch};
 
@@ -54,6 +55,7 @@ impl Session {
                 Poll::Ready(Err(step)) => return Poll::Ready(step),
                 Poll::Pending => 0,
             };
+            self.free_paging_place();
             if answers + requests == 0 {
                 break;
             }
@@ -70,9 +72,7 @@ impl Session {
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(Step::Commanded(Command::Drain));
         }
-        if phase == Phase::IdleAttached
-            && self.attached.as_ref().is_some_and(|attached| attached.target().state.is_waited_for())
-        {
+        if self.is_due_to_detach(cx, phase) {
             return Poll::Ready(Step::Commanded(Command::Detach));
         }
         self.handle.sleep(phase, self.operations.oldest_extended(), cx.waker());
@@ -86,8 +86,9 @@ impl Session {
             // The start of a request does not count as outstanding, so a client that never completes it is idle.
             _ if self.is_answering() => Phase::Working,
             Some(_) if self.login == Login::SaslUnderWay => Phase::Exchanging,
-            Some(_) if self.login == Login::Anonymous && self.pages => Phase::Paging,
+            Some(_) if self.login == Login::Anonymous && self.paging.is_open() => Phase::Paging,
             Some(_) if self.login == Login::Anonymous => Phase::IdleAttached,
+            Some(_) if self.could_share().is_some_and(Member::is_one_of_many) => Phase::IdleAttached,
             Some(_) | None => Phase::Idle,
         }
     }
@@ -264,7 +265,7 @@ impl Session {
         match command {
             Command::Detach => {
                 if matches!(self.phase(), Phase::IdleAttached | Phase::Paging) {
-                    self.detach();
+                    self.detach_or_share();
                 }
                 Flow::Continue
             }

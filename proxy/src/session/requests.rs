@@ -10,7 +10,6 @@ use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{bind_request, build, code, edit, element, modify, oid, op};
 use crate::metrics::{BindDecision, BindResult, CloseReason, Operation, RequestResult, UpstreamResult};
-use crate::upstream::attachment::Attachment;
 use crate::worker::READ_BYTES;
 
 #[derive(Debug)]
@@ -138,11 +137,7 @@ impl Session {
                 self.worker.shared.metrics.request(Operation::Search, RequestResult::Error);
                 Handled::Done
             }
-            op::SEARCH_REQUEST => {
-                self.pages = self.login == Login::Anonymous && edit::has_control(request, peek, oid::PAGED_RESULTS);
-                self.forward(request, peek, OnSuccess::Nothing, now, to_upstream)
-            }
-            op::ADD_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::COMPARE_REQUEST => {
+            op::SEARCH_REQUEST | op::ADD_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::COMPARE_REQUEST => {
                 self.forward(request, peek, OnSuccess::Nothing, now, to_upstream)
             }
             other => Handled::Ends(Step::Malformed(format!("unknown operation {other:#04x}"))),
@@ -203,6 +198,7 @@ impl Session {
         if self.operations.finish(target).is_some()
             && let Some(attached) = &mut self.attached
         {
+            self.paging.forget(target);
             attached.expect_strays();
             to_upstream.extend_from_slice(request);
         }
@@ -249,15 +245,14 @@ impl Session {
         now: Tick,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
-        let class = match &self.attached {
-            Some(Attachment::Own(_)) => None,
-            Some(Attachment::Shared(_)) => Some(Class::of(request, peek)).filter(|class| *class == Class::Own),
-            None => Some(Class::of(request, peek)),
-        };
-        if let Some(class) = class {
+        let class = Class::of(request, peek);
+        if !self.is_attached_for(request, peek, class) {
             // The session cannot leave a shared connection while the directory answers on it.
             self.awaits_answers = self.attached.is_some() && self.is_answering();
             return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
+        }
+        if class != Class::Shared && edit::has_control(request, peek, oid::PAGED_RESULTS) {
+            self.paging.request(request, peek);
         }
         self.operations.start(Outstanding { message_id: peek.message_id, request: peek.op, on_success, since: now });
         match self.with_client_address(request, peek) {

@@ -142,11 +142,15 @@ impl Session {
         if op::is_intermediate(peek.op) {
             return Passing::Pass;
         }
-        let matters = operation.on_success != OnSuccess::Nothing;
+        let is_page = self.paging.awaits(peek.message_id);
+        let matters = is_page || operation.on_success != OnSuccess::Nothing;
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
         let Some(operation) = self.operations.finish(peek.message_id) else { return Passing::Pass };
+        if is_page {
+            self.note_page(message, peek, now);
+        }
         let code = result::code_of(message, peek);
         self.tally(tally, Alike { request: operation.request, code, taken: now.since(operation.since) });
         match operation.on_success {

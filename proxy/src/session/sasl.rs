@@ -32,7 +32,7 @@ impl Session {
             (Some(code::SUCCESS) | None, Layer::Possible) => Login::OpaqueMaybeWrapped,
             (Some(_), _) => Login::Anonymous,
         };
-        if let Err(held) = self.keep_or_detach().await {
+        if let Err(held) = self.keep_or_detach(None).await {
             if self.login != Login::Opaque {
                 // The next step, or the security layer, needs this very connection.
                 let Unanswered { code, text } = CheckoutError::from(held).into();

@@ -1,32 +1,58 @@
-//! Which requests may use a connection together with those of other clients.
+//! Decides which requests may use a connection together with those of other clients. Pure.
 
 use crate::codec::frame::Peek;
-use crate::codec::{edit, extended, oid, op};
+use crate::codec::{edit, element, extended, oid, op, well_formed};
+use crate::metrics::OwnReason;
 
 /// How a request may reach the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
     /// On any connection with the same identity.
     Shared,
+    /// A paged search: the same, but only one client at a time pages on a connection.
+    Paged,
     /// The directory ties its effect to the connection, or the proxy does not know it.
-    Own,
+    Own(OwnReason),
 }
 
 impl Class {
     /// Returns the class of a request other than a bind, an unbind or an abandon.
     pub(super) fn of(request: &[u8], peek: &Peek) -> Self {
-        let is_known = match peek.op {
-            op::EXTENDED_REQUEST => extended::parse_request(request, peek)
-                .is_ok_and(|extended| [oid::WHO_AM_I, oid::CANCEL, oid::PASSWORD_MODIFY].contains(&extended.oid)),
-            op::SEARCH_REQUEST
-            | op::COMPARE_REQUEST
-            | op::ADD_REQUEST
-            | op::MODIFY_REQUEST
-            | op::DELETE_REQUEST
-            | op::MODIFY_DN_REQUEST => true,
-            _ => false,
+        let Ok((_, controls)) = edit::split(request, peek) else { return Self::Own(OwnReason::Control) };
+        let is_known = |extended: extended::ExtendedRequest<'_>| {
+            [oid::WHO_AM_I, oid::CANCEL, oid::PASSWORD_MODIFY].contains(&extended.oid)
         };
-        let shares = |control: &[u8]| oid::WITHOUT_TRACES.contains(&control);
-        if is_known && edit::has_only_controls(request, peek, shares) { Self::Shared } else { Self::Own }
+        if peek.op == op::EXTENDED_REQUEST && !extended::parse_request(request, peek).is_ok_and(is_known) {
+            return Self::Own(OwnReason::Extended);
+        }
+        let mut class = Self::Shared;
+        for control in controls.iter().filter(|control| !oid::WITHOUT_TRACES.contains(&control.oid)) {
+            if control.oid != oid::PAGED_RESULTS || peek.op != op::SEARCH_REQUEST || class == Self::Paged {
+                return Self::Own(OwnReason::Control);
+            }
+            class = Self::Paged;
+        }
+        class
+    }
+}
+
+/// Returns whether a request of class [`Class::Shared`] cannot make the directory close the connection. Anonymous clients
+/// share only these, or a client without an account could end the operations of all others.
+pub(super) fn is_harmless(request: &[u8], peek: &Peek) -> bool {
+    /// The controls that Java sends with every search: ManageDsaIT, not critical.
+    const MANAGE_DSA_IT: &[u8] = b"\xA0\x1B\x30\x19\x04\x172.16.840.1.113730.3.4.2";
+    const WHO_AM_I: &[u8] = b"\x77\x19\x80\x171.3.6.1.4.1.4203.1.11.3";
+    match peek.op {
+        op::SEARCH_REQUEST => {
+            let mut rest = &request[peek.op_offset..];
+            element::take(&mut rest).is_ok_and(|search| well_formed::is_search(search.whole))
+                && (rest.is_empty() || rest == MANAGE_DSA_IT)
+        }
+        op::EXTENDED_REQUEST if request[peek.op_offset..] == *WHO_AM_I => true,
+        // The proxy writes a cancel anew.
+        op::EXTENDED_REQUEST => {
+            extended::parse_request(request, peek).is_ok_and(|extended| extended.oid == oid::CANCEL)
+        }
+        _ => false,
     }
 }

@@ -3,107 +3,71 @@
 use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
-use super::connection::{ExchangeError, UpstreamConnection};
-use super::reader::{ReadError, Reader};
+use super::own::OwnConnection;
+use super::shared::member::Member;
 use super::shared::port::Port;
 use super::target::Target;
-use crate::account::AccountState;
-use crate::codec::bind::Bind;
 use crate::codec::build;
-use crate::codec::frame::Peek;
-use crate::net::outbox::Outbox;
-use crate::net::stream::{Liveness, Transport};
+use crate::net::stream::Liveness;
 
 /// The message ID of the proxy's own abandon requests, which get no answer.
 const ABANDON_MESSAGE_ID: u32 = i32::MAX as u32;
 
 pub enum Attachment {
-    /// A connection that no other session uses.
-    Own(OwnConnection),
-    /// A place on a connection that several anonymous sessions use.
+    /// A connection that no other session uses. As a member of a group, the session may share it later.
+    Own(OwnConnection, Option<Member>),
+    /// The connections of all sessions with the same identity.
     Shared(Port),
 }
 
-/// An upstream connection in the hands of one session.
-pub struct OwnConnection {
-    pub(super) connection: UpstreamConnection,
-    outbox: Outbox,
-    /// Octets still to come of the message that is being passed on.
-    streaming: usize,
-    expects_strays: bool,
-}
-
-impl OwnConnection {
-    #[must_use]
-    pub fn new(connection: UpstreamConnection) -> Self {
-        Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false }
-    }
-
-    /// Returns the connection if another session may use it.
-    pub(super) fn release(self) -> Option<UpstreamConnection> {
-        self.is_reusable().then_some(self.connection)
-    }
-
-    #[must_use]
-    pub fn target(&self) -> &Arc<Target> {
-        &self.connection.target
-    }
-
-    /// Returns whether nothing of this session is left on the connection.
-    #[must_use]
-    pub fn is_reusable(&self) -> bool {
-        self.streaming == 0 && self.outbox.is_empty() && self.connection.is_reusable()
-    }
-
-    /// Sends a bind and waits for its answer.
-    ///
-    /// # Errors
-    /// The directory may have counted the bind. The connection cannot be used any more.
-    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
-        self.connection.bind(bind, limit).await
-    }
-
-    /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:
-    /// a bind must follow, or the connection must be given back.
-    ///
-    /// # Errors
-    /// After [`ReadError::Exchange`] the connection cannot be used any more.
-    pub async fn read_account(
-        &mut self,
-        reader: &Reader,
-        name: &[u8],
-        limit: Duration,
-    ) -> Result<AccountState, ReadError> {
-        reader.read(&mut self.connection, name, limit).await
-    }
-
-    /// Returns the stream, for octets that are not LDAP messages.
-    pub fn transport(&mut self) -> &mut Transport {
-        &mut self.connection.transport
-    }
-
-    /// Returns the octets that were held back, and holds them no longer.
-    pub fn take_held(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.connection.unread)
-    }
-}
-
 impl Attachment {
-    /// Returns the connection if no other session uses it.
+    /// Returns the connection if no other session uses it. The session leaves its group, because the caller may change the
+    /// identity of the connection.
     #[must_use]
     pub fn own(&mut self) -> Option<&mut OwnConnection> {
         match self {
-            Self::Own(own) => Some(own),
+            Self::Own(own, member) => {
+                *member = None;
+                Some(own)
+            }
             Self::Shared(_) => None,
+        }
+    }
+
+    /// Keeps the connection from being shared. Returns whether it could have been.
+    pub fn keep_to_itself(&mut self) -> bool {
+        let Self::Own(own, member @ Some(_)) = self else { return false };
+        *member = None;
+        own.keep_for_good();
+        true
+    }
+
+    /// Returns the membership of a session that could give up its own connection now.
+    #[must_use]
+    pub fn could_share(&self) -> Option<&Member> {
+        match self {
+            Self::Own(own, member) => member.as_ref().filter(|_| own.is_reusable()),
+            Self::Shared(_) => None,
+        }
+    }
+
+    /// Gives the connection of a logged-in session to its group, if it has one. No request may be outstanding.
+    #[must_use]
+    pub fn into_shared(self) -> Self {
+        match self {
+            Self::Own(mut own, Some(member)) if own.is_reusable() => {
+                own.keep_for_good();
+                Self::Shared(Port::in_exchange_for(own.connection, member))
+            }
+            Self::Own(..) | Self::Shared(_) => self,
         }
     }
 
     #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         match self {
-            Self::Own(own) => own.target(),
+            Self::Own(own, _) => own.target(),
             Self::Shared(port) => port.target(),
         }
     }
@@ -112,7 +76,7 @@ impl Attachment {
     #[must_use]
     pub fn takes_binds(&self) -> bool {
         match self {
-            Self::Own(own) => own.is_reusable(),
+            Self::Own(own, _) => own.is_reusable(),
             Self::Shared(_) => false,
         }
     }
@@ -121,23 +85,23 @@ impl Attachment {
     #[must_use]
     pub fn is_anonymous(&self) -> bool {
         match self {
-            Self::Own(own) => own.connection.is_anonymous(),
-            Self::Shared(_) => true,
+            Self::Own(own, _) => own.connection.is_anonymous(),
+            Self::Shared(port) => port.is_anonymous(),
         }
     }
 
     #[must_use]
     pub fn liveness(&self) -> Liveness {
         match self {
-            Self::Own(own) => own.connection.transport.liveness(),
-            Self::Shared(port) => port.liveness(),
+            Self::Own(own, _) => own.connection.transport.liveness(),
+            Self::Shared(_) => Liveness::Quiet,
         }
     }
 
     /// Prevents the connection from being lent to another session.
     pub fn taint(&mut self) {
         match self {
-            Self::Own(own) => own.connection.taint(),
+            Self::Own(own, _) => own.connection.taint(),
             // Leaving a shared connection abandons the requests of the session, and drops late answers.
             Self::Shared(_) => {}
         }
@@ -147,8 +111,8 @@ impl Attachment {
     pub fn abandon(&mut self, message_id: u32) {
         let abandon = build::abandon(ABANDON_MESSAGE_ID, message_id);
         match self {
-            Self::Own(own) => own.outbox.waiting.extend_from_slice(&abandon),
-            Self::Shared(port) => port.enqueue(&abandon),
+            Self::Own(own, _) => own.outbox.waiting.extend_from_slice(&abandon),
+            Self::Shared(port) => port.send(&abandon),
         }
         self.expect_strays();
     }
@@ -157,7 +121,7 @@ impl Attachment {
     /// connection.
     pub fn expect_strays(&mut self) {
         match self {
-            Self::Own(own) => own.expects_strays = true,
+            Self::Own(own, _) => own.expects_strays = true,
             Self::Shared(_) => {}
         }
         self.taint();
@@ -167,7 +131,7 @@ impl Attachment {
     #[must_use]
     pub fn expects_strays(&self) -> bool {
         match self {
-            Self::Own(own) => own.expects_strays,
+            Self::Own(own, _) => own.expects_strays,
             // A port gets only answers to requests of its session.
             Self::Shared(_) => true,
         }
@@ -177,7 +141,7 @@ impl Attachment {
     #[must_use]
     pub fn queued_len(&self) -> usize {
         match self {
-            Self::Own(own) => own.outbox.waiting.len(),
+            Self::Own(own, _) => own.outbox.waiting.len(),
             Self::Shared(port) => port.queued_len(),
         }
     }
@@ -185,29 +149,32 @@ impl Attachment {
     /// Sends requests to the directory, and keeps those that are not accepted now.
     pub fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) -> io::Result<()> {
         match self {
-            Self::Own(own) => own.outbox.send(cx, &mut own.connection.transport, octets),
-            Self::Shared(port) => port.send(cx, octets),
+            Self::Own(own, _) => own.outbox.send(cx, &mut own.connection.transport, octets),
+            Self::Shared(port) => {
+                port.send(octets);
+                Ok(())
+            }
         }
     }
 
     /// Ready when all requests are accepted.
     pub fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
-            Self::Own(own) => own.outbox.poll_flush(cx, &mut own.connection.transport),
+            Self::Own(own, _) => own.outbox.poll_flush(cx, &mut own.connection.transport),
             Self::Shared(port) => port.poll_flush(cx),
         }
     }
 
     fn held(&mut self) -> &mut Vec<u8> {
         match self {
-            Self::Own(own) => &mut own.connection.unread,
+            Self::Own(own, _) => &mut own.connection.unread,
             Self::Shared(port) => &mut port.held,
         }
     }
 
     fn streaming(&mut self) -> &mut usize {
         match self {
-            Self::Own(own) => &mut own.streaming,
+            Self::Own(own, _) => &mut own.streaming,
             Self::Shared(port) => &mut port.streaming,
         }
     }
@@ -216,7 +183,7 @@ impl Attachment {
     #[must_use]
     pub fn held_len(&self) -> usize {
         match self {
-            Self::Own(own) => own.connection.unread.len(),
+            Self::Own(own, _) => own.connection.unread.len(),
             Self::Shared(port) => port.held.len(),
         }
     }
@@ -231,7 +198,7 @@ impl Attachment {
     pub fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let (held, rest) = buffer.split_at_mut(self.held_len());
         let received = ready!(match self {
-            Self::Own(own) => own.connection.transport.poll_receive(cx, rest),
+            Self::Own(own, _) => own.connection.transport.poll_receive(cx, rest),
             Self::Shared(port) => port.poll_receive(cx, rest),
         })?;
         if received == 0 {
@@ -249,7 +216,7 @@ impl Attachment {
     #[must_use]
     pub fn is_mid_message(&self) -> bool {
         match self {
-            Self::Own(own) => own.streaming > 0,
+            Self::Own(own, _) => own.streaming > 0,
             Self::Shared(port) => port.streaming > 0,
         }
     }

@@ -17,6 +17,7 @@ use crate::clock::Tick;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{code, extended, oid, op, result};
+use crate::metrics::labels::PoolState;
 use crate::net::stream::Transport;
 
 /// Size limit of an answer that is read whole (to a bind or an extended operation). Search entries are streamed and
@@ -52,7 +53,9 @@ pub struct UpstreamConnection {
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
     idle_since: Tick,
-    lent: bool,
+    state: PoolState,
+    /// True if sharing has made the connection unnecessary, and no session has needed it since.
+    pub(super) is_surplus: bool,
     _permit: Permit,
 }
 
@@ -71,7 +74,8 @@ impl UpstreamConnection {
             hold: None,
             bound_as,
             idle_since: Tick::default(),
-            lent: true,
+            state: PoolState::Busy,
+            is_surplus: false,
             _permit: permit,
         }
     }
@@ -101,23 +105,23 @@ impl UpstreamConnection {
         self.bound_as = BoundAs::Unknown;
     }
 
+    /// Moves the connection to another state in the metrics.
+    pub(super) fn count_as(&mut self, state: PoolState) {
+        self.target.metrics.connections(self.state).dec();
+        self.target.metrics.connections(state).inc();
+        self.state = state;
+    }
+
     /// Marks the connection as idle.
     pub(crate) fn rest(&mut self, now: Tick) {
-        if self.lent {
-            self.target.metrics.busy.dec();
-            self.target.metrics.idle.inc();
-        }
-        self.lent = false;
+        self.count_as(PoolState::Idle);
         self.idle_since = now;
     }
 
     /// Marks the connection as lent.
     pub(crate) fn lend(&mut self) {
-        if !self.lent {
-            self.target.metrics.idle.dec();
-            self.target.metrics.busy.inc();
-        }
-        self.lent = true;
+        self.count_as(PoolState::Busy);
+        self.is_surplus = false;
     }
 
     #[must_use]
@@ -244,10 +248,6 @@ impl UpstreamConnection {
 
 impl Drop for UpstreamConnection {
     fn drop(&mut self) {
-        if self.lent {
-            self.target.metrics.busy.dec();
-        } else {
-            self.target.metrics.idle.dec();
-        }
+        self.target.metrics.connections(self.state).dec();
     }
 }

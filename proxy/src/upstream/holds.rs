@@ -27,7 +27,7 @@ pub struct HeldByClients {
 /// The kind of session that keeps a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keeper {
-    /// An anonymous session, which can return the connection between two operations.
+    /// A session that can return the connection between two operations: it is anonymous, or can share one.
     Stranger,
     /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions.
     Bind,
@@ -199,12 +199,12 @@ impl Inner {
 }
 
 impl Hold {
-    /// Counts the hold as that of a login, after the bind that took it succeeded.
-    pub fn pass_to_login(&mut self) {
+    /// Counts the hold as that of another kind of session.
+    pub fn pass_to(&mut self, keeper: Keeper) {
         let mut inner = self.holds.inner.lock();
         *inner.count(self.keeper) -= 1;
-        self.keeper = Keeper::Login;
-        inner.logins += 1;
+        self.keeper = keeper;
+        *inner.count(keeper) += 1;
     }
 }
 
@@ -274,7 +274,7 @@ mod tests {
         let holds = Holds::new(1);
         let mut hold = holds.try_take(Keeper::Stranger).unwrap();
         assert!(holds.some_can_be_returned());
-        hold.pass_to_login();
+        hold.pass_to(Keeper::Login);
         assert!(!holds.some_can_be_returned());
         drop(hold);
         assert!(holds.has_room());

@@ -2,7 +2,7 @@
 //!
 //! [`targets`] orders the upstreams. [`pool`] lends a connection or opens one ([`connect`]), within the limits of
 //! [`permits`] and [`holds`]. [`checker`] watches their [`health`]. A [`connection`] belongs to one worker; the state
-//! that workers share about an upstream is in [`target`]. A session uses a connection of its own or a [`shared`] one
+//! that workers share about an upstream is in [`target`]. A session uses a connection of its [`own`] or a [`shared`] one
 //! as an [`attachment`]. [`reader`] reads the state of accounts.
 
 pub(crate) mod access;
@@ -21,6 +21,7 @@ pub(crate) mod holds;
 pub(crate) mod idle_limit;
 pub(crate) mod inquiry;
 pub mod mark;
+pub(crate) mod own;
 pub(crate) mod own_identity;
 pub(crate) mod permits;
 pub(crate) mod pool;

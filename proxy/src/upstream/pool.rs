@@ -10,20 +10,17 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::affinity::NameHash;
-use super::attachment::{Attachment, OwnConnection};
 use super::check::{self, CheckError};
 use super::connect::{ConnectError, Dialer};
 use super::connection::UpstreamConnection;
 use super::diagnosis::diagnose;
 use super::holds::{HeldByClients, Hold, Keeper};
+use super::own::OwnConnection;
 use super::permits::{Grant, Handover, Permit};
-use super::shared::line::Limits;
-use super::shared::lines::{Entrance, Lines};
 use super::target::Target;
 use super::targets::Targets;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;
-use crate::config::SharingMode;
 use crate::metrics::Metrics;
 use crate::net::stream::Liveness;
 
@@ -65,6 +62,8 @@ impl Need {
 
 /// How long idle anonymous sessions may take to give their connections back.
 const RETURN_GRACE: Duration = Duration::from_millis(20);
+/// How long a connection that sharing has made unnecessary waits for the next login.
+const SURPLUS_IDLE: Duration = Duration::from_secs(1);
 
 /// Why no connection was lent. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -85,7 +84,7 @@ pub enum CheckoutError {
 pub enum Plea {
     /// Asks the other workers to close one idle connection to this upstream.
     ShedIdle(Arc<str>),
-    /// Asks the idle anonymous sessions of every worker to give their connections back.
+    /// Asks the idle sessions of every worker to give their connections back, if they are anonymous or can share one.
     ReturnIdle,
 }
 
@@ -93,13 +92,12 @@ pub enum Plea {
 pub struct Pool {
     worker: usize,
     dialer: Arc<Dialer>,
-    metrics: Arc<Metrics>,
+    pub(super) metrics: Arc<Metrics>,
     targets: RefCell<Arc<Targets>>,
     plead: Box<dyn Fn(Plea)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
-    shared: Lines<CheckoutError>,
 }
 
 impl Pool {
@@ -120,7 +118,6 @@ impl Pool {
             plead,
             idle: RefCell::default(),
             set_aside: RefCell::default(),
-            shared: Lines::default(),
         }
     }
 
@@ -129,11 +126,11 @@ impl Pool {
         *self.targets.borrow_mut() = targets;
     }
 
-    fn targets(&self) -> Arc<Targets> {
+    pub(super) fn targets(&self) -> Arc<Targets> {
         self.targets.borrow().clone()
     }
 
-    fn now(&self) -> Tick {
+    pub(super) fn now(&self) -> Tick {
         self.dialer.clock.now()
     }
 
@@ -144,10 +141,10 @@ impl Pool {
 
     /// Returns whether the strategy lets a session send this bind on the connection that it has.
     #[must_use]
-    pub fn is_right_server(&self, attached: &Attachment, bind: &Bind) -> bool {
+    pub fn is_right_server(&self, attached: &Target, bind: &Bind) -> bool {
         let Some(name) = self.need_of(bind).name() else { return true };
         // A reload may replace the target of the same server, but not its state.
-        self.targets().upstream_of(name).is_none_or(|target| Arc::ptr_eq(&target.state, &attached.target().state))
+        self.targets().upstream_of(name).is_none_or(|target| Arc::ptr_eq(&target.state, &attached.state))
     }
 
     /// Lends an idle or a new connection, within `connectTimeoutSeconds` in total.
@@ -159,39 +156,7 @@ impl Pool {
         self.find(need).await.map(OwnConnection::new)
     }
 
-    /// Returns a connection for an anonymous session that others may use at the same time.
-    pub async fn share(self: &Rc<Self>) -> Result<Attachment, CheckoutError> {
-        let targets = self.targets();
-        let sharing = &targets.policy.sharing;
-        if sharing.mode == SharingMode::Off {
-            return self.checkout(Need::Anonymous).await.map(Attachment::Own);
-        }
-        let most = sharing.connections as usize;
-        match self.shared.enter(most, |target| targets.takes_new_clients(target)).await? {
-            Entrance::Port(port) => Ok(Attachment::Shared(port)),
-            Entrance::Open(opening) => {
-                let connection = match self.find(Need::Anonymous).await {
-                    Ok(connection) => connection,
-                    Err(error) => {
-                        opening.fail(&error);
-                        return Err(error);
-                    }
-                };
-                let limits =
-                    Limits { requests: sharing.max_in_flight as usize, backlog: sharing.max_backlog_bytes as usize };
-                let (port, line) = opening.succeed(&connection.target, limits);
-                let pool = self.clone();
-                tokio::task::spawn_local(async move {
-                    if let Some(connection) = line.run(connection).await {
-                        pool.take_back(connection);
-                    }
-                });
-                Ok(Attachment::Shared(port))
-            }
-        }
-    }
-
-    async fn find(&self, need: Need) -> Result<UpstreamConnection, CheckoutError> {
+    pub(super) async fn find(&self, need: Need) -> Result<UpstreamConnection, CheckoutError> {
         let current = self.targets();
         let deadline = self.now().after(current.policy.connect_timeout_seconds.duration());
         let left = || self.now().until(deadline);
@@ -245,25 +210,39 @@ impl Pool {
         })
     }
 
-    /// Lets the session that has bound on a connection keep it.
-    ///
-    /// # Errors
-    /// The connection must be given back, because the next bind may need it.
-    pub async fn keep(&self, OwnConnection { connection, .. }: &mut OwnConnection) -> Result<(), HeldByClients> {
+    /// Lets the session that has bound on a connection keep it. Returns false if the next bind may need the connection.
+    pub(super) async fn keep(&self, OwnConnection { connection, .. }: &mut OwnConnection, keeper: Keeper) -> bool {
         if connection.hold.is_none() {
             let target = connection.target.clone();
             connection.hold = self.hold_soon(&target, Keeper::Login).await;
         }
-        match &mut connection.hold {
-            Some(hold) => {
-                hold.pass_to_login();
-                Ok(())
+        connection.hold.as_mut().map(|hold| hold.pass_to(keeper)).is_some()
+    }
+
+    /// Takes a connection from a session that may not keep it.
+    pub(super) fn take_away(&self, own: OwnConnection) -> HeldByClients {
+        let held = HeldByClients { upstream: own.target().name.clone() };
+        self.refused(own.target());
+        self.give_back(own);
+        held
+    }
+
+    /// Takes back a connection that sharing has made unnecessary. Unless a session needs it soon, it is closed, down to
+    /// `spare` idle connections to its server.
+    pub(super) fn take_back_surplus(self: &Rc<Self>, mut connection: UpstreamConnection, spare: usize) {
+        connection.is_surplus = true;
+        self.take_back(connection);
+        let pool = self.clone();
+        tokio::task::spawn_local(async move {
+            tokio::time::sleep(SURPLUS_IDLE).await;
+            let now = pool.now();
+            let is_due = |idle: &mut UpstreamConnection| idle.is_surplus && idle.idle_for(now) >= SURPLUS_IDLE;
+            let mut closing = Vec::new();
+            for idle in pool.idle.borrow_mut().values_mut() {
+                let excess = idle.len().saturating_sub(spare);
+                closing.extend(idle.extract_if(.., is_due).take(excess));
             }
-            None => {
-                self.refused(&connection.target);
-                Err(HeldByClients { upstream: connection.target.name.clone() })
-            }
-        }
+        });
     }
 
     /// Takes a connection back, and closes it if it cannot be lent again.

@@ -28,6 +28,7 @@ use crate::metrics::Metrics;
 use crate::status::{Heartbeat, Status};
 use crate::upstream::connect::Dialer;
 use crate::upstream::pool::{Plea, Pool};
+use crate::upstream::shared::groups::Groups;
 
 /// Size of the read buffer in octets. It also limits how much of an answer one pass forwards.
 pub const READ_BYTES: usize = 64 * 1024;
@@ -68,7 +69,7 @@ pub enum Order {
     UseSettings(Arc<Settings>),
     /// Close one idle connection to this upstream.
     ShedIdle(Arc<str>),
-    /// Make idle anonymous sessions give their upstream connections back, because other sessions wait for one.
+    /// Make idle sessions give their upstream connections back if they can, because other sessions wait for one.
     ReturnIdle,
     /// Close the listeners; connected clients are still served.
     StopAccepting,
@@ -115,6 +116,7 @@ pub struct Worker {
     pub id: usize,
     pub shared: Arc<Shared>,
     pub pool: Rc<Pool>,
+    pub groups: Groups,
     pub sessions: Rc<SessionTable>,
     /// Hashes of the names that this worker saw most recently.
     pub name_memo: RefCell<NameMemo>,
@@ -151,9 +153,11 @@ impl Worker {
             }
         };
         let (dialer, metrics) = (shared.dialer.clone(), shared.metrics.clone());
+        let pool = Rc::new(Pool::new(id, dialer, metrics, settings.targets.clone(), Box::new(plead)));
         Rc::new(Self {
             id,
-            pool: Rc::new(Pool::new(id, dialer, metrics, settings.targets.clone(), Box::new(plead))),
+            groups: Groups::new(pool.clone(), shared.workers.get().map_or(1, Vec::len)),
+            pool,
             shared,
             sessions,
             name_memo: RefCell::default(),
@@ -206,6 +210,7 @@ impl Worker {
         match order {
             Order::UseSettings(settings) => {
                 self.pool.use_targets(settings.targets.clone());
+                self.groups.sweep();
                 *self.settings.borrow_mut() = settings;
             }
             Order::ShedIdle(upstream) => self.pool.shed(&upstream),
@@ -229,6 +234,7 @@ impl Worker {
         let now = self.now();
         self.heartbeat.beat(now);
         self.pool.sweep();
+        self.groups.sweep();
         self.sessions.sweep(now, &self.with_settings(|settings| settings.time_limits(self.is_draining())));
     }
 

@@ -35,7 +35,7 @@ pub struct TimeLimits {
 /// An instruction to a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Give the upstream connection back.
+    /// Give the upstream connection back, or share it.
     Detach,
     /// Close, because the client sent nothing for too long.
     CloseIdle,
@@ -58,9 +58,10 @@ pub enum Command {
 pub enum Phase {
     /// No request is outstanding. The session has no upstream connection, or one that is bound to an identity.
     Idle,
-    /// No request is outstanding, and the session holds an anonymous upstream connection.
+    /// No request is outstanding, and the session holds an upstream connection that it can do without: it is
+    /// anonymous, or can share one.
     IdleAttached,
-    /// Like `IdleAttached`, in the middle of a paged search.
+    /// An anonymous session between two pages of a search.
     Paging,
     /// Waits for the client's next step in a SASL exchange.
     Exchanging,
@@ -205,7 +206,7 @@ impl SessionTable {
         });
     }
 
-    /// Makes every idle anonymous session give its upstream connection back.
+    /// Makes every idle session give its upstream connection back, if it can do without.
     pub fn return_idle(&self) {
         for session in self.sessions.borrow().values().filter_map(Weak::upgrade) {
             if session.phase.get() == Phase::IdleAttached && session.command.get().is_none() {

@@ -12,6 +12,6 @@ spec:
     maxConnectionsPerPod: 256
     reservedForBinds: 32
     idleTimeoutSeconds: 60
-    sharing: {mode: Anonymous, connections: 2, maxInFlight: 32, maxBacklogBytes: 1048576}
+    sharing: {mode: SameCredentials, connectionsPerIdentity: 2, afterMilliseconds: 2000, maxInFlight: 32, maxBacklogBytes: 1048576}
     tellClientAddress: Auto
     healthCheck: {enabled: true, intervalSeconds: 10, failureThreshold: 2, successThreshold: 1}

@@ -211,7 +211,7 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         max_connections_per_pod,
         reserved_for_binds,
         idle_timeout_seconds,
-        sharing: crd::Sharing { mode, connections, max_in_flight, max_backlog_bytes },
+        sharing: crd::Sharing { mode, connections_per_identity, after_milliseconds, max_in_flight, max_backlog_bytes },
         tell_client_address,
         health_check,
     } = from;
@@ -225,7 +225,8 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         idle_timeout_seconds: seconds(*idle_timeout_seconds)?,
         sharing: config::Sharing {
             mode: *mode,
-            connections: u32::try_from(*connections)?,
+            connections: u32::try_from(*connections_per_identity)?,
+            after_milliseconds: u32::try_from(*after_milliseconds)?,
             max_in_flight: u32::try_from(*max_in_flight)?,
             max_backlog_bytes: u32::try_from(*max_backlog_bytes)?,
         },

@@ -14,7 +14,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         max_connections: upstream_connections,
         reserved_for_binds: _,
         idle_timeout_seconds: upstream_idle,
-        sharing: Sharing { mode: _, connections: shared, max_in_flight, max_backlog_bytes },
+        sharing: Sharing { mode: _, connections: shared, after_milliseconds, max_in_flight: _, max_backlog_bytes },
         tell_client_address: _,
         health_check: HealthCheck { enabled: _, interval_seconds, failure_threshold, success_threshold },
     } = &config.upstream_policy;
@@ -51,8 +51,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         ("upstreamPolicy.maxConnections", *upstream_connections, 1, 1_000_000),
         ("upstreamPolicy.idleTimeoutSeconds", upstream_idle.0, 1, YEAR),
         ("upstreamPolicy.sharing.connections", *shared, 1, 1_000),
-        // OpenLDAP closes a connection with more than 100 waiting requests.
-        ("upstreamPolicy.sharing.maxInFlight", *max_in_flight, 1, 90),
+        ("upstreamPolicy.sharing.afterMilliseconds", *after_milliseconds, 0, HOUR * 1_000),
         ("upstreamPolicy.sharing.maxBacklogBytes", *max_backlog_bytes, 1 << 16, 1 << 30),
         ("upstreamPolicy.healthCheck.intervalSeconds", interval_seconds.0, 1, HOUR),
         ("upstreamPolicy.healthCheck.failureThreshold", *failure_threshold, 1, 1_000),

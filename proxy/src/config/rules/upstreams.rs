@@ -6,7 +6,7 @@ use super::name;
 use super::servers::{Kind, Server};
 use crate::config::problem::Report;
 use crate::config::tree::quoted;
-use crate::config::{Config, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
+use crate::config::{Config, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
 
 pub(super) fn check(config: &Config, report: &mut Report) {
     let only_relays = !config.listeners.is_empty() && config.listeners.iter().all(|listener| listener.relay.is_some());
@@ -37,6 +37,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         }
     }
     reserve(&config.upstream_policy, report);
+    sharing(config, report);
     if config.upstream_policy.strategy == Strategy::Affinity {
         affinity(&config.upstreams, report);
     }
@@ -69,6 +70,29 @@ fn reserve(policy: &UpstreamPolicy, report: &mut Report) {
             &["upstreamPolicy.maxConnections"],
             format!("{reserved} leaves no connection for clients that stay connected"),
             format!("write less than maxConnections ({max})"),
+        );
+    }
+}
+
+fn sharing(config: &Config, report: &mut Report) {
+    let sharing = &config.upstream_policy.sharing;
+    if !(1..=90).contains(&sharing.max_in_flight) {
+        report.problem(
+            "upstreamPolicy.sharing.maxInFlight",
+            &[],
+            format!("{} is out of range", sharing.max_in_flight),
+            "write 1 to 90, because OpenLDAP closes a connection with more than 100 waiting requests",
+        );
+    }
+    if sharing.mode == Some(SharingMode::SameCredentials)
+        && config.cache.request_password_policy == RequestPasswordPolicy::Never
+    {
+        report.problem(
+            "upstreamPolicy.sharing.mode",
+            &["cache.requestPasswordPolicy"],
+            "SameCredentials needs cache.requestPasswordPolicy Auto or Always, or users who must change their password \
+             could not be told apart",
+            "or write Anonymous",
         );
     }
 }

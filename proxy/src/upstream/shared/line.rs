@@ -1,282 +1,308 @@
-//! One shared connection.
+//! One shared connection. It writes the requests of all sessions together, once in each turn of the event loop, and never
+//! waits for a client.
 
-use std::cell::RefCell;
-use std::collections::{HashMap, VecDeque};
-use std::future::poll_fn;
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::io;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
-use crate::codec::frame;
-use crate::codec::multiplex::{Multiplexer, Receiver};
+use super::seat::{Seat, Serial};
+use crate::clock::Tick;
+use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
+use crate::codec::{frame, op};
+use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::holds::Hold;
 use crate::upstream::target::Target;
 
-const READ_BYTES: usize = 64 * 1024;
 /// After this many octets of answers, the sessions get their turn.
-const TURN_BYTES: usize = 256 * 1024;
+pub(super) const TURN_BYTES: usize = 64 * 1024;
 
-/// The number of a session on its line.
-pub(super) type PortId = u64;
-
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// The most unanswered requests. OpenLDAP closes a connection with more than 100 waiting ones.
-    pub requests: usize,
-    /// The most octets of answers that the sessions have not read yet. Above it, the slowest one is cut off.
-    pub backlog: usize,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Serving,
+    /// Finishes its answers, and then goes to a session that needs a connection of its own.
+    Claimed,
+    /// Finishes its answers, and then goes back to the pool.
+    Retiring,
+    Ended,
 }
 
-pub struct Line {
+/// The right to run paged searches on a line. slapd remembers only one for each connection.
+pub(super) enum PagingPlace {
+    Free,
+    /// With the time of the last page.
+    Taken(Rc<Seat>, Tick),
+    /// Free as soon as the directory has dropped the abandoned requests. A late page would replace the next cookie.
+    Left,
+}
+
+pub(super) struct Line {
+    pub(super) bound: Serial,
     pub(super) target: Arc<Target>,
-    /// The value of `TargetState::loops_found` when the connection was opened.
-    loops_found: u64,
-    pub(super) state: RefCell<State>,
+    pub(super) role: Cell<Role>,
+    /// False if the server should get no more requests from the group.
+    pub(super) is_wanted: Cell<bool>,
+    pub(super) paging: RefCell<PagingPlace>,
+    /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
+    /// turn choose the same line.
+    pub(super) load: Cell<usize>,
+    /// `None` when the line has ended.
+    open: RefCell<Option<Box<Open>>>,
 }
 
-pub(super) struct State {
-    limits: Limits,
-    multiplexer: Multiplexer<PortId>,
-    inboxes: HashMap<PortId, Inbox>,
-    last_port: PortId,
+struct Open {
+    connection: UpstreamConnection,
+    outbox: Outbox,
+    multiplexer: Multiplexer<Rc<Seat>>,
+    max_in_flight: usize,
     /// Requests for the next write.
     requests: Vec<u8>,
-    /// The octets in all inboxes.
-    backlog: usize,
+    /// The sessions whose requests wait for room, in the order of their turns.
+    queue: VecDeque<Rc<Seat>>,
+    /// `None` if something was written since the last sweep.
+    idle_since: Option<Tick>,
     task: Option<Waker>,
-    /// Sessions that wait until the directory has answered other requests.
-    waiting_to_send: Vec<Waker>,
-    /// Set when the connection has ended.
-    end: Option<io::ErrorKind>,
-}
-
-/// The answers that a session has not read yet.
-#[derive(Default)]
-struct Inbox {
-    answers: VecDeque<u8>,
-    reader: Option<Waker>,
-    is_cut_off: bool,
-}
-
-impl Inbox {
-    fn wake(&mut self) {
-        if let Some(reader) = self.reader.take() {
-            reader.wake();
-        }
-    }
 }
 
 impl Line {
-    pub(super) fn new(target: Arc<Target>, limits: Limits) -> Rc<Self> {
+    pub(super) fn new(bound: Serial, mut connection: UpstreamConnection, max_in_flight: usize) -> Rc<Self> {
+        connection.count_as(PoolState::Shared);
         Rc::new(Self {
-            loops_found: target.state.loops_found(),
-            target,
-            state: RefCell::new(State {
-                limits,
+            bound,
+            target: connection.target.clone(),
+            role: Cell::new(Role::Serving),
+            is_wanted: Cell::new(true),
+            paging: RefCell::new(PagingPlace::Free),
+            load: Cell::new(0),
+            open: RefCell::new(Some(Box::new(Open {
+                connection,
+                outbox: Outbox::default(),
                 multiplexer: Multiplexer::default(),
-                inboxes: HashMap::new(),
-                last_port: 0,
+                max_in_flight,
                 requests: Vec::new(),
-                backlog: 0,
+                queue: VecDeque::new(),
+                idle_since: None,
                 task: None,
-                waiting_to_send: Vec::new(),
-                end: None,
-            }),
+            }))),
         })
     }
 
-    /// Returns whether more sessions may use the connection.
-    pub(super) fn is_open(&self) -> bool {
-        let state = self.state.borrow();
-        state.end.is_none() && !state.multiplexer.is_spent() && self.loops_found == self.target.state.loops_found()
+    fn if_open<T>(&self, act: impl FnOnce(&mut Open) -> T) -> Option<T> {
+        self.open.borrow_mut().as_deref_mut().map(act)
     }
 
-    /// Returns the number of unanswered requests.
-    pub(super) fn outstanding(&self) -> usize {
-        self.state.borrow().multiplexer.outstanding()
+    pub(super) fn is_serving(&self) -> bool {
+        self.role.get() == Role::Serving
     }
 
-    /// Admits a session.
-    pub(super) fn admit(&self) -> PortId {
-        let mut state = self.state.borrow_mut();
-        state.last_port += 1;
-        let id = state.last_port;
-        state.inboxes.insert(id, Inbox::default());
-        id
+    /// Returns whether the line leads to this server. A reload may replace the target of a server, but not its state.
+    pub(super) fn leads_to(&self, server: &Target) -> bool {
+        Arc::ptr_eq(&self.target.state, &server.state)
     }
 
-    /// Carries requests and answers until the last session has left, and returns the connection if it can be lent again.
-    pub async fn run(self: Rc<Self>, mut connection: UpstreamConnection) -> Option<UpstreamConnection> {
-        let mut outbox = Outbox::default();
-        let mut buffer = vec![0; READ_BYTES].into_boxed_slice();
-        let result = poll_fn(|cx| self.poll(cx, &mut connection, &mut outbox, &mut buffer)).await;
-        let mut state = self.state.borrow_mut();
-        match result {
-            Ok(()) => {
-                state.end = Some(io::ErrorKind::NotConnected);
-                let is_clean = outbox.is_empty() && !state.multiplexer.expects_strays();
-                (is_clean && connection.is_reusable()).then_some(connection)
+    pub(super) fn is_paged_by(&self, seat: &Seat) -> bool {
+        matches!(&*self.paging.borrow(), PagingPlace::Taken(holder, _) if **holder == *seat)
+    }
+
+    /// Returns whether a session would notice if the line ended.
+    pub(super) fn is_used(&self) -> bool {
+        matches!(*self.paging.borrow(), PagingPlace::Taken(..))
+            || self.if_open(|open| open.multiplexer.has_clients() || !open.queue.is_empty()) == Some(true)
+    }
+
+    pub(super) fn is_abandoning(&self) -> bool {
+        self.if_open(|open| open.multiplexer.is_abandoning()) == Some(true)
+    }
+
+    /// Returns whether late answers to abandoned requests may arrive, at any time.
+    pub(super) fn expects_strays(&self) -> bool {
+        self.if_open(|open| open.multiplexer.expects_strays()) != Some(false)
+    }
+
+    /// Returns whether nothing is on its way in either direction.
+    pub(super) fn is_clean(&self) -> bool {
+        let is_clean = |open: &mut Open| {
+            open.multiplexer.is_clean()
+                && open.requests.is_empty()
+                && open.outbox.is_empty()
+                && open.connection.is_reusable()
+        };
+        self.if_open(is_clean) == Some(true)
+    }
+
+    pub(super) fn take_hold(&self) -> Option<Hold> {
+        self.if_open(|open| open.connection.hold.take()).flatten()
+    }
+
+    /// Sends whole requests. Those for which there is no room wait in the seat.
+    pub(super) fn send(&self, seat: &Rc<Seat>, requests: &[u8]) {
+        let sent = self.if_open(|open| {
+            let mut waiting = seat.waiting.borrow_mut();
+            let taken = if waiting.is_empty() { open.take(seat, requests, usize::MAX) } else { 0 };
+            if taken < requests.len() {
+                if waiting.is_empty() {
+                    open.queue.push_back(seat.clone());
+                }
+                waiting.extend_from_slice(&requests[taken..]);
             }
-            Err(error) => {
-                tracing::debug!(upstream = %self.target.name, %error, "shared connection lost");
-                state.end = Some(error.kind());
-                state.inboxes.values_mut().for_each(Inbox::wake);
-                state.waiting_to_send.drain(..).for_each(Waker::wake);
-                None
+            if !open.has_room() {
+                self.load.set(open.load());
             }
+            open.wake();
+        });
+        if sent.is_none() {
+            seat.lose();
         }
     }
 
-    fn poll(
+    /// Abandons the requests of a session.
+    pub(super) fn leave(&self, seat: &Rc<Seat>) {
+        if seat.is_busy() {
+            seat.waiting.take();
+            seat.in_flight.set(0);
+            self.if_open(|open| {
+                open.queue.retain(|other| other != seat);
+                open.multiplexer.leave(seat);
+                open.wake();
+            });
+        }
+    }
+
+    /// Applies a changed limit, and keeps the directory from closing an idle connection: without the password, the proxy
+    /// could not replace it.
+    pub(super) fn sweep(&self, now: Tick, max_in_flight: usize, max_idle: Duration) {
+        self.if_open(|open| {
+            open.max_in_flight = max_in_flight;
+            // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
+            let idle = now.since(*open.idle_since.get_or_insert(now)) + Duration::from_secs(2);
+            if idle >= self.target.state.keep_idle(max_idle) && open.multiplexer.outstanding() == 0 {
+                open.multiplexer.ping(&mut open.requests);
+            }
+            open.wake();
+        });
+    }
+
+    /// Ends the line, and returns the connection if it can be used again.
+    pub(super) fn end(&self) -> Option<UpstreamConnection> {
+        let is_clean = self.is_clean();
+        self.role.set(Role::Ended);
+        self.paging.replace(PagingPlace::Free);
+        let mut open = self.open.take()?;
+        open.wake();
+        open.multiplexer.clients().chain(&open.queue).for_each(|seat| seat.lose());
+        open.connection.count_as(PoolState::Busy);
+        is_clean.then_some(open.connection)
+    }
+
+    /// Moves requests and answers until the line ends. `notify` gets unsolicited notifications.
+    pub(super) fn poll(
         &self,
         cx: &mut Context<'_>,
-        connection: &mut UpstreamConnection,
-        outbox: &mut Outbox,
         buffer: &mut [u8],
+        notify: impl Fn(&Piece<'_>),
     ) -> Poll<io::Result<()>> {
-        let mut state = self.state.borrow_mut();
+        let mut open = self.open.borrow_mut();
+        let Some(open) = open.as_deref_mut() else { return Poll::Ready(Ok(())) };
         let mut received = 0;
-        loop {
-            if outbox.poll_flush(cx, &mut connection.transport)?.is_ready() {
-                let requests = std::mem::take(&mut state.requests);
-                outbox.send(cx, &mut connection.transport, &requests)?;
-            }
+        while let Poll::Ready(more) = open.poll_read(cx, buffer, &notify)? {
+            received += more;
             if received >= TURN_BYTES {
-                cx.waker().wake_by_ref();
+                let _ = pin!(tokio::task::yield_now()).poll(cx);
                 break;
             }
-            let held = connection.unread.len();
-            buffer[..held].copy_from_slice(&connection.unread);
-            match connection.transport.poll_receive(cx, &mut buffer[held..]) {
-                Poll::Ready(Ok(0)) => return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into())),
-                Poll::Ready(Ok(more)) => {
-                    let octets = &buffer[..held + more];
-                    let taken = state.distribute(octets)?;
-                    connection.unread.clear();
-                    connection.unread.extend_from_slice(&octets[taken..]);
-                    received += more;
-                }
-                Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
-                Poll::Pending => break,
-            }
         }
-        if state.inboxes.is_empty() {
-            return Poll::Ready(Ok(()));
-        }
-        state.task = Some(cx.waker().clone());
+        open.write(cx)?;
+        self.load.set(open.load());
+        open.task.get_or_insert_with(|| cx.waker().clone());
         Poll::Pending
     }
 }
 
-impl State {
-    /// Takes the requests of a session, as long as the limit allows, and returns how many octets were taken.
-    pub(super) fn take_requests(&mut self, port: PortId, octets: &[u8]) -> usize {
-        let mut at = 0;
-        while at < octets.len() && self.multiplexer.outstanding() < self.limits.requests {
-            // The session has checked that these are whole requests.
-            let Ok(Some(peek)) = frame::peek(&octets[at..], usize::MAX) else { return octets.len() };
-            let request = &octets[at..at + peek.total];
-            self.multiplexer.request(port, request, &peek, &mut self.requests);
-            at += peek.total;
-        }
-        if at > 0 {
-            self.wake_task();
-        }
-        at
+impl Open {
+    fn has_room(&self) -> bool {
+        self.multiplexer.outstanding() < self.max_in_flight
     }
 
-    pub(super) fn wait_to_send(&mut self, cx: &Context<'_>) {
-        self.waiting_to_send.push(cx.waker().clone());
+    fn load(&self) -> usize {
+        self.multiplexer.outstanding() + self.queue.len()
     }
 
-    /// The error for sessions after the connection has ended.
-    pub(super) fn lost(&self) -> Option<io::Error> {
-        self.end.map(io::Error::from)
-    }
-
-    pub(super) fn poll_receive(
-        &mut self,
-        port: PortId,
-        cx: &Context<'_>,
-        buffer: &mut [u8],
-    ) -> Poll<io::Result<usize>> {
-        let lost = self.lost();
-        let Some(inbox) = self.inboxes.get_mut(&port) else {
-            return Poll::Ready(Err(io::ErrorKind::NotConnected.into()));
-        };
-        if inbox.is_cut_off {
-            let error = io::Error::new(io::ErrorKind::StorageFull, "the client does not read its answers");
-            return Poll::Ready(Err(error));
-        }
-        if !inbox.answers.is_empty() {
-            let received = io::Read::read(&mut inbox.answers, buffer)?;
-            self.backlog -= received;
-            if inbox.answers.is_empty() {
-                // An idle session owns no buffer.
-                inbox.answers = VecDeque::new();
-            }
-            return Poll::Ready(Ok(received));
-        }
-        if let Some(lost) = lost {
-            return Poll::Ready(Err(lost));
-        }
-        inbox.reader = Some(cx.waker().clone());
-        Poll::Pending
-    }
-
-    pub(super) fn leave(&mut self, port: PortId) {
-        if let Some(inbox) = self.inboxes.remove(&port) {
-            self.backlog -= inbox.answers.len();
-        }
-        self.multiplexer.leave(port, &mut self.requests);
-        self.wake_task();
-        self.wake_senders();
-    }
-
-    fn distribute(&mut self, octets: &[u8]) -> io::Result<usize> {
-        let before = self.multiplexer.outstanding();
-        let Self { multiplexer, inboxes, backlog, .. } = self;
-        let mut put = |inbox: &mut Inbox, piece: &[u8]| {
-            inbox.answers.extend(piece);
-            *backlog += piece.len();
-            inbox.wake();
-        };
-        let taken = multiplexer.answers(octets, |receiver, piece| match receiver {
-            Receiver::One(port) => {
-                if let Some(inbox) = inboxes.get_mut(&port) {
-                    put(inbox, piece);
-                }
-            }
-            Receiver::All => inboxes.values_mut().for_each(|inbox| put(inbox, piece)),
-        });
-        let taken = taken.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        while self.backlog > self.limits.backlog {
-            self.cut_off_slowest();
-        }
-        if self.multiplexer.outstanding() < before {
-            self.wake_senders();
-        }
-        Ok(taken)
-    }
-
-    fn cut_off_slowest(&mut self) {
-        let Some((&port, inbox)) = self.inboxes.iter_mut().max_by_key(|(_, inbox)| inbox.answers.len()) else { return };
-        self.backlog -= inbox.answers.len();
-        inbox.answers = VecDeque::new();
-        inbox.is_cut_off = true;
-        inbox.wake();
-        self.multiplexer.leave(port, &mut self.requests);
-    }
-
-    fn wake_task(&mut self) {
+    fn wake(&mut self) {
         if let Some(task) = self.task.take() {
             task.wake();
         }
     }
 
-    fn wake_senders(&mut self) {
-        self.waiting_to_send.drain(..).for_each(Waker::wake);
+    /// Takes up to `most` requests for the next write while there is room, and returns the number of their octets.
+    fn take(&mut self, seat: &Rc<Seat>, octets: &[u8], most: usize) -> usize {
+        let mut at = 0;
+        for _ in 0..most {
+            // The session has checked that these are whole requests.
+            let Ok(Some(peek)) = frame::peek(&octets[at..], usize::MAX) else { return octets.len() };
+            let request = &octets[at..at + peek.total];
+            if peek.op == op::ABANDON_REQUEST {
+                let abandoned = self.multiplexer.abandon(seat, request, &peek);
+                seat.in_flight.set(seat.in_flight.get() - usize::from(abandoned));
+            } else if self.has_room() {
+                self.multiplexer.request(seat.clone(), request, &peek, &mut self.requests);
+                seat.in_flight.set(seat.in_flight.get() + 1);
+            } else {
+                break;
+            }
+            at += peek.total;
+        }
+        at
+    }
+
+    fn write(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        // One request of each session in turn, so that a client with many does not delay the others.
+        while self.has_room()
+            && let Some(seat) = self.queue.pop_front()
+        {
+            let mut waiting = seat.waiting.take();
+            let taken = self.take(&seat, &waiting, 1);
+            if taken == waiting.len() {
+                seat.wake();
+            } else {
+                waiting.drain(..taken);
+                seat.waiting.replace(waiting);
+                self.queue.push_back(seat);
+            }
+        }
+        self.multiplexer.send_abandons(&mut self.requests);
+        if self.outbox.poll_flush(cx, &mut self.connection.transport)?.is_ready() && !self.requests.is_empty() {
+            self.outbox.send(cx, &mut self.connection.transport, &self.requests)?;
+            self.idle_since = None;
+            self.requests.clear();
+            self.requests.shrink_to(TURN_BYTES / 4);
+        }
+        Ok(())
+    }
+
+    fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+        notify: &impl Fn(&Piece<'_>),
+    ) -> Poll<io::Result<usize>> {
+        let held = self.connection.unread.len();
+        let received = ready!(self.connection.transport.poll_receive(cx, &mut buffer[held..]))?;
+        if received == 0 {
+            return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
+        }
+        buffer[..held].copy_from_slice(&self.connection.unread);
+        let octets = &buffer[..held + received];
+        let taken = self.multiplexer.answers(octets, |receiver, piece| match receiver {
+            Receiver::One(seat) => seat.deliver(piece),
+            Receiver::All => notify(piece),
+        });
+        self.connection.unread = octets[taken.map_err(io::Error::other)?..].to_vec();
+        Poll::Ready(Ok(received))
     }
 }

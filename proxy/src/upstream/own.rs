@@ -1,0 +1,87 @@
+//! A connection that one session has for itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::connection::{ExchangeError, UpstreamConnection};
+use super::holds::Keeper;
+use super::reader::{ReadError, Reader};
+use super::target::Target;
+use crate::account::AccountState;
+use crate::codec::bind::Bind;
+use crate::codec::frame::Peek;
+use crate::net::outbox::Outbox;
+use crate::net::stream::Transport;
+
+/// An upstream connection in the hands of one session.
+pub struct OwnConnection {
+    pub(super) connection: UpstreamConnection,
+    pub(super) outbox: Outbox,
+    /// Octets still to come of the message that is being passed on.
+    pub(super) streaming: usize,
+    pub(super) expects_strays: bool,
+}
+
+impl OwnConnection {
+    #[must_use]
+    pub fn new(connection: UpstreamConnection) -> Self {
+        Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false }
+    }
+
+    /// Returns the connection if another session may use it.
+    pub(super) fn release(self) -> Option<UpstreamConnection> {
+        self.is_reusable().then_some(self.connection)
+    }
+
+    #[must_use]
+    pub fn target(&self) -> &Arc<Target> {
+        &self.connection.target
+    }
+
+    /// Returns whether nothing of this session is left on the connection.
+    #[must_use]
+    pub fn is_reusable(&self) -> bool {
+        self.streaming == 0 && self.outbox.is_empty() && self.connection.is_reusable()
+    }
+
+    /// Counts the connection of a login among those that do not come back when other sessions wait.
+    pub(super) fn keep_for_good(&mut self) {
+        if !self.connection.is_anonymous()
+            && let Some(hold) = &mut self.connection.hold
+        {
+            hold.pass_to(Keeper::Login);
+        }
+    }
+
+    /// Sends a bind and waits for its answer.
+    ///
+    /// # Errors
+    /// The directory may have counted the bind. The connection cannot be used any more.
+    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.connection.bind(bind, limit).await
+    }
+
+    /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:
+    /// a bind must follow, or the connection must be given back.
+    ///
+    /// # Errors
+    /// After [`ReadError::Exchange`] the connection cannot be used any more.
+    pub async fn read_account(
+        &mut self,
+        reader: &Reader,
+        name: &[u8],
+        limit: Duration,
+    ) -> Result<AccountState, ReadError> {
+        reader.read(&mut self.connection, name, limit).await
+    }
+
+    /// Returns the stream, for octets that are not LDAP messages.
+    pub fn transport(&mut self) -> &mut Transport {
+        &mut self.connection.transport
+    }
+
+    /// Returns the octets that were held back, and holds them no longer.
+    pub fn take_held(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.connection.unread)
+    }
+}

@@ -1,0 +1,75 @@
+//! Opens the connections of the anonymous group, one at a time.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::{Group, Kind};
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::shared::line::Line;
+
+/// Pause after a further connection could not be opened.
+const RETRY: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Opening {
+    /// Gets the error of the session that opens the first connection. It is closed while none does.
+    first: RefCell<Option<watch::Receiver<Option<CheckoutError>>>>,
+    is_growing: Cell<bool>,
+}
+
+impl Group {
+    pub(super) fn most_anonymous_lines(&self) -> usize {
+        let targets = self.resources.pool.targets();
+        self.resources.limits.get().connections
+            * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
+    }
+
+    /// Returns a line, and opens one if there is none. The inner error is a connection to a server that only helps out:
+    /// it serves one session.
+    pub(in crate::upstream::shared) async fn anonymous_line(
+        self: &Rc<Self>,
+    ) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
+        let is_good = |line: &&Rc<Line>| line.is_serving() && line.is_wanted.get() && line.target.state.is_up();
+        let good = || self.lines.borrow().iter().find(is_good).cloned();
+        let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
+        if good().is_none()
+            && let Some(mut other) = other
+            && let Ok(failed) = other.wait_for(Option::is_some).await
+            && let Some(error) = &*failed
+        {
+            return Err(error.clone());
+        }
+        if let Some(line) = good() {
+            return Ok(Ok(line));
+        }
+        let (failed, waiting) = watch::channel(None);
+        self.opening.first.replace(Some(waiting));
+        self.open().await.inspect_err(|error| drop(failed.send_replace(Some(error.clone()))))
+    }
+
+    async fn open(self: &Rc<Self>) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
+        let connection = self.resources.pool.find(Need::Anonymous).await?;
+        let is_wanted = self.wants(&connection.target);
+        Ok(if is_wanted { Ok(self.add_line(self.resources.next_serial(), connection)) } else { Err(connection) })
+    }
+
+    /// Opens a further connection in the background if even the best line has requests in flight.
+    pub(in crate::upstream::shared) fn grow(self: &Rc<Self>, best: &Line) {
+        if self.kind != Kind::Anonymous || best.load.get() == 0 || self.opening.is_growing.replace(true) {
+            return;
+        }
+        let most = self.most_anonymous_lines().min(self.seats.borrow().len());
+        let may_grow = self.lines.borrow().len() < most && best.target.state.holds.has_room();
+        let group = self.clone();
+        tokio::task::spawn_local(async move {
+            if !(may_grow && matches!(group.open().await, Ok(Ok(_)))) {
+                tokio::time::sleep(RETRY).await;
+            }
+            group.opening.is_growing.set(false);
+        });
+    }
+}

@@ -1,0 +1,112 @@
+//! The groups of one worker, by identity.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::{Rc, Weak};
+
+use rand::RngExt as _;
+use zeroize::Zeroizing;
+
+use super::group::{Group, Kind, Limits, Resources};
+use super::member::Member;
+use super::port::Port;
+use super::seat::Serial;
+use crate::codec::bind::Bind;
+use crate::config::SharingMode;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::holds::{HeldByClients, Keeper};
+use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::{CheckoutError, Need, Pool};
+
+pub struct Groups {
+    resources: Rc<Resources>,
+    workers: usize,
+    anonymous: Rc<Group>,
+    /// By the keyed hash of name and password as they were sent. The name alone is not enough: a session with an old
+    /// password would live on with the new one.
+    logged_in: RefCell<HashMap<blake3::Hash, Weak<Group>>>,
+    /// Random, and used for nothing else.
+    key: Zeroizing<[u8; 32]>,
+}
+
+impl Groups {
+    /// `workers` is the number of workers among which `sharing.connections` is divided.
+    #[must_use]
+    pub fn new(pool: Rc<Pool>, workers: usize) -> Self {
+        let limits = Limits::of(&pool.targets(), workers);
+        let resources = Resources::new(pool, limits);
+        let anonymous = Group::new(Kind::Anonymous, resources.clone());
+        Self { resources, workers, anonymous, logged_in: RefCell::default(), key: Zeroizing::new(rand::rng().random()) }
+    }
+
+    /// Returns the number of a bind. It must be drawn before the bind is sent, because answers arrive in any order.
+    #[must_use]
+    pub fn next_serial(&self) -> Serial {
+        self.resources.next_serial()
+    }
+
+    /// Makes a session a member of its group, after the directory has accepted `bind` without restrictions.
+    #[must_use]
+    pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Member> {
+        if self.resources.limits.get().mode != SharingMode::SameCredentials {
+            return None;
+        }
+        let password = bind.ordinary_password()?;
+        let mut hasher = Zeroizing::new(blake3::Hasher::new_keyed(&self.key));
+        let identity = hasher.update(&bind.name().len().to_le_bytes()).update(bind.name()).update(password).finalize();
+        let mut groups = self.logged_in.borrow_mut();
+        let known = groups.entry(identity).or_default();
+        let group = known.upgrade().unwrap_or_else(|| Group::new(Kind::LoggedIn, self.resources.clone()));
+        *known = Rc::downgrade(&group);
+        Some(Member::new(group, serial))
+    }
+
+    /// Lets a session keep the login on its connection.
+    ///
+    /// # Errors
+    /// The connection was given back, because the next bind may need it.
+    pub async fn keep(&self, mut own: OwnConnection, member: Option<Member>) -> Result<Attachment, HeldByClients> {
+        let pool = &self.resources.pool;
+        let member = member.filter(|_| own.is_reusable());
+        let keeper = if member.as_ref().is_some_and(Member::is_one_of_many) { Keeper::Stranger } else { Keeper::Login };
+        if pool.keep(&mut own, keeper).await {
+            return Ok(Attachment::Own(own, member));
+        }
+        // A group needs no further connection for another member.
+        if let Some(member) = member {
+            own.connection.hold = member.group.make_way(member.login, own.target());
+            if own.connection.hold.is_some() {
+                return Ok(Attachment::Shared(Port::in_exchange_for(own.connection, member)));
+            }
+            if let Some(line) = member.group.newer_line(member.login, own.target()) {
+                pool.give_back(own);
+                return Ok(Attachment::Shared(Port::open(member, line)));
+            }
+        }
+        Err(pool.take_away(own))
+    }
+
+    /// Returns a connection for an anonymous session whose next request can be shared.
+    pub async fn attach_anonymous(&self) -> Result<Attachment, CheckoutError> {
+        let member = self.anonymous_member();
+        if !member.is_one_of_many() {
+            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous).await?, Some(member)));
+        }
+        Ok(match self.anonymous.anonymous_line().await? {
+            Ok(line) => Attachment::Shared(Port::open(member, line)),
+            Err(connection) => Attachment::Own(OwnConnection::new(connection), Some(member)),
+        })
+    }
+
+    #[must_use]
+    pub fn anonymous_member(&self) -> Member {
+        Member::new(self.anonymous.clone(), self.next_serial())
+    }
+
+    /// Follows changes of the configuration and of the servers. Called every second, and after a reload.
+    pub fn sweep(&self) {
+        self.resources.limits.set(Limits::of(&self.resources.pool.targets(), self.workers));
+        self.anonymous.sweep();
+        self.logged_in.borrow_mut().retain(|_, group| group.upgrade().inspect(|group| group.sweep()).is_some());
+    }
+}

@@ -1,0 +1,178 @@
+//! The octets that wait between a session and its shared connection, and the limit on them.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use crate::codec::multiplex::{Piece, WHOLE_ANSWER_BYTES};
+use crate::upstream::target::Target;
+
+/// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Serial(pub(super) u64);
+
+/// Why a session gets no more answers to its outstanding requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interruption {
+    Lost,
+    /// The client left too many answers unread.
+    CutOff,
+}
+
+pub(super) struct Seat {
+    pub(super) login: Serial,
+    /// The server of the last request.
+    pub(super) server: RefCell<Arc<Target>>,
+    /// The line of the last request.
+    pub(super) line: Cell<Serial>,
+    /// Requests that wait until the directory has answered others.
+    pub(super) waiting: RefCell<Vec<u8>>,
+    /// The number of requests on the line whose answers have not arrived completely.
+    pub(super) in_flight: Cell<usize>,
+    pub(super) interruption: Cell<Option<Interruption>>,
+    answers: RefCell<Vec<u8>>,
+    /// The number of octets in `answers` that the session has read.
+    read: Cell<usize>,
+    session: RefCell<Waker>,
+    backlog: Rc<Backlog>,
+    is_listed: Cell<bool>,
+}
+
+/// The answers that the sessions of a worker have not read yet.
+#[derive(Default)]
+pub(super) struct Backlog {
+    octets: Cell<usize>,
+    /// The seats that may have more than [`WHOLE_ANSWER_BYTES`].
+    long: RefCell<Vec<Weak<Seat>>>,
+}
+
+impl PartialEq for Seat {
+    fn eq(&self, other: &Self) -> bool {
+        self.login == other.login
+    }
+}
+
+impl Seat {
+    pub(super) fn new(login: Serial, server: Arc<Target>, backlog: Rc<Backlog>) -> Rc<Self> {
+        Rc::new(Self {
+            login,
+            server: RefCell::new(server),
+            line: Cell::new(login),
+            waiting: RefCell::default(),
+            in_flight: Cell::new(0),
+            interruption: Cell::new(None),
+            answers: RefCell::default(),
+            read: Cell::new(0),
+            session: RefCell::new(Waker::noop().clone()),
+            backlog,
+            is_listed: Cell::new(false),
+        })
+    }
+
+    /// Returns whether the session has requests on its line, and so cannot change to another one.
+    pub(super) fn is_busy(&self) -> bool {
+        self.in_flight.get() > 0 || !self.waiting.borrow().is_empty()
+    }
+
+    pub(super) fn register(&self, cx: &Context<'_>) {
+        self.session.borrow_mut().clone_from(cx.waker());
+    }
+
+    pub(super) fn wake(&self) {
+        self.session.borrow().wake_by_ref();
+    }
+
+    fn unread(&self) -> usize {
+        self.answers.borrow().len() - self.read.get()
+    }
+
+    pub(super) fn deliver(self: &Rc<Self>, piece: &Piece<'_>) {
+        self.in_flight.set(self.in_flight.get() - usize::from(piece.is_last));
+        if self.interruption.get().is_some() {
+            return;
+        }
+        let mut answers = self.answers.borrow_mut();
+        let before = answers.len();
+        if before == 0 {
+            // Room for an entry and its result.
+            answers.reserve(1024);
+            self.wake();
+        }
+        piece.append_to(&mut answers);
+        self.backlog.octets.set(self.backlog.octets.get() + answers.len() - before);
+        if answers.len() > WHOLE_ANSWER_BYTES && !self.is_listed.replace(true) {
+            self.backlog.long.borrow_mut().push(Rc::downgrade(self));
+        }
+    }
+
+    /// Reads answers. An interruption is reported after those that arrived before it.
+    pub(super) fn poll_receive(&self, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let taken = self.unread().min(buffer.len());
+        if taken == 0 {
+            return match self.interruption.get() {
+                None => Poll::Pending,
+                Some(Interruption::Lost) => Poll::Ready(Err(io::Error::other("the shared connection was lost"))),
+                Some(Interruption::CutOff) => Poll::Ready(Err(io::Error::other("the client reads too slowly"))),
+            };
+        }
+        let mut answers = self.answers.borrow_mut();
+        let end = self.read.get() + taken;
+        buffer[..taken].copy_from_slice(&answers[self.read.get()..end]);
+        self.backlog.octets.set(self.backlog.octets.get() - taken);
+        self.read.set(end);
+        if end * 2 >= answers.len() {
+            // A new vector, so that an idle session owns no buffer.
+            *answers = answers[self.read.take()..].to_vec();
+        }
+        Poll::Ready(Ok(taken))
+    }
+
+    /// Drops the unread answers behind the first `most` octets.
+    pub(super) fn keep_only(&self, most: usize) {
+        let kept = self.unread().min(most);
+        self.backlog.octets.set(self.backlog.octets.get() - (self.unread() - kept));
+        let mut answers = self.answers.borrow_mut();
+        *answers = answers[self.read.take()..][..kept].to_vec();
+    }
+
+    /// Tells the session that its line has ended.
+    pub(super) fn lose(&self) {
+        self.in_flight.set(0);
+        self.waiting.take();
+        self.interruption.set(self.interruption.get().or(Some(Interruption::Lost)));
+        self.wake();
+    }
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        self.keep_only(0);
+    }
+}
+
+impl Backlog {
+    /// Cuts off the slowest clients until none has more than `limit` unread octets, and all together have at most twice
+    /// as many. Returns their number.
+    pub(super) fn enforce(&self, limit: usize) -> u64 {
+        let mut long = self.long.borrow_mut();
+        let mut cut = 0;
+        loop {
+            long.retain(|seat| {
+                let Some(seat) = seat.upgrade() else { return false };
+                seat.is_listed.set(seat.unread() > WHOLE_ANSWER_BYTES);
+                seat.is_listed.get()
+            });
+            let slowest = long.iter().filter_map(Weak::upgrade).max_by_key(|seat| seat.unread());
+            let Some(seat) = slowest.filter(|seat| seat.unread() > limit || self.octets.get() > 2 * limit) else {
+                return cut;
+            };
+            // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
+            seat.keep_only(WHOLE_ANSWER_BYTES);
+            seat.interruption.set(Some(Interruption::CutOff));
+            seat.wake();
+            cut += 1;
+        }
+    }
+}
