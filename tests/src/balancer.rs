@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
-use tokio::sync::oneshot;
+use tokio::sync::{broadcast, oneshot};
 
 /// A running balancer; ends when dropped.
 #[derive(Debug)]
@@ -20,6 +20,7 @@ pub struct Balancer {
 struct State {
     server: Mutex<SocketAddr>,
     connections: AtomicU64,
+    cuts: broadcast::Sender<u16>,
 }
 
 impl Balancer {
@@ -37,7 +38,11 @@ impl Balancer {
         let listener = TcpListener::bind((address, 0)).expect("bind the balancer's port");
         listener.set_nonblocking(true).expect("make a listener that does not block");
         let address = listener.local_addr().expect("the balancer's address");
-        let state = Arc::new(State { server: Mutex::new(server), connections: AtomicU64::new(0) });
+        let state = Arc::new(State {
+            server: Mutex::new(server),
+            connections: AtomicU64::new(0),
+            cuts: broadcast::Sender::new(16),
+        });
         let (running, ended) = oneshot::channel();
         let serving = state.clone();
         std::thread::spawn(move || {
@@ -61,6 +66,11 @@ impl Balancer {
         *self.state.server.lock() = server;
     }
 
+    /// Ends the connection that the server sees coming from this port.
+    pub fn cut(&self, port: u16) {
+        self.state.cuts.send(port).expect("a connection");
+    }
+
     pub fn connections(&self) -> u64 {
         self.state.connections.load(Ordering::Relaxed)
     }
@@ -72,9 +82,14 @@ async fn serve(listener: TcpListener, state: &State) {
         let Ok((mut client, _)) = listener.accept().await else { continue };
         state.connections.fetch_add(1, Ordering::Relaxed);
         let server = *state.server.lock();
+        let mut cuts = state.cuts.subscribe();
         tokio::spawn(async move {
             if let Ok(mut server) = TcpStream::connect(server).await {
-                let _either_side_has_gone = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+                let port = server.local_addr().expect("the address of a connection").port();
+                tokio::select! {
+                    _either_side_has_gone = tokio::io::copy_bidirectional(&mut client, &mut server) => {}
+                    () = async { while cuts.recv().await.is_ok_and(|cut| cut != port) {} } => {}
+                }
             }
         });
     }

@@ -16,6 +16,7 @@ pub mod active_directory;
 pub mod balancer;
 pub mod browser;
 pub mod conversation;
+pub mod crowd;
 pub mod differential;
 pub mod directory_server_389;
 #[cfg(feature = "kubernetes")]

@@ -136,6 +136,15 @@ pub const ALLOWED: &[Allowed] = &[
             _ => false,
         },
     },
+    Allowed {
+        heading: "A request that cannot use a shared connection",
+        explains: |case, _| {
+            let is_refusal = |frame: &Frame| frame.diagnostic().contains("needs a connection of its own");
+            let mut unknown =
+                case.proxied.answers.iter().filter(|answer| answer.sent.request == Some(Request::Unknown));
+            unknown.any(|answer| answer.frames.last().is_some_and(is_refusal))
+        },
+    },
     // The generated steps leave it out, because it cannot be told from a password that is wrongly refused.
     Allowed { heading: "A password changed after a SASL login", explains: |_, _| false },
 ];

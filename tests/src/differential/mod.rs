@@ -21,9 +21,8 @@ use self::allowed::{ALLOWED, Case};
 use self::client::{Client, Outcome};
 use self::difference::{Difference, differences};
 use self::directory::Directory;
-use self::step::{CLIENTS, Kind, Round, Script};
+use self::step::{CLIENTS, Kind, Login, Request, Round, Script, Step, USERS};
 use self::wire::Accounts;
-use crate::ldap::Endpoint;
 use crate::proxy::Configuration;
 use crate::wait::Stopwatch;
 
@@ -112,16 +111,23 @@ fn play(directory: &dyn Directory, script: &Script) -> Result<(), Failure> {
         (directory.endpoint(), directory.endpoint())
     };
     // One worker: the clients share every connection to the directory.
-    let sharing = if script.shares { "sharing: {mode: Anonymous}" } else { "" };
+    let sharing =
+        if script.shares { "sharing: {connections: 1, afterMilliseconds: 0}" } else { "sharing: {mode: Off}" };
     let proxy =
         Configuration::in_front_of(&upstream).section("upstreamPolicy", sharing).argument("--workers=1").start();
     let front = if script.secure { proxy.ldaps() } else { proxy.endpoint() };
     let kind = directory.kind();
-    let clients = |stem: &str, server: &Endpoint, start_tls: &Endpoint| {
-        let accounts: Accounts = std::array::from_fn(|user| directory.account(&format!("{stem}-user{user}")));
-        std::array::from_fn(|_| Client::new(kind, &accounts, server, start_tls))
-    };
-    let mut sides = [clients(&direct, &server, &directory.start_tls()), clients(&proxied, &front, &proxy.start_tls())];
+    let accounts: [Accounts; 2] =
+        [&direct, &proxied].map(|stem| std::array::from_fn(|user| directory.account(&format!("{stem}-user{user}"))));
+    let direct_client = |_| Client::new(kind, &accounts[0], &server, &directory.start_tls());
+    let proxied_client = |_| Client::new(kind, &accounts[1], &front, &proxy.start_tls());
+    let mut sides = [std::array::from_fn(direct_client), std::array::from_fn(proxied_client)];
+    // With one more client of each identity, the others share from their first request on.
+    let mut bystanders: [Client; USERS + 1] = std::array::from_fn(proxied_client);
+    for (user, bystander) in bystanders.iter_mut().enumerate().filter(|_| script.shares) {
+        let request = if user < USERS { Request::Bind(Login { user, password: 0 }) } else { Request::RootDse };
+        bystander.play(&Step::Ask(vec![request]));
+    }
     for (number, round) in script.rounds.iter().enumerate() {
         let [left, right] = play_round(&mut sides, round);
         for (client, (left, right)) in left.iter().zip(right).enumerate() {

@@ -176,7 +176,7 @@ pub type Round = [Step; CLIENTS];
 pub struct Script {
     /// Whether everybody speaks LDAPS, the proxy with the directory too.
     pub secure: bool,
-    /// Whether anonymous clients share connections to the directory.
+    /// Whether clients share connections to the directory.
     pub shares: bool,
     pub rounds: Vec<Round>,
 }

@@ -7,6 +7,7 @@ mod accounts;
 mod every_directory;
 mod not_poisoned;
 mod own_identity;
+mod sharing;
 mod transparent;
 
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD};

@@ -11,6 +11,7 @@ use bindproxy_tests::test_directory::{Served, TestDirectory};
 pub(crate) mod accounts;
 pub(crate) mod not_poisoned;
 pub(crate) mod people;
+pub(crate) mod sharing;
 pub(crate) mod soft_lockout;
 pub(crate) mod stale_password;
 pub(crate) mod transparent;

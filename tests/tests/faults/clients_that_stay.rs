@@ -14,8 +14,9 @@ use bindproxy_tests::wait::{self, Stopwatch};
 
 use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PEOPLE, assert_notice, directory, endpoint, stage_with};
 
-/// 48 connections for clients that stay, 16 for binds.
-const SMALL: &str = "maxConnections: 64, healthCheck: {enabled: false}";
+/// 48 connections for clients that stay, 16 for binds. Without sharing, the clients of one account stand for those of
+/// many.
+const SMALL: &str = "maxConnections: 64, sharing: {mode: Off}, healthCheck: {enabled: false}";
 const HELD: usize = 48;
 const CAUSE: &str =
     "every connection to directory is held by clients that stay connected; raise upstreamPolicy.maxConnections";
@@ -82,8 +83,9 @@ fn every_login_works_while_200_bound_clients_stay() {
 /// A client that was refused an operation can still log in as somebody else, and is nobody after a failed bind.
 #[test]
 fn a_client_without_a_connection_binds_again() {
-    let (_directory, proxy) =
-        stage_with(|c| c.section("upstreamPolicy", "maxConnections: 4, healthCheck: {enabled: false}"));
+    let (_directory, proxy) = stage_with(|c| {
+        c.section("upstreamPolicy", "maxConnections: 4, sharing: {mode: Off}, healthCheck: {enabled: false}")
+    });
     let stays = bound(&proxy.endpoint(), 3);
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
@@ -133,22 +135,6 @@ fn anonymous_clients_take_turns() {
     assert_eq!(proxy.metric("bindproxy_upstream_queue_timeouts_total", &[]), 0.0);
 }
 
-/// RFC 2696: the next page must be asked for on the connection of the first.
-#[test]
-fn a_paged_search_keeps_its_connection_for_a_moment() {
-    let (directory, proxy) =
-        stage_with(|c| c.section("upstreamPolicy", "maxConnections: 1, healthCheck: {enabled: false}"));
-    let mut reader = proxy.endpoint().connect();
-    let page = request::control(request::PAGED_RESULTS, false, Some(&request::page(1, b"")));
-    let frames = reader.call_with(&search(), &[page]);
-    assert_eq!(frames.last().unwrap().code(), 0);
-    let watch = Stopwatch::start();
-    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
-    let taken = watch.elapsed();
-    assert!((500..2_900).contains(&taken.as_millis()), "{taken:?}");
-    assert_eq!(directory.binds(BOB), 1);
-}
-
 /// Half a login needs no account, so it must not stop those who have one.
 fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
     let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();
@@ -196,7 +182,7 @@ fn a_second_server_with_room_is_used() {
     let proxy = Configuration::default()
         .upstream("first", &endpoint(&first), "priority: 0")
         .upstream("second", &endpoint(&second), "priority: 1")
-        .section("upstreamPolicy", "maxConnections: 8, healthCheck: {enabled: false}")
+        .section("upstreamPolicy", "maxConnections: 8, sharing: {mode: Off}, healthCheck: {enabled: false}")
         .start();
     let mut clients = bound(&proxy.endpoint(), 12);
     for client in &mut clients {

@@ -8,6 +8,7 @@ mod every_directory;
 mod names;
 mod not_poisoned;
 mod session_identity;
+mod sharing;
 mod transparent;
 
 use bindproxy_tests::request::{self, Change};

@@ -9,6 +9,7 @@ pub mod figure;
 mod relay;
 pub mod rounds;
 pub mod running;
+mod sharing;
 pub mod systems;
 pub mod works;
 pub mod yard;
@@ -35,6 +36,8 @@ pub enum Work {
     Cached,
     /// A search that is passed on.
     Search,
+    /// Searches of clients that share connections.
+    Sharing,
     /// Connect, bind, unbind with TLS on both sides.
     Login,
     /// Connections that do nothing.
@@ -118,6 +121,7 @@ pub fn run(settings: &Settings) -> Result<()> {
         let measured = match work {
             Work::Cached => bench.cached(),
             Work::Search => bench.search(),
+            Work::Sharing => bench.sharing(),
             Work::Login => bench.login(),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),

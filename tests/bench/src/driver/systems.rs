@@ -38,10 +38,22 @@ pub const DEFAULT_ENTRIES: u32 = 1_000_000;
 /// The proxy itself, or with `stand_in` the forwarder in its place.
 pub fn bindproxy(yard: &Yard, front: Front, stand_in: bool) -> Result<Running> {
     let Front { tls, behind, entries } = front;
-    let address = free_address();
     if stand_in {
-        return start_forwarder(yard, "bindproxy", address, tls, behind);
+        return start_forwarder(yard, "bindproxy", free_address(), tls, behind);
     }
+    // The policy control would make the bind that is forwarded longer than the one that the others forward.
+    bindproxy_with(
+        yard,
+        "bindproxy",
+        tls,
+        behind,
+        &format!("cache: {{maxEntries: {entries}, requestPasswordPolicy: Never}}"),
+    )
+}
+
+/// The proxy with further sections in its configuration.
+pub fn bindproxy_with(yard: &Yard, name: &'static str, tls: bool, behind: Behind, sections: &str) -> Result<Running> {
+    let address = free_address();
     let (listener, server) = if tls {
         (
             ", tls: LDAPS",
@@ -56,20 +68,19 @@ pub fn bindproxy(yard: &Yard, front: Front, stand_in: bool) -> Result<Running> {
         String::new()
     };
     let admin = free_address();
-    // The policy control would make the bind that is forwarded longer than the one that the others forward.
     let config = yard.write(
-        "bindproxy.yaml",
+        &format!("{name}.yaml"),
         &format!(
             "listeners:\n- {{name: bench, address: \"{address}\"{listener}}}\n{server}upstreams:\n\
              - {{name: directory, host: \"{}\", port: {}{upstream}}}\n\
-             cache: {{maxEntries: {entries}, requestPasswordPolicy: Never}}\n\
+             {sections}\n\
              admin: {{address: \"{admin}\"}}\nlogging: {{level: warn}}\n",
             behind.address.ip(),
             behind.address.port(),
         ),
     )?;
     let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| yard.program("bindproxy"), Into::into);
-    Running::start(yard, "bindproxy", address, Command::new(program).arg("run").arg("--config").arg(config))
+    Running::start(yard, name, address, Command::new(program).arg("run").arg("--config").arg(config))
 }
 
 /// The proxy as a relay.
@@ -249,9 +260,10 @@ pub fn nginx(yard: &Yard, behind: Behind) -> Result<Running> {
 
 pub const USERS: usize = 10_000;
 
-/// OpenLDAP with [`USERS`] users and no overlay; clients reach it by LDAPS.
-pub fn slapd(yard: &Yard) -> Result<Running> {
-    let database = yard.file("slapd-db");
+/// OpenLDAP with [`USERS`] users and no overlay; clients reach it by `scheme`, which is `ldap` or `ldaps`.
+pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
+    let address = free_address();
+    let database = yard.file(&format!("slapd-db-{}", address.port()));
     fs::create_dir_all(&database)?;
     let config = yard.write(
         "slapd.conf",
@@ -262,7 +274,7 @@ pub fn slapd(yard: &Yard) -> Result<Running> {
              TLSCACertificateFile {authority}\nTLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}\n\
              TLSVerifyClient never\n\
              database mdb\nmaxsize 1073741824\nsuffix dc=example,dc=org\nrootdn cn=admin,dc=example,dc=org\n\
-             directory {database}\nindex objectClass,uid eq\naccess to * by * read\n",
+             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\naccess to * by * read\n",
             pid = yard.file("slapd.pid").display(),
             authority = yard.authority().display(),
             certificate = yard.certificate().display(),
@@ -279,9 +291,8 @@ pub fn slapd(yard: &Yard) -> Result<Running> {
         .output()
         .context("slapadd")?;
     ensure!(added.status.success(), "slapadd: {}", String::from_utf8_lossy(&added.stderr));
-    let address = free_address();
     let mut command = Command::new("/usr/sbin/slapd");
-    command.arg("-f").arg(config).args(["-h", &format!("ldaps://{address}"), "-d", "0"]);
+    command.arg("-f").arg(config).args(["-h", &format!("{scheme}://{address}"), "-d", "0"]);
     Running::start(yard, "slapd", address, &mut command)
 }
 

@@ -99,7 +99,7 @@ impl Bench {
 
     /// Connect, bind, unbind over LDAPS: OpenLDAP directly, and through the proxy's pooled connections.
     pub fn login(&mut self) -> Result<()> {
-        let slapd = systems::slapd(&self.yard)?;
+        let slapd = systems::slapd(&self.yard, "ldaps")?;
         let behind = Behind { address: slapd.address, tls: true };
         let proxy = self.proxy(true, behind)?;
         let haproxy = systems::haproxy(&self.yard, true, behind)?;
@@ -156,9 +156,22 @@ impl Bench {
     }
 
     pub(super) fn held(&mut self, front: &Running, tls: bool, what: &str, target: Target) -> Result<()> {
+        self.held_with(front, tls, &[], what, target)
+    }
+
+    /// The same with further arguments of the load generator.
+    pub(super) fn held_with(
+        &mut self,
+        front: &Running,
+        tls: bool,
+        more: &[&str],
+        what: &str,
+        target: Target,
+    ) -> Result<()> {
         let conns = IDLE_CONNECTIONS.to_string();
         let mut arguments = vec!["--mode", "idle", "--conns", conns.as_str(), "--secs", "1"];
         arguments.extend(tls.then_some("--tls"));
+        arguments.extend(more);
         let arguments: Vec<String> = arguments.into_iter().map(str::to_owned).collect();
         let outcome = load(&self.yard, &arguments, &Subject { front, behind: None })?;
         let watched = outcome.watched.get(FRONT).context("nothing was watched")?;

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::connection::Connection;
 use super::outcome::{Outcome, Tally};
 use super::{Group, Shared, Snapshot};
-use crate::process;
+use crate::{process, wire};
 
 /// Connections that are being opened at once.
 const OPENING: usize = 64;
@@ -27,7 +27,12 @@ pub(super) async fn hold(shared: &Arc<Shared>, groups: &[Group]) -> Result<Outco
             let _permit = permits.acquire_owned().await?;
             let start = Instant::now();
             // The generator's own memory is not the question, so that its buffer may be tiny.
-            let connection = Connection::open(&shared, number, 1).await?;
+            let mut connection = Connection::open(&shared, number, 256).await?;
+            if shared.plan.log_in {
+                let user = shared.user(number as u64);
+                let code = connection.bind(wire::FIRST_ID, &shared.name(user), &shared.password(user)).await?;
+                anyhow::ensure!(code == 0, "the bind got result code {code}");
+            }
             anyhow::Ok((connection, start.elapsed()))
         });
     }

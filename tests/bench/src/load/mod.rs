@@ -79,6 +79,9 @@ pub struct Plan {
     /// Search without a bind.
     #[arg(long)]
     pub anonymous: bool,
+    /// Idle connections bind first.
+    #[arg(long)]
+    pub log_in: bool,
     /// The wrong password.
     #[arg(long, default_value = "wrong-passwordX")]
     pub badpw: String,

@@ -1,4 +1,4 @@
-//! Anonymous clients that share a few connections to slapd (`upstreamPolicy.sharing`).
+//! Anonymous clients that share a few connections to slapd.
 
 use std::thread;
 use std::time::Duration;
@@ -6,12 +6,13 @@ use std::time::Duration;
 use bindproxy_tests::ldap::{Connection, Frame};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change, PAGED_RESULTS, Scope};
-use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::{ber, crowd};
 
 fn sharing(slapd: &Slapd, more: &str) -> Proxy {
     let fields = format!("sharing: {{mode: Anonymous, {more}}}");
-    Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &fields).start()
+    Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &fields).argument("--workers=1").start()
 }
 
 fn entry(uid: &str) -> Vec<u8> {
@@ -107,29 +108,65 @@ fn anonymous_clients_survive_a_restart_of_the_directory() {
     codes(0);
 }
 
+/// RFC 2696: the next page must be asked for on the connection of the first.
 #[test]
-fn a_client_that_does_not_read_is_cut_off() {
+fn a_paged_search_keeps_its_connection_for_a_moment() {
     let Some(slapd) = Slapd::shared() else { return };
-    let long = slapd.add_user("long-entry", "right");
-    slapd.modify(&long, &[(Change::Add, "description", &[&vec![b'x'; 1 << 20]])]);
-    slapd.add_user("short-entry", "right");
-    let proxy = sharing(slapd, "connections: 1, maxBacklogBytes: 1048576");
-    let mut slow = proxy.endpoint().connect();
-    let whole = request::search(&long, Scope::Base, &request::present("objectClass"), &["description"], 0);
-    for id in 1..=50 {
-        slow.send(&request::message(id, &whole));
+    let dn = slapd.add_user("behind-pages", "right");
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
+    let mut reader = proxy.endpoint().connect();
+    assert!(!crowd::page(&mut reader, SUFFIX, b"").1.is_empty());
+    let watch = Stopwatch::start();
+    crowd::log_in(&proxy.endpoint(), &dn, "right");
+    let taken = watch.elapsed();
+    assert!((500..2_900).contains(&taken.as_millis()), "{taken:?}");
+    assert_eq!(slapd.binds(&dn), 1);
+}
+
+/// Returns a client that shares the only connection of its proxy, and that makes further clients share it.
+fn first_to_share(proxy: &Proxy) -> Connection {
+    let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
+    clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, SUFFIX), 0));
+    proxy.wait_for_metric("bindproxy_shared_sessions", &[], 1.0);
+    let [_, second] = clients;
+    second
+}
+
+/// slapd closes a connection after a request that it cannot decode, and with more than 100 waiting requests.
+#[test]
+fn a_hostile_client_cannot_end_the_connection_of_others() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let proxy = sharing(&slapd, "connections: 1, maxInFlight: 90");
+    let mut other = first_to_share(&proxy);
+    let mut connection_of_other = || {
+        assert_eq!(crowd::search(&mut other, PEOPLE), 0);
+        let log = slapd.log();
+        let search = log.lines().rfind(|line| line.contains(&format!("SRCH base=\"{PEOPLE}"))).unwrap();
+        search.split(' ').find(|word| word.starts_with("conn=")).unwrap().to_owned()
+    };
+    let before = connection_of_other();
+
+    let parts = ber::sequence(&[&ber::element(0x80, b"a"), &ber::element(0x81, b"b"), &ber::element(0x82, b"c")]);
+    let substrings = ber::constructed(0xA4, &[&ber::octets("cn"), &parts]);
+    let not = ber::constructed(0xA2, &[&request::present("sn")]);
+    let filter = ber::constructed(0xA0, &[&request::equals("uid", "a"), &not, &substrings]);
+    let search = request::search("o=a", Scope::Base, &filter, &["cn"], 0);
+    let mut hostile = proxy.endpoint().connect();
+    for place in 2..search.len() {
+        for octet in [0, 0xFF, search[place] + 1, search[place] ^ 0x20] {
+            let mut damaged = search.clone();
+            damaged[place] = octet;
+            hostile.call(&crowd::read(SUFFIX, "o"));
+            hostile.call(&damaged);
+        }
     }
-    let mut others = proxy.endpoint().connect();
-    for _ in 0..1_000 {
-        let watch = Stopwatch::start();
-        assert_eq!(others.call(&entry("short-entry")).last().unwrap().code(), 0);
-        assert!(watch.elapsed() < Duration::from_secs(1), "{:?}", watch.elapsed());
-    }
-    let mut answered = 0;
-    while let Ok(Some(frame)) = slow.try_frame() {
-        answered += usize::from(frame.is_final());
-    }
-    assert!(answered < 50, "{answered} answers to a client that did not read");
+    assert!(slapd.logged(" DISCONNECT ") > 0);
+    assert_eq!(connection_of_other(), before);
+
+    let pair = [request::message(1, &crowd::read(SUFFIX, "o")), request::message(2, &request::abandon(1))].concat();
+    hostile.send(&[pair.repeat(2_000), request::message(3, &crowd::read(SUFFIX, "o"))].concat());
+    while hostile.frame().message_id() != 3 {}
+    assert_eq!(connection_of_other(), before);
 }
 
 /// The rest of an answer may be on its way when the client abandons the search.
@@ -144,7 +181,7 @@ fn an_abandoned_search_does_not_disturb_the_next() {
         );
     }
     let proxy = sharing(slapd, "connections: 1");
-    let mut client = proxy.endpoint().connect();
+    let mut client = first_to_share(&proxy);
     let whole = request::search(PEOPLE, Scope::One, &request::equals("title", "long"), &["description"], 0);
     for round in 0..50 {
         let [abandoned, next] = [1, 3].map(|id| round * 10 + id);

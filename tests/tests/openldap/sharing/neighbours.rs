@@ -1,0 +1,87 @@
+//! One client does something unusual, and the others of its account notice nothing.
+
+use std::time::Duration;
+
+use bindproxy_tests::crowd::{self, eager_proxy};
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::process::Process;
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+
+fn p99(client: &mut Connection, dn: &str) -> Duration {
+    let mut times = [(); 1_000].map(|()| {
+        let watch = Stopwatch::start();
+        assert_eq!(crowd::search(client, dn), 0);
+        watch.elapsed()
+    });
+    times.sort_unstable();
+    times[990]
+}
+
+/// S9.
+#[test]
+fn a_client_asks_for_50_megabytes_and_does_not_read() {
+    let text = "x".repeat(20_000);
+    let entry =
+        |number| format!("dn: uid={number},{PEOPLE}\nobjectClass: account\nuid: {number}\ndescription: {text}\n\n");
+    let entries = (0..2_500).map(entry).collect();
+    let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
+    let dn = slapd.add_user("mail", "right");
+    let proxy = eager_proxy(&slapd.endpoint(), 2);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 12);
+    let mut other = clients.remove(0);
+    let everything = request::search(PEOPLE, request::Scope::One, &request::present("description"), &[], 0);
+    let memory = proxy.process().resident_bytes();
+    // Other tests use the machine too, so one undisturbed round is enough.
+    let is_undisturbed = |(round, mut slow): (usize, Connection)| {
+        let (usual, waits) = (p99(&mut other, &dn), slapd.logged("awaiting write"));
+        slow.send(&request::message(9, &everything));
+        let beside = p99(&mut other, &dn);
+        proxy.wait_for_metric("bindproxy_shared_backlog_closed_total", &[], round as f64 + 1.0);
+        let grown = proxy.process().resident_bytes().saturating_sub(memory);
+        assert!(grown < 32 << 20, "{grown} bytes");
+        let notice = slow.frames_to_end().pop().unwrap();
+        assert_eq!((notice.message_id(), notice.code()), (0, 51));
+        let waits = slapd.logged("awaiting write") - waits;
+        println!("p99 {beside:?} instead of {usual:?}, {grown} bytes more, slapd waited {waits} times");
+        beside <= 2 * usual && waits == 0
+    };
+    assert!(clients.into_iter().enumerate().any(is_undisturbed));
+}
+
+/// S10.
+#[test]
+fn a_persistent_search_runs_beside_100_clients() {
+    let Some(slapd) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+    let dn = slapd.add_user("mail", "right");
+    let proxy = eager_proxy(&slapd.endpoint(), 2);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 100);
+    let scratch = Scratch::new("sync");
+    let mut ldapsearch = crowd::ldapsearch(&proxy.endpoint(), &dn, "right", PEOPLE);
+    let follower = Process::start("ldapsearch", ldapsearch.args(["-E", "!sync=rp"]), &scratch.join("log"));
+    for title in ["first", "second", "third"] {
+        slapd.modify(&dn, &[(Change::Replace, "title", &[title.as_bytes()])]);
+        wait::until_true("the change", PATIENCE, || follower.log().contains(&format!("title: {title}")));
+        clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, &dn), 0));
+    }
+}
+
+#[test]
+fn the_last_connection_of_a_group_is_not_given_away() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let dn = slapd.add_user("shared-controls", "right");
+    let proxy = eager_proxy(&slapd.endpoint(), 2);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 4);
+    let unusual = |client: &mut Connection| {
+        client.call_with(&crowd::read(&dn, "cn"), &[request::control("1.2.3", false, None)]).pop().unwrap()
+    };
+    assert_eq!(unusual(&mut clients[0]).code(), 0);
+    let mut refused = clients.remove(1);
+    let answer = unusual(&mut refused);
+    assert_eq!((answer.code(), &*answer.diagnostic()), (51, "the request needs a connection of its own; bind again"));
+    assert_eq!(refused.frames_to_end().len(), 1, "a notice of disconnection");
+    assert_eq!(unusual(&mut crowd::log_in(&proxy.endpoint(), &dn, "right")).code(), 0);
+    clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
+}

@@ -1,0 +1,109 @@
+//! Shared connections end, and servers come and go.
+
+use std::time::Duration;
+
+use bindproxy_tests::balancer::Balancer;
+use bindproxy_tests::crowd::{self, eager_proxy};
+use bindproxy_tests::ldap::{Connection, Endpoint};
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::request;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+
+/// Returns the port from which slapd got the last bind of `dn` but `back`.
+fn port_of_bind(slapd: &Slapd, dn: &str, back: usize) -> u16 {
+    let log = slapd.log();
+    let bind = log.lines().filter(|line| line.contains(&format!("BIND dn=\"{dn}\" method"))).nth_back(back).unwrap();
+    let connection = bind.split_inclusive(' ').find(|word| word.starts_with("conn=")).unwrap();
+    let accept = log.lines().find(|line| line.contains(connection) && line.contains(" ACCEPT ")).unwrap();
+    accept.split_once("from IP=127.0.0.1:").unwrap().1.split(' ').next().unwrap().parse().unwrap()
+}
+
+fn assert_dismissed(client: &mut Connection) {
+    let frames = client.frames_to_end();
+    assert_eq!(frames.iter().map(|frame| (frame.message_id(), frame.code())).collect::<Vec<_>>(), [(0, 52)]);
+}
+
+/// S8.
+#[test]
+fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
+    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+    let dn = slapd.add_user("mail", "right");
+    let network = Balancer::start(slapd.endpoint().socket_address());
+    let policy = "sharing: {connections: 3, maxInFlight: 10}";
+    let proxy = Configuration::in_front_of(&Endpoint::tcp(network.address()))
+        .section("upstreamPolicy", policy)
+        .argument("--workers=1")
+        .start();
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 32);
+
+    slapd.process().freeze();
+    let who = request::message(9, &request::extended(request::WHO_AM_I, None));
+    // The proxy refuses StartTLS itself while an operation is outstanding, which shows that it has sent that one.
+    for client in &mut clients[..30] {
+        client.send(&who);
+        assert_eq!(client.ask(&request::extended(request::START_TLS, None)).code(), 1);
+    }
+    network.cut(port_of_bind(&slapd, &dn, 2));
+    proxy.wait_for_metric("bindproxy_upstream_connections", &[("state", "shared")], 2.0);
+    slapd.process().thaw();
+    let mut codes: Vec<u32> = clients[..30].iter_mut().map(|client| client.frame().code()).collect();
+    codes.sort_unstable();
+    assert_eq!(codes, [&[0; 20][..], &[52; 10]].concat());
+    clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
+
+    // The last client must not go on with a connection that was bound before it.
+    network.cut(port_of_bind(&slapd, &dn, 0));
+    assert_dismissed(&mut clients.pop().unwrap());
+    clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
+
+    let watch = Stopwatch::start();
+    slapd.stop();
+    slapd.start_again();
+    clients.iter_mut().for_each(assert_dismissed);
+    assert!(watch.elapsed() > Duration::from_secs(1), "all clients would return at once");
+}
+
+#[test]
+fn a_login_with_an_old_password_does_not_live_on_with_the_new_one() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let dn = slapd.add_user("shared-changed", "old");
+    let network = Balancer::start(slapd.endpoint().socket_address());
+    let proxy = eager_proxy(&Endpoint::tcp(network.address()), 1);
+    let mut old = crowd::sharing(&proxy, &dn, "old", 2);
+    let port = port_of_bind(slapd, &dn, 0);
+    assert_eq!(old[0].ask(&request::password_modify(None, Some("old"), "new")).code(), 0);
+    let mut new = crowd::sharing(&proxy, &dn, "new", 2);
+    network.cut(port);
+    old.iter_mut().for_each(assert_dismissed);
+    assert_eq!(new[0].who_am_i(), format!("dn:{dn}"));
+}
+
+#[test]
+fn sessions_leave_a_removed_server_unnoticed() {
+    let [Some(mut first), Some(second)] = [(); 2].map(|()| Slapd::start(&Settings::default())) else { return };
+    let [dn, _] = [&first, &second].map(|slapd| slapd.add_user("mail", "right"));
+    let proxy = eager_proxy(&first.endpoint(), 2);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 10);
+    proxy.write(&Configuration::in_front_of(&second.endpoint()));
+    proxy.reload();
+    wait::until_true("the reload", PATIENCE, || proxy.log().contains("configuration reloaded"));
+    assert_eq!(crowd::search(&mut clients[0], &dn), 0, "the old server serves until there is a login at the new one");
+    clients.extend(crowd::sharing(&proxy, &dn, "right", 1));
+    wait::until_true("the old connections to end", PATIENCE, || first.logged(" ACCEPT ") == first.logged(" closed"));
+    first.stop();
+    clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, &dn), 0));
+    assert_eq!(second.logged(&format!("SRCH base=\"{dn}\"")), 11);
+}
+
+#[test]
+fn an_idle_group_keeps_its_connection_in_use() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let dn = slapd.add_user("mail", "right");
+    let policy = "idleTimeoutSeconds: 1, sharing: {connections: 1, afterMilliseconds: 0}";
+    let proxy =
+        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 2);
+    wait::until_true("two reads of the rootDSE", PATIENCE, || slapd.logged("SRCH attr=1.1") >= 2);
+    assert_eq!(clients[0].who_am_i(), format!("dn:{dn}"));
+}

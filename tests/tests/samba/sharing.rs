@@ -1,0 +1,25 @@
+//! Active Directory fixes the rights of a connection at its bind.
+
+use bindproxy_tests::crowd::{self, eager_proxy};
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::samba::Samba;
+
+/// S7.
+#[test]
+fn a_new_login_never_has_the_rights_of_an_earlier_one() {
+    let Some(samba) = Samba::shared() else { return };
+    let [dn, other] = ["promoted", "described"].map(|user| samba.add_user(user, "right"));
+    let proxy = eager_proxy(&samba.endpoint(), 3);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 4);
+    let write = request::modify(&other, &[(Change::Replace, "description", &[b"changed"])]);
+    for (change, code) in [(Change::Add, 0), (Change::Delete, 50)] {
+        samba.modify(&Samba::dn("Domain Admins"), &[(change, "member", &[dn.as_bytes()])]);
+        let mut newest = crowd::sharing(&proxy, &dn, "right", 1).remove(0);
+        // While the newest connection is busy, an older one would be the better choice.
+        clients[0].send(&request::message(9, &crowd::read(&dn, "cn")).repeat(60));
+        clients[0].frame();
+        assert_eq!(newest.ask(&write).code(), code);
+        (1..120).for_each(|_| drop(clients[0].frame()));
+        clients.push(newest);
+    }
+}
