@@ -32,8 +32,6 @@ cache:
   # Reads the sub-codes of the diagnostic message: 52e is a wrong password; 532 (expired) and
   # 773 (must change) mean that it was right.
   verdicts: {preset: activeDirectory}
-  # Active Directory does not support the password policy control.
-  requestPasswordPolicy: Never
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

@@ -2209,9 +2209,9 @@ spec:
                     type: integer
                   maxConnectionsPerPod:
                     default: 1000
-                    description: >-
-                      The most connections from one pod to one server, used and idle. Each logged-in
-                      client needs one.
+                    description: |-
+                      The most connections from one pod to one server, used and idle. Each logged-in client needs one, unless it
+                      shares.
                     format: int32
                     maximum: 1000000
                     minimum: 1
@@ -2234,9 +2234,18 @@ spec:
                   sharing:
                     description: Lets clients share connections to the directory servers.
                     properties:
-                      connections:
+                      afterMilliseconds:
+                        default: 500
+                        description: Milliseconds for which a client keeps its own connection after its login.
+                        format: int32
+                        maximum: 3600000
+                        minimum: 0
+                        type: integer
+                      connectionsPerIdentity:
                         default: 4
-                        description: The most shared connections from one thread of a pod to one server.
+                        description: >-
+                          The shared connections of one identity from one pod to one server. They are
+                          divided among the threads, rounded up.
                         format: int32
                         maximum: 1000
                         minimum: 1
@@ -2244,8 +2253,8 @@ spec:
                       maxBacklogBytes:
                         default: 8388608
                         description: |-
-                          The most bytes of answers on one shared connection that clients have not read yet. Above it, the slowest client
-                          is disconnected.
+                          The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
+                          disconnected.
                         format: int32
                         maximum: 1073741824
                         minimum: 65536
@@ -2260,11 +2269,11 @@ spec:
                         minimum: 1
                         type: integer
                       mode:
-                        default: "Off"
-                        description: "Which clients share connections: Off (none) or Anonymous (those that have not logged in)."
+                        description: Which clients share connections.
                         enum:
                         - "Off"
                         - Anonymous
+                        - SameCredentials
                         type: string
                     type: object
                   strategy:

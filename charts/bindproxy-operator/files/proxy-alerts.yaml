@@ -160,6 +160,21 @@ groups:
         reason grows in bindproxy_upstream_connect_failures_total{upstream="{{ $labels.upstream }}"}.
       runbook_url: $runbookBaseURL/BindProxyFailoverFlapping.md
 
+  - alert: BindProxySharingRefusesClients
+    expr: >-
+      sum by (namespace, bindproxy) (
+        increase(bindproxy_shared_refused_total{$selector}[15m]) + increase(bindproxy_shared_backlog_closed_total{$selector}[15m])
+      ) > 0
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: Clients of {{ $labels.namespace }}/{{ $labels.bindproxy }} do not fit on shared connections
+      description: >-
+        Requests are answered with busy (51), because they need a connection of their own or their client reads too slowly. First: search the pods' log
+        for "cannot share", which names the client and the cause.
+      runbook_url: $runbookBaseURL/BindProxySharingRefusesClients.md
+
   - alert: BindProxyUpstreamQueueTimeouts
     expr: sum by (namespace, bindproxy) (increase(bindproxy_upstream_queue_timeouts_total{$selector}[10m])) > 0
     for: 5m

@@ -95,7 +95,6 @@ impl Session {
                 if port.take_paging_place().await || !port.has_line() {
                     return Flow::Continue;
                 }
-                metrics.refused.inc();
                 let text =
                     "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections";
                 (code::BUSY, text, Flow::Continue)
@@ -106,12 +105,14 @@ impl Session {
                     self.attached = Some(Attachment::Own(own, None));
                     return Flow::Continue;
                 }
-                metrics.refused.inc();
-                tracing::info!(source = %self.source, reason = reason.label(), "a client must bind again, because its request cannot use a shared connection");
                 // Programs do not read the text, but they do bind again after a disconnection.
                 (code::BUSY, NEEDS_OWN, Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, NEEDS_OWN))
             }
         };
+        if code == code::BUSY {
+            metrics.refused.inc();
+            tracing::info!(source = %self.source, "a client cannot share: {text}");
+        }
         self.refuse_request(request, code, text);
         flow
     }
@@ -203,6 +204,7 @@ impl Session {
             if let Attachment::Shared(mut port) = attached {
                 if port.is_cut_off() {
                     let text = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
+                    tracing::info!(source = %self.source, "a client cannot share: {text}");
                     return Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, text);
                 }
                 if port.has_line() {

@@ -306,7 +306,7 @@ mod tests {
         let holds = Holds::new(4);
         let mut binds = take(&holds, 4, Keeper::Bind);
         assert!(!holds.has_room() && !holds.record_refusal());
-        binds.iter_mut().for_each(Hold::pass_to_login);
+        binds.iter_mut().for_each(|hold| hold.pass_to(Keeper::Login));
         assert!(holds.record_refusal());
     }
 

@@ -552,6 +552,26 @@ fn a_reserve_that_leaves_nothing() {
 }
 
 #[test]
+fn sharing() {
+    expect(
+        &format!("{BASE}upstreamPolicy: {{sharing: {{maxInFlight: 200}}}}\n"),
+        &[
+            "upstreamPolicy.sharing.maxInFlight: 200 is out of range; write 1 to 90, because OpenLDAP closes a connection with more than 100 waiting requests",
+        ],
+    );
+    let without_control = format!("{BASE}cache: {{requestPasswordPolicy: Never}}\n");
+    expect(
+        &format!("{without_control}upstreamPolicy: {{sharing: {{mode: SameCredentials}}}}\n"),
+        &[
+            "upstreamPolicy.sharing.mode: SameCredentials needs cache.requestPasswordPolicy Auto or Always, or users who must change their password could not be told apart; or write Anonymous",
+        ],
+    );
+    let config = Folder::new().load(&without_control).unwrap().config;
+    let mode = config.upstream_policy.sharing.effective_mode(config.cache.request_password_policy);
+    assert_eq!(mode, bindproxy::config::SharingMode::Anonymous);
+}
+
+#[test]
 fn zero_and_absurd_numbers() {
     expect(
         &format!(

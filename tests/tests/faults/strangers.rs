@@ -46,7 +46,13 @@ fn hold_little() {
         println!("a request of {octets} octets that does not end: {each} KiB");
         assert!(each < MOST_KIB, "{each} KiB for each client");
     }
-    let (directory, proxy) = stage();
+    unread_answers("mode: Off", MOST_KIB);
+    // A client that is cut off keeps up to 32 KiB. The backlog is bounded for all clients together.
+    unread_answers("maxBacklogBytes: 262144", MOST_KIB + 32);
+}
+
+fn unread_answers(sharing: &str, most_kib: u64) {
+    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", &format!("{QUICK}, sharing: {{{sharing}}}")));
     directory.script(|script| {
         script.when(Match::search(), Behaviour::Entries { count: 10_000, octets: 2_000, every: Duration::ZERO });
     });
@@ -54,7 +60,7 @@ fn hold_little() {
     let many: Vec<u8> = (1..=1_000).flat_map(|id| request::message(id, &search)).collect();
     let each = growth(&proxy, |client| client.send(&many[..60_000]));
     println!("searches whose answers are not read: {each} KiB");
-    assert!(each < MOST_KIB, "{each} KiB for each client");
+    assert!(each < most_kib, "{each} KiB for each client");
 }
 
 #[test]

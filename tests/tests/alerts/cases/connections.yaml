@@ -23,3 +23,20 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, pod: corp-0}
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, pod: corp-1}
+
+- name: corp refuses a client every minute, slow cuts one off every minute, and lab refused one once
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_shared_refused_total{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0+1x60'}
+  - {series: 'bindproxy_shared_backlog_closed_total{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0+0x60'}
+  - {series: 'bindproxy_shared_refused_total{namespace="mail",bindproxy="slow",pod="slow-0"}', values: '0+0x60'}
+  - {series: 'bindproxy_shared_backlog_closed_total{namespace="mail",bindproxy="slow",pod="slow-0"}', values: '0+1x60'}
+  - {series: 'bindproxy_shared_refused_total{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '0 1+0x59'}
+  - {series: 'bindproxy_shared_backlog_closed_total{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '0+0x60'}
+  alert_rule_test:
+  - {alertname: BindProxySharingRefusesClients, eval_time: 20m, exp_alerts: []}
+  - alertname: BindProxySharingRefusesClients
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp}
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: slow}

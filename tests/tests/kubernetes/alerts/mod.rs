@@ -23,6 +23,7 @@ const LEFT_OUT: [(&str, &str); 8] = [
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
     ("BindProxyPanic", "needs a bug"),
     ("BindProxyInvalidBindsForwarded", "compares with a full day"),
+    ("BindProxySharingRefusesClients", "needs a client that is refused again and again for half an hour"),
     ("BindProxyAuditEventsLost", "needs a receiver that takes no events for minutes"),
     ("BindProxyRightPasswordInShadow", "needs a password that is changed past a proxy in shadow mode"),
     ("BindProxyOperatorStalled", "needs half an hour in which the operator answers and does nothing"),
