@@ -2305,8 +2305,35 @@ spec:
                 default: []
                 description: The directory servers; at least one, unless every listener has relay.
                 items:
-                  description: A directory server.
+                  description: A directory server, or several that DNS lists.
                   properties:
+                    discover:
+                      description: Finds the servers in DNS while the pods run. Use it instead of host.
+                      properties:
+                        addresses:
+                          description: >-
+                            A full name with one address for each server, as in
+                            openldap.ldap.svc.cluster.local for a headless Service.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: "upstreams[].discover.addresses must be a full host name, because search domains are not used: write openldap.ldap.svc.cluster.local"
+                            rule: "!isIP(self) && !self.endsWith('.svc') && self.matches('^[A-Za-z0-9][-A-Za-z0-9_]*([.][-A-Za-z0-9_]+)+[.]?$')"
+                        srv:
+                          description: |-
+                            A full name with one SRV record for each server, as in `_ldap._tcp.corp.example`. The servers must be in its
+                            domain, unless tls.serverName is set.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: "upstreams[].discover.srv must be a service name: write _ldap._tcp.corp.example"
+                            rule: self.matches('^_[-A-Za-z0-9]+[.]_tcp([.][-A-Za-z0-9_]+)*[.][-A-Za-z0-9]+[.]?$')
+                      type: object
+                      x-kubernetes-validations:
+                      - message: "discover needs exactly one of srv and addresses: write srv for SRV records, or addresses for a headless Service"
+                        rule: has(self.srv) != has(self.addresses)
                     host:
                       description: Host name or IP address, as in dc1.corp.example or 10.1.2.3.
                       maxLength: 253
@@ -2329,7 +2356,7 @@ spec:
                       - message: "upstreams[].name must contain only lower-case letters, digits and '-', with no '-' at its ends: choose another name, as in dc1 (the address goes into host)"
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     port:
-                      description: "The port of the server. Default: 636 for tls.mode LDAPS, otherwise 389."
+                      description: "The port of the server. Default: that of the SRV record, else 636 for tls.mode LDAPS, otherwise 389."
                       format: int32
                       maximum: 65535
                       minimum: 1
@@ -2450,10 +2477,11 @@ spec:
                       minimum: 0
                       type: integer
                   required:
-                  - host
                   - name
                   type: object
                   x-kubernetes-validations:
+                  - message: "an upstream needs exactly one of host and discover: write host for one server, or discover for the servers that DNS lists"
+                    rule: has(self.host) != has(self.discover)
                   - message: "tls.mode Disabled sends passwords in clear text: use LDAPS or StartTLS, or set insecureAllowCleartext: true to accept that"
                     rule: >-
                       self.tls.mode != 'Disabled' || (has(self.insecureAllowCleartext) &&
@@ -2485,6 +2513,9 @@ spec:
             - fieldPath: .upstreams
               message: "upstreams must not be empty unless every listener has relay: write at least one, as in - {name: dc1, host: dc1.corp.example}"
               rule: self.upstreams.size() > 0 || self.listeners.all(l, has(l.relay))
+            - fieldPath: .upstreams
+              message: "upstreams[].port is required with discover.srv and networkPolicy, because the policy cannot follow the ports in DNS: write the port of the servers"
+              rule: "!self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))"
             - fieldPath: .listeners
               message: "listeners[].relay must be the name of one of relays: correct it, or write the relay with its targets below relays"
               rule: self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))

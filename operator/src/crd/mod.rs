@@ -40,7 +40,7 @@ pub use relay::{Relay, RelayTarget, RelayTls};
 pub use service::{NetworkPolicy, Service, ServiceType, TrafficPolicy};
 pub use status::{BindProxyStatus, PeerCount, UpstreamStatus};
 pub use status_page::{ProxyLogin, StatusPage, StatusPageLogin};
-pub use upstream::{HealthCheck, Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMode};
+pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMode};
 
 /// A failed-bind cache in front of LDAP directory servers.
 #[derive(CustomResource, KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -90,6 +90,9 @@ pub use upstream::{HealthCheck, Sharing, Upstream, UpstreamPolicy, UpstreamTls, 
         .field_path(".listeners"),
     validation = Rule::new("self.upstreams.size() > 0 || self.listeners.all(l, has(l.relay))")
         .message("upstreams must not be empty unless every listener has relay: write at least one, as in - {name: dc1, host: dc1.corp.example}")
+        .field_path(".upstreams"),
+    validation = Rule::new("!self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))")
+        .message("upstreams[].port is required with discover.srv and networkPolicy, because the policy cannot follow the ports in DNS: write the port of the servers")
         .field_path(".upstreams"),
     validation = Rule::new("self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))")
         .message("listeners[].relay must be the name of one of relays: correct it, or write the relay with its targets below relays")

@@ -7,9 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::ClientTls;
 
-/// A directory server.
+/// A directory server, or several that DNS lists.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[x_kube(
+    validation = Rule::new("has(self.host) != has(self.discover)")
+        .message("an upstream needs exactly one of host and discover: write host for one server, or discover for the servers that DNS lists"),
     validation = Rule::new("self.tls.mode != 'Disabled' || (has(self.insecureAllowCleartext) && self.insecureAllowCleartext)")
         .message("tls.mode Disabled sends passwords in clear text: use LDAPS or StartTLS, or set insecureAllowCleartext: true to accept that"),
     validation = Rule::new("self.tls.mode != 'Disabled' || (!has(self.tls.ca) && !has(self.tls.pinnedCertificate) && !has(self.tls.serverName) && !has(self.tls.clientCertificateSecretRef))")
@@ -28,8 +30,12 @@ pub struct Upstream {
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = Rule::new("isIP(self) || self.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?[.]?$')")
         .message("upstreams[].host must be a host name or an IP address and nothing else: write dc1.corp.example, with the port in port and ldaps:// as tls.mode LDAPS"))]
-    pub host: String,
-    /// The port of the server. Default: 636 for tls.mode LDAPS, otherwise 389.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// Finds the servers in DNS while the pods run. Use it instead of host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discover: Option<Discover>,
+    /// The port of the server. Default: that of the SRV record, else 636 for tls.mode LDAPS, otherwise 389.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
@@ -47,6 +53,27 @@ pub struct Upstream {
     /// TLS to this server. Default: LDAPS, verified with public certificate authorities.
     #[serde(default)]
     pub tls: UpstreamTls,
+}
+
+/// The name in DNS that lists the servers.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[x_kube(validation = Rule::new("has(self.srv) != has(self.addresses)")
+    .message("discover needs exactly one of srv and addresses: write srv for SRV records, or addresses for a headless Service"))]
+#[serde(rename_all = "camelCase")]
+pub struct Discover {
+    /// A full name with one SRV record for each server, as in `_ldap._tcp.corp.example`. The servers must be in its
+    /// domain, unless tls.serverName is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    #[x_kube(validation = Rule::new("self.matches('^_[-A-Za-z0-9]+[.]_tcp([.][-A-Za-z0-9_]+)*[.][-A-Za-z0-9]+[.]?$')")
+        .message("upstreams[].discover.srv must be a service name: write _ldap._tcp.corp.example"))]
+    pub srv: Option<String>,
+    /// A full name with one address for each server, as in openldap.ldap.svc.cluster.local for a headless Service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    #[x_kube(validation = Rule::new("!isIP(self) && !self.endsWith('.svc') && self.matches('^[A-Za-z0-9][-A-Za-z0-9_]*([.][-A-Za-z0-9_]+)+[.]?$')")
+        .message("upstreams[].discover.addresses must be a full host name, because search domains are not used: write openldap.ldap.svc.cluster.local"))]
+    pub addresses: Option<String>,
 }
 
 /// TLS to a directory server.

@@ -89,7 +89,7 @@ pub struct ListenerReport {
 #[serde(rename_all = "camelCase")]
 pub struct UpstreamReport {
     pub name: String,
-    /// Host and port, or the path of a unix socket.
+    /// Host and port, the path of a unix socket, or the name in `discover`.
     pub address: String,
     /// True if the server receives requests.
     pub up: bool,
@@ -97,7 +97,26 @@ pub struct UpstreamReport {
     pub idle: u64,
     /// Connections that a session uses.
     pub busy: u64,
-    /// The last error. Cleared when a server that was down is up again.
+    /// The last error. Cleared when a server that was down is up again. With `discover`: what is wrong with the last
+    /// answer of DNS.
+    pub last_error: Option<String>,
+    /// The servers that `discover` has found.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub endpoints: Vec<EndpointReport>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EndpointReport {
+    /// Host and port.
+    pub address: String,
+    pub up: bool,
+    /// That of the SRV record, or 0.
+    pub priority: u16,
+    /// That of the SRV record, or 0.
+    pub weight: u16,
+    /// Open connections, used and idle.
+    pub connections: u32,
     pub last_error: Option<String>,
 }
 

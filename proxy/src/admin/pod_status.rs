@@ -51,6 +51,17 @@ pub struct UpstreamHealth {
     /// The effect of an old password on its owner's account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<Safety>,
+    /// The servers that `discover` has found. The upstream is up while one of them is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub endpoints: Vec<EndpointHealth>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EndpointHealth {
+    /// Host and port.
+    pub address: String,
+    pub reason: UpstreamReason,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,6 +12,7 @@ use crate::relay::Relays;
 use crate::upstream::check;
 use crate::upstream::connect::Dialer;
 use crate::upstream::diagnosis::diagnose;
+use crate::upstream::endpoints::Endpoints;
 use crate::upstream::inquiry;
 use crate::upstream::permits::Permits;
 use crate::upstream::target::Target;
@@ -70,7 +71,7 @@ pub async fn reach(dialer: &Arc<Dialer>, targets: &Arc<Targets>, relays: &Relays
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
     let relayed = relays.reach(dialer, longest);
-    let mut findings = Vec::new();
+    let mut findings: Vec<_> = targets.upstreams().iter().flat_map(|upstream| listed(upstream)).collect();
     for asking in asked {
         findings.extend(asking.await.unwrap_or_else(|error| vec![broken_off(&error)]));
     }
@@ -84,12 +85,24 @@ pub async fn reach(dialer: &Arc<Dialer>, targets: &Arc<Targets>, relays: &Relays
     CheckReport { findings }
 }
 
+/// Returns what the last lookup for an upstream with `discover` has found.
+fn listed(upstream: &Endpoints) -> Vec<Finding> {
+    let Some(listing) = upstream.listing() else { return Vec::new() };
+    let about = format!("{} ({})", upstream.configured.name, listing.source.name());
+    let finding = |result, message| Finding { result, about: about.clone(), message: Some(message) };
+    let (found, result) = match listing.servers.len() {
+        0 => (None, CheckResult::Failed),
+        count => (Some(finding(CheckResult::Good, format!("servers found: {count}"))), CheckResult::Warning),
+    };
+    found.into_iter().chain(listing.remarks().into_iter().map(|remark| finding(result, remark))).collect()
+}
+
 fn broken_off(error: &JoinError) -> Finding {
     Finding::failed("this check".to_owned(), &error.to_string())
 }
 
 async fn upstream(dialer: &Dialer, targets: &Targets, target: &Arc<Target>, limit: Duration) -> Vec<Finding> {
-    let place = format!("{} ({})", target.name, target.endpoint);
+    let place = format!("{} ({})", target.upstream, target.endpoint);
     // These connections do not count as those of clients.
     let permits = Permits::new(u32::MAX);
     let Some(permit) = permits.try_take() else { return Vec::new() };

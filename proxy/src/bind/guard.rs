@@ -445,6 +445,17 @@ impl<W> Guard<W> {
         effects
     }
 
+    /// Returns whether the failures of a directory server are remembered for a short time only.
+    #[must_use]
+    pub fn distrusts(&self, server: &str) -> bool {
+        self.upstreams.is_distrusted(server)
+    }
+
+    /// Forgets the trust in directory servers that are gone.
+    pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
+        self.upstreams.retain(is_kept);
+    }
+
     /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
     fn judge(&self, upstream: &Arc<str>, name: NameKey, effects: &mut Vec<Effect>, lives: &Lives, now: Tick) {
         let (mut believed, mut was_good) = (false, false);

@@ -127,7 +127,7 @@ impl Trust {
     }
 }
 
-/// All upstreams by their configured names.
+/// All directory servers by their names.
 #[derive(Debug, Default)]
 pub(super) struct Upstreams(Mutex<BTreeMap<Arc<str>, Trust>>);
 
@@ -135,6 +135,14 @@ impl Upstreams {
     /// Calls `then` with the state of an upstream. `then` must not take another lock.
     pub(super) fn with<R>(&self, upstream: &Arc<str>, then: impl FnOnce(&mut Trust) -> R) -> R {
         then(self.0.lock().entry(Arc::clone(upstream)).or_default())
+    }
+
+    pub(super) fn is_distrusted(&self, server: &str) -> bool {
+        self.0.lock().get(server).is_some_and(Trust::is_distrusted)
+    }
+
+    pub(super) fn retain(&self, is_kept: impl Fn(&str) -> bool) {
+        self.0.lock().retain(|server, _| is_kept(server));
     }
 }
 

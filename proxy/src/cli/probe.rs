@@ -41,11 +41,10 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
     };
     let target = Arc::new(Target {
         name: NAME.into(),
+        upstream: NAME.into(),
         hash: UpstreamHash::of(NAME),
         endpoint,
         tls: encryption,
-        priority: 0,
-        weight: 1,
         has_own_identity: false,
         proven_harmless: AtomicBool::new(false),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),

@@ -6,10 +6,10 @@ use rustls::pki_types::ServerName;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{RequestPasswordPolicy, Seconds};
+use super::{Discover, RequestPasswordPolicy, Seconds};
 use crate::tls::{self, ServerNameError, TlsVersion};
 
-/// A directory server. Set exactly one of `host` and `socket`.
+/// A directory server, or several that DNS lists. Set exactly one of `host`, `socket` and `discover`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Upstream {
@@ -18,7 +18,10 @@ pub struct Upstream {
     /// Host name or IP address, as in `dc1.corp.example` or `10.1.2.3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// The port of the server. Default: 636 for `LDAPS`, otherwise 389.
+    /// Finds the servers in DNS while the proxy runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discover: Option<Discover>,
+    /// The port of the server. Default: that of the SRV record, else 636 for `LDAPS`, otherwise 389.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
     /// The path of the server's unix socket (`ldapi`).
@@ -46,6 +49,12 @@ impl Upstream {
             UpstreamTlsMode::LDAPS => 636,
             UpstreamTlsMode::Disabled | UpstreamTlsMode::StartTLS => 389,
         })
+    }
+
+    /// Returns whether the server learns the proxy's own identity from the connection itself.
+    #[must_use]
+    pub fn has_own_identity(&self) -> bool {
+        self.socket.is_some() || self.tls.certificate_file.is_some()
     }
 
     /// Returns the name that the server's certificate must carry: `tls.serverName`, else `host`.

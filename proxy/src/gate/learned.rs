@@ -31,7 +31,6 @@ pub(super) fn show(metrics: &Metrics, effects: &[Effect], origin: Origin) {
                 tracing::debug!(name = %ShortHash(name.short()), "the last good password is no longer valid");
             }
             Effect::UpstreamDistrusted { upstream } => {
-                metrics.upstream_distrusted(upstream, true);
                 tracing::warn!(
                     %upstream,
                     "the directory server refuses passwords that were right, for many accounts at once; until it accepts \
@@ -40,7 +39,6 @@ pub(super) fn show(metrics: &Metrics, effects: &[Effect], origin: Origin) {
                 );
             }
             Effect::UpstreamTrusted { upstream } => {
-                metrics.upstream_distrusted(upstream, false);
                 tracing::info!(%upstream, "the directory server accepts passwords again");
             }
             Effect::Purged { name, removed, cause, .. } => {

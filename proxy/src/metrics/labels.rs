@@ -423,6 +423,16 @@ closed_label! {
 }
 
 closed_label! {
+    /// The state of one server of an upstream.
+    EndpointState {
+        /// In use.
+        Up = "up",
+        /// Considered down.
+        Down = "down",
+    }
+}
+
+closed_label! {
     /// The state of an upstream connection.
     PoolState {
         /// In the pool, for the next session.

@@ -319,14 +319,6 @@ impl Metrics {
         }
     }
 
-    /// Sets whether an upstream is distrusted because it refuses passwords that were right, for many accounts at once.
-    pub fn upstream_distrusted(&self, name: &str, distrusted: bool) {
-        // Ignore an upstream that a reload has removed, because its series would never be removed again.
-        if self.upstream_names.lock().contains(name) {
-            self.upstreams.distrusted(name).set(i64::from(distrusted));
-        }
-    }
-
     /// Counts a failover.
     pub fn failover(&self, from: &str, to: &str) {
         self.upstreams.failover(from, to).inc();

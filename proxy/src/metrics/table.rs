@@ -4,8 +4,8 @@
 
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
-    ConnectFailure, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason, PeerState,
-    PoolState, RelayResult, Reload, Removal, RequestResult, StreamDirection, SyncResult, TimedOperation,
+    ConnectFailure, EndpointState, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
+    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, StreamDirection, SyncResult, TimedOperation,
     UpstreamResult, Would,
 };
 
@@ -120,7 +120,10 @@ families! {
         "Failed binds that were removed from the cache, by reason.";
 
     UPSTREAM_UP = Kind::Gauge, "bindproxy_upstream_up", [UPSTREAM],
-        "1 while the directory server is in use, 0 while it is considered down.";
+        "1 while the directory server is in use, 0 while it is considered down. With `discover`: 1 while one of the servers is in use.";
+    UPSTREAM_ENDPOINTS = Kind::Gauge, "bindproxy_upstream_endpoints",
+        [UPSTREAM, closed("state", EndpointState::LABELS)],
+        "Servers of the upstream: those that `discover` has found, or the one that `host` or `socket` names.";
     UPSTREAM_DISTRUSTED = Kind::Gauge, "bindproxy_upstream_distrusted", [UPSTREAM],
         "1 while the directory server refuses passwords that were right, for many accounts at once. Its refusals are cached for `cache.firstTTLSeconds` only.";
     UPSTREAM_CONNECTIONS = Kind::Gauge, "bindproxy_upstream_connections",

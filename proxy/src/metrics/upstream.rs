@@ -6,7 +6,7 @@ use std::time::Duration;
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 use super::histogram::{Histogram, HistogramFamily};
-use super::labels::{ConnectFailure, Operation, PoolState, TimedOperation, UpstreamResult};
+use super::labels::{ConnectFailure, EndpointState, Operation, PoolState, TimedOperation, UpstreamResult};
 use super::register::Registrar;
 use super::table;
 
@@ -15,6 +15,10 @@ use super::table;
 pub struct UpstreamMetrics {
     /// 1 while the server is in use.
     pub up: IntGauge,
+    pub endpoints_up: IntGauge,
+    pub endpoints_down: IntGauge,
+    /// 1 while a server refuses passwords that were right, for many accounts at once.
+    pub distrusted: IntGauge,
     /// 1 while logged-in clients hold all connections.
     pub exhausted: IntGauge,
     /// Connections in the pool, for the next session.
@@ -72,6 +76,7 @@ impl UpstreamMetrics {
 #[derive(Debug)]
 pub(super) struct UpstreamFamilies {
     up: IntGaugeVec,
+    endpoints: IntGaugeVec,
     exhausted: IntGaugeVec,
     distrusted: IntGaugeVec,
     connections: IntGaugeVec,
@@ -86,6 +91,7 @@ impl UpstreamFamilies {
     pub(super) fn new(registrar: &Registrar<'_>) -> Self {
         Self {
             up: registrar.gauges(&table::UPSTREAM_UP),
+            endpoints: registrar.gauges(&table::UPSTREAM_ENDPOINTS),
             exhausted: registrar.gauges(&table::UPSTREAM_EXHAUSTED),
             distrusted: registrar.gauges(&table::UPSTREAM_DISTRUSTED),
             connections: registrar.gauges(&table::UPSTREAM_CONNECTIONS),
@@ -108,8 +114,6 @@ impl UpstreamFamilies {
             let _ = self.failover(upstream, other);
             let _ = self.failover(other, upstream);
         }
-        // Creates the gauge, so that it exists from the start.
-        let _ = self.distrusted(upstream);
         let request = |operation: &Operation, result: &UpstreamResult| {
             let counted = result.counted(*operation);
             self.requests.with_label_values(&[upstream, operation.label(), counted.label()])
@@ -123,6 +127,9 @@ impl UpstreamFamilies {
             ConnectFailure::LABELS.iter().map(|why| self.connect_failures.with_label_values(&[upstream, why]));
         UpstreamMetrics {
             up: self.up.with_label_values(&[upstream]),
+            endpoints_up: self.endpoints.with_label_values(&[upstream, EndpointState::Up.label()]),
+            endpoints_down: self.endpoints.with_label_values(&[upstream, EndpointState::Down.label()]),
+            distrusted: self.distrusted.with_label_values(&[upstream]),
             exhausted: self.exhausted.with_label_values(&[upstream]),
             idle: self.connections.with_label_values(&[upstream, PoolState::Idle.label()]),
             busy: self.connections.with_label_values(&[upstream, PoolState::Busy.label()]),
@@ -137,10 +144,6 @@ impl UpstreamFamilies {
         }
     }
 
-    pub(super) fn distrusted(&self, upstream: &str) -> IntGauge {
-        self.distrusted.with_label_values(&[upstream])
-    }
-
     pub(super) fn failover(&self, from: &str, to: &str) -> IntCounter {
         self.failovers.with_label_values(&[from, to])
     }
@@ -153,6 +156,9 @@ impl UpstreamFamilies {
         let _ = self.exhausted.remove_label_values(&[upstream]);
         let _ = self.distrusted.remove_label_values(&[upstream]);
         let _ = self.shared_sessions.remove_label_values(&[upstream]);
+        for state in EndpointState::LABELS {
+            let _ = self.endpoints.remove_label_values(&[upstream, state]);
+        }
         for state in PoolState::LABELS {
             let _ = self.connections.remove_label_values(&[upstream, state]);
         }

@@ -6,5 +6,6 @@ pub mod dual_stack;
 pub mod event_loop;
 pub mod outbox;
 pub mod proxy_protocol;
+pub(crate) mod records;
 pub mod resolve;
 pub mod stream;

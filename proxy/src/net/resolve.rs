@@ -8,9 +8,11 @@ use hickory_resolver::config::{ResolverConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
-use hickory_resolver::proto::rr::RData;
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::system_conf::read_system_conf;
 use thiserror::Error;
+
+use super::records::{Records, Service};
 
 /// The longest time that answers are cached, unless [`Resolver::keeping`] sets another. It is short, so that an
 /// upstream that moves is found again soon.
@@ -60,6 +62,48 @@ impl Resolver {
         });
         let targets: Vec<_> = targets.collect();
         if targets.is_empty() { Err(lookup_error("no SRV record".to_owned())) } else { Ok(targets) }
+    }
+
+    /// Returns the SRV records of a full name.
+    pub async fn service_records(&self, name: &str, limit: Duration) -> Records<Service> {
+        let read = |data: &RData| {
+            let RData::SRV(record) = data else { return None };
+            let host = record.target.to_ascii().trim_end_matches('.').to_ascii_lowercase();
+            Some(Service { host, port: record.port, priority: record.priority, weight: record.weight })
+        };
+        self.records(name, RecordType::SRV, read, limit).await
+    }
+
+    /// Returns the A and the AAAA records of a full name.
+    pub async fn address_records(&self, name: &str, limit: Duration) -> (Records<IpAddr>, Records<IpAddr>) {
+        let of = |kind| self.records(name, kind, RData::ip_addr, limit);
+        tokio::join!(of(RecordType::A), of(RecordType::AAAA))
+    }
+
+    /// Asks without search domains: "no such name" in one of them would hide that the real lookup failed.
+    async fn records<T>(
+        &self,
+        name: &str,
+        kind: RecordType,
+        read: fn(&RData) -> Option<T>,
+        limit: Duration,
+    ) -> Records<T> {
+        let failed = |cause| Records::Failed(ResolveError::Lookup { host: name.to_owned(), cause }.to_string());
+        let (resolver, mut full) = match (self.inner(), Name::from_ascii(name)) {
+            (Ok(resolver), Ok(full)) => (resolver, full),
+            (Err(error), _) => return Records::Failed(error.to_string()),
+            (Ok(_), Err(error)) => return failed(error.to_string()),
+        };
+        full.set_fqdn(true);
+        match tokio::time::timeout(limit, resolver.lookup(full, kind)).await.unwrap_or(Err(NetError::Timeout)) {
+            Ok(found) => {
+                let seconds = found.answers().iter().map(|record| record.ttl).min().unwrap_or(0);
+                let records = found.answers().iter().filter_map(|record| read(&record.data)).collect();
+                Records::Found { records, ttl: Duration::from_secs(seconds.into()) }
+            }
+            Err(NetError::Dns(DnsError::NoRecordsFound(_))) => Records::Empty,
+            Err(error) => failed(in_words(&error)),
+        }
     }
 
     fn inner(&self) -> Result<&TokioResolver, ResolveError> {
@@ -115,8 +159,8 @@ mod tests {
     use std::sync::Arc;
 
     use hickory_resolver::proto::op::Message;
+    use hickory_resolver::proto::rr::Record;
     use hickory_resolver::proto::rr::rdata::{A, SRV};
-    use hickory_resolver::proto::rr::{Name, Record, RecordType};
     use hickory_resolver::system_conf::parse_resolv_conf;
     use parking_lot::Mutex;
 
@@ -151,6 +195,7 @@ mod tests {
                         let target = Name::from_ascii(format!("corp-0.{PEERS}")).unwrap();
                         answer.add_answer(record(RData::SRV(SRV::new(0, 50, 7946, target))));
                     }
+                    ("a.b.c.d.e.broken.test.", _) => answer.metadata.response_code = ResponseCode::ServFail,
                     _ => answer.metadata.response_code = ResponseCode::NXDomain,
                 }
                 log.lock().push(name);
@@ -172,6 +217,17 @@ mod tests {
         let resolver = Resolver::keeping(Duration::from_secs(1));
         assert!(resolver.inner.set(with(config, options, Duration::from_secs(1))).is_ok());
         resolver
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn records_have_their_ttl_and_a_failure_is_no_empty_answer() {
+        let (resolver, limit) = (in_a_pod(name_server().0), Duration::from_secs(10));
+        let Records::Found { records, ttl } = resolver.service_records(SERVICE, limit).await else { panic!("none") };
+        let host = "corp-0.corp-peers.mail.svc.cluster.local".to_owned();
+        assert_eq!(records, [Service { host, port: 7946, priority: 0, weight: 50 }]);
+        assert!((1..=5).contains(&ttl.as_secs()), "{ttl:?}");
+        assert_eq!(resolver.address_records("corp-peers", limit).await, (Records::Empty, Records::Empty));
+        assert!(matches!(resolver.service_records("a.b.c.d.e.broken.test", limit).await, Records::Failed(_)));
     }
 
     #[tokio::test(flavor = "current_thread")]

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use super::listeners::{Opening, open_when_joined};
 use super::reload::Reloader;
-use super::{state_file, status_page};
+use super::{discovery, state_file, status_page};
 use crate::admin;
 use crate::admin::answers::Api;
 use crate::audit::Auditor;
@@ -58,6 +58,7 @@ impl Control {
         });
         tokio::spawn(probe::run(reloader.relays(), shared.dialer.clone()));
         tokio::spawn(reloader.clone().watch());
+        tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone()));
         tokio::spawn(state_file::run(settings.clone(), shared.gate.clone()));
         if let Some(opening) = opening {

@@ -2,6 +2,7 @@
 //! together.
 
 mod control;
+mod discovery;
 mod drain;
 mod drain_times;
 mod listeners;
@@ -39,7 +40,7 @@ use crate::relay::{RelayError, Relays};
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;
-use crate::upstream::targets::TargetError;
+use crate::upstream::endpoints::TargetError;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Order, Shared, Worker, WorkerHandle};
 
@@ -91,6 +92,7 @@ impl Server {
         let relays = Arc::new(Relays::build(loaded, &metrics)?);
         let guard = Guard::new(loaded.config.cache.max_entries, settings::policy(loaded, &random_key));
         let clock = Clock::start();
+        let first = discovery::at_start(first, clock)?;
         let shared = Shared::new(clock, guard, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
         state_file::restore(loaded, &shared.gate);

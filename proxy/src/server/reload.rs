@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use thiserror::Error;
+use tokio::sync::Semaphore;
 
 use crate::bind::HashKey;
 use crate::cluster::start::key_ids;
@@ -16,7 +17,8 @@ use crate::config::watch::Fingerprint;
 use crate::config::{self, AdminToken, Config, Loaded, Overrides, Problems, RestartOnly};
 use crate::logging::LogHandle;
 use crate::relay::{RelayError, Relays};
-use crate::upstream::targets::TargetError;
+use crate::upstream::endpoints::TargetError;
+use crate::upstream::refresh::Change;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Order, Shared};
 
@@ -42,6 +44,8 @@ pub struct Reloader {
     admin_token: Arc<ArcSwapOption<AdminToken>>,
     /// The files as last loaded, so that an invalid file is reported only once.
     seen: parking_lot::Mutex<Seen>,
+    /// One change of the settings at a time, because each builds on the one before.
+    turn: Semaphore,
 }
 
 struct Seen {
@@ -88,6 +92,7 @@ impl Reloader {
             log,
             admin_token: Arc::new(ArcSwapOption::empty()),
             seen: parking_lot::Mutex::new(seen),
+            turn: Semaphore::new(1),
         };
         reloader.announce(loaded);
         reloader
@@ -119,14 +124,19 @@ impl Reloader {
             };
             if changed {
                 tracing::info!("a configuration file changed, reloading");
-                self.reload();
+                self.reload().await;
             }
         }
     }
 
     /// Loads and applies the configuration. An error is logged, counted and shown in `/configz`.
-    pub fn reload(&self) {
-        match self.load().map_err(ReloadError::from).and_then(|loaded| self.apply(&loaded).map(|()| loaded)) {
+    pub async fn reload(&self) {
+        let _turn = self.turn.acquire().await;
+        let applied = match self.load() {
+            Ok(loaded) => self.apply(&loaded).await.map(|()| loaded),
+            Err(problems) => Err(problems.into()),
+        };
+        match applied {
             Ok(loaded) => {
                 self.announce(&loaded);
                 self.shared.metrics.reload(true);
@@ -160,11 +170,13 @@ impl Reloader {
         }
     }
 
-    fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
+    async fn apply(&self, loaded: &Loaded) -> Result<(), ReloadError> {
         let present = self.settings.load_full();
         refuse_restart_only(&present.config, &loaded.config)?;
         let relays = self.relays.prepare(loaded, &self.shared.metrics)?;
         let next = Settings::build(loaded, &self.shared.metrics, Some(&present))?;
+        // The present servers serve until those of a new upstream are known.
+        let next = next.discovered(&self.shared.dialer).await;
         super::coordinate_reader(&next, &self.shared);
         self.shared.gate.guard.set_policy(settings::policy(loaded, &self.random_key));
         self.shared.gate.guard.set_max_entries(loaded.config.cache.max_entries);
@@ -174,14 +186,34 @@ impl Reloader {
             cluster.rotate(tls.clone(), key_ids(&self.shared.gate.guard), config.coordination);
         }
         self.relays.adopt(relays, &self.shared.metrics);
-        self.settings.store(next.clone());
-        self.shared.order_all(&Order::UseSettings(next));
+        self.activate(&next);
         let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
         self.shared.metrics.retain_upstreams(&kept);
         if let Some(log) = &self.log {
             log.set_level(loaded.config.logging.level);
         }
         Ok(())
+    }
+
+    /// Gives an upstream the servers that DNS lists now.
+    pub(super) async fn change_endpoints(&self, change: &Change) {
+        let _turn = self.turn.acquire().await;
+        let present = self.settings.load_full();
+        if let Some(targets) = change.applied_to(&present.targets) {
+            let next = present.with_targets(targets);
+            self.activate(&next);
+            self.shared.metrics.connections_limit(next.most_clients);
+        }
+    }
+
+    fn activate(&self, next: &Arc<Settings>) {
+        self.settings.store(next.clone());
+        self.shared.order_all(&Order::UseSettings(next.clone()));
+        let is_kept = |server: &str| next.targets.iter().any(|target| *target.name == *server);
+        self.shared.gate.guard.retain_servers(is_kept);
+        if let Some(reader) = &next.targets.reader {
+            reader.retain_servers(is_kept);
+        }
     }
 
     /// Publishes the active configuration in the status, the metrics and the log.

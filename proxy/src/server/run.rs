@@ -101,7 +101,7 @@ impl Signals {
                 _ = self.terminate.recv() => return "SIGTERM",
                 _ = self.interrupt.recv() => return "SIGINT",
                 () = server.shared.retirement.is_due() => return "limits.retireAfterSessions",
-                _ = self.hangup.recv() => server.reloader.reload(),
+                _ = self.hangup.recv() => server.reloader.reload().await,
             }
         }
     }

@@ -7,8 +7,9 @@ use super::check::{self, CheckError, RootDse};
 use super::connect::Dialer;
 use super::diagnosis::diagnose;
 use super::permits::Permits;
+use super::target::Target;
 use super::targets::Targets;
-use crate::config::{RequestPasswordPolicy, TellClientAddress};
+use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
 
 /// With health checks off, the rootDSE is still read now and then, because `requestPasswordPolicy: Auto` and
 /// `tellClientAddress: Auto` depend on the controls that the server supports.
@@ -16,8 +17,6 @@ const SUPPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Checks the upstreams that `current` returns until the task is aborted.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
-    // Checks have permits of their own: a full connection pool does not mean that the server is down.
-    let permits = Permits::new(u32::MAX);
     loop {
         let targets = current();
         let health_check = targets.policy.health_check.clone();
@@ -26,27 +25,29 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
             || targets.policy.tell_client_address == TellClientAddress::Auto;
         // Clients never try an upstream that leads back, so only a check can notice that it no longer does.
         for target in targets.iter().filter(|target| wanted || target.state.leads_back()) {
-            let Some(permit) = permits.try_take() else { continue };
-            let (dialer, target, mark) = (dialer.clone(), target.clone(), targets.check_mark.clone());
-            let health_check = health_check.clone();
-            let limit = targets.policy.connect_timeout_seconds.duration();
-            tokio::spawn(async move {
-                let checked = check::read_root(&dialer, &target, permit, &mark, limit).await;
-                if health_check.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
-                    let outcome = checked.as_ref().map(|_| ()).map_err(|error| diagnose(&target, error));
-                    target.record_check(outcome, &health_check);
-                }
-                if let Ok(read) = checked {
-                    let (password_policy, active_directory) = match read {
-                        RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
-                        RootDse::Hidden => (false, true),
-                    };
-                    target.state.set_supports_password_policy(password_policy);
-                    target.state.set_may_be_active_directory(active_directory);
-                }
-            });
+            tokio::spawn(check(dialer.clone(), targets.clone(), target.clone(), health_check.clone()));
         }
         let interval = if health_check.enabled { health_check.interval_seconds.duration() } else { SUPPORT_INTERVAL };
         tokio::time::sleep(interval).await;
+    }
+}
+
+/// Checks one server, and records the result by the thresholds of `health_check`.
+pub async fn check(dialer: Arc<Dialer>, targets: Arc<Targets>, target: Arc<Target>, health_check: HealthCheck) {
+    // Checks have permits of their own: a full connection pool does not mean that the server is down.
+    let Some(permit) = Permits::new(1).try_take() else { return };
+    let limit = targets.policy.connect_timeout_seconds.duration();
+    let checked = check::read_root(&dialer, &target, permit, &targets.check_mark, limit).await;
+    if health_check.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
+        let outcome = checked.as_ref().map(|_| ()).map_err(|error| diagnose(&target, error));
+        target.record_check(outcome, &health_check);
+    }
+    if let Ok(read) = checked {
+        let (password_policy, active_directory) = match read {
+            RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
+            RootDse::Hidden => (false, true),
+        };
+        target.state.set_supports_password_policy(password_policy);
+        target.state.set_may_be_active_directory(active_directory);
     }
 }

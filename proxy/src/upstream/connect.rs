@@ -111,6 +111,7 @@ impl Dialer {
         let addresses = match endpoint {
             Endpoint::Socket(_) => Vec::new(),
             Endpoint::Address(address, _) => vec![*address],
+            Endpoint::Listed { addresses, .. } => addresses.clone(),
             Endpoint::Name(host, _) => tokio::time::timeout(limit, self.resolver.addresses(host))
                 .await
                 .unwrap_or_else(|_| Err(ResolveError::Timeout { host: host.clone(), limit }))?,
@@ -121,7 +122,7 @@ impl Dialer {
                     let opened = UnixStream::connect(path).await;
                     Transport::Unix(opened.map_err(|cause| no_socket(path.display().to_string(), cause, clock))?)
                 }
-                Endpoint::Address(_, port) | Endpoint::Name(_, port) => {
+                Endpoint::Address(_, port) | Endpoint::Name(_, port) | Endpoint::Listed { port, .. } => {
                     dial(&addresses, *port, source, clock, clock.now().until(deadline)).await?
                 }
             })

@@ -84,9 +84,13 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             ConnectError::Resolve(ResolveError::NoResolver(_) | ResolveError::Timeout { .. }) => return None,
             ConnectError::NoDescriptor { .. } => return None,
             ConnectError::Refused { .. } => match &target.endpoint {
+                Endpoint::Listed { .. } => "correct port or the record in DNS, or start the server".to_owned(),
                 Endpoint::Socket(_) => "correct socket, or start the server".to_owned(),
                 Endpoint::Address(..) | Endpoint::Name(..) => "correct host and port, or start the server".to_owned(),
             },
+            ConnectError::Timeout(_) if matches!(target.endpoint, Endpoint::Listed { .. }) => {
+                "correct port or the record in DNS, or open the firewall".to_owned()
+            }
             ConnectError::Timeout(_) => "correct host and port, or open the firewall".to_owned(),
             ConnectError::Tls(fault) => return of_tls(target, fault),
             ConnectError::StartTlsRefused { .. } => "write tls.mode: LDAPS and port: 636".to_owned(),
@@ -152,7 +156,7 @@ fn perhaps_clear_text(target: &Target) -> String {
 
 fn port(target: &Target) -> Option<u16> {
     match &target.endpoint {
-        Endpoint::Address(_, port) | Endpoint::Name(_, port) => Some(*port),
+        Endpoint::Address(_, port) | Endpoint::Name(_, port) | Endpoint::Listed { port, .. } => Some(*port),
         Endpoint::Socket(_) => None,
     }
 }
@@ -175,8 +179,7 @@ mod tests {
             hash: UpstreamHash::of("dc1"),
             endpoint: Endpoint::Name("dc1".into(), 389),
             tls: None,
-            priority: 0,
-            weight: 1,
+            upstream: "dc1".into(),
             has_own_identity: false,
             proven_harmless: AtomicBool::new(false),
             metrics: Metrics::new(&[], &["dc1".to_owned()]).upstream("dc1"),

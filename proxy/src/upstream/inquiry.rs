@@ -82,9 +82,10 @@ pub async fn run(
     loop {
         let targets = current();
         let limit = targets.policy.request_timeout_seconds.duration();
-        let mut all_safe = true;
+        let has_no_server = targets.iter().len() == 0 && !targets.upstreams().is_empty();
+        let mut all_safe = !has_no_server || safety(&targets, None).is_safe();
         let mut lockouts = Vec::new();
-        for target in targets.iter() {
+        for target in targets.representatives() {
             let surveyed = match (&targets.reader, permits.try_take()) {
                 (Some(reader), Some(permit)) => Some(survey(&dialer, target, permit, reader, limit).await),
                 (None, _) | (_, None) => None,

@@ -64,6 +64,8 @@ impl Need {
 const RETURN_GRACE: Duration = Duration::from_millis(20);
 /// How long a connection that sharing has made unnecessary waits for the next login.
 const SURPLUS_IDLE: Duration = Duration::from_secs(1);
+/// The time to connect is divided among at most this many servers. A 64th of it would be too short for any of them.
+const MOST_SHARES: u32 = 4;
 
 /// Why no connection was lent. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -142,9 +144,12 @@ impl Pool {
     /// Returns whether the strategy lets a session send this bind on the connection that it has.
     #[must_use]
     pub fn is_right_server(&self, attached: &Target, bind: &Bind) -> bool {
-        let Some(name) = self.need_of(bind).name() else { return true };
+        let Some(name) = self.need_of(bind).name() else { return self.targets().has_server_of(attached) };
         // A reload may replace the target of the same server, but not its state.
-        self.targets().upstream_of(name).is_none_or(|target| Arc::ptr_eq(&target.state, &attached.state))
+        match self.targets().upstream_of(name) {
+            Some(target) => Arc::ptr_eq(&target.state, &attached.state),
+            None => self.targets().has_server_of(attached),
+        }
     }
 
     /// Lends an idle or a new connection, within `connectTimeoutSeconds` in total.
@@ -165,10 +170,10 @@ impl Pool {
         let mut failed: Option<&Arc<Target>> = None;
         let mut full = Vec::new();
         for (index, target) in targets.iter().enumerate() {
-            if let Some(failed) = failed.take() {
-                self.metrics.failover(&failed.name, &target.name);
+            if let Some(failed) = failed.take().filter(|failed| failed.upstream != target.upstream) {
+                self.metrics.failover(&failed.upstream, &target.upstream);
             }
-            let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX);
+            let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MOST_SHARES);
             let patience = if targets.len() > 1 { RETURN_GRACE } else { left() };
             let lent = match self.hold_soon(target, need.keeper()).await {
                 None if !waits_if_full => Err(Failure::Full),
@@ -320,6 +325,7 @@ impl Pool {
                 }
             }
         }
+        self.idle.borrow_mut().retain(|_, idle| !idle.is_empty());
         // Dropped outside the borrow: a permit that is given back may wake a session of this worker.
         drop(closing);
     }

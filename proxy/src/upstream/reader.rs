@@ -100,7 +100,7 @@ pub struct Reader {
     pub people: People,
     clock: Clock,
     reads: AccountReads,
-    /// By name of the upstream.
+    /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     /// One survey at a time.
     surveying: Semaphore,
@@ -259,6 +259,11 @@ impl Reader {
 
     pub(super) fn deadline(&self, limit: Duration) -> Tick {
         self.clock.now().after(limit)
+    }
+
+    /// Forgets the surveys of servers that are gone.
+    pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
+        self.surveys.lock().retain(|server, _| is_kept(server));
     }
 
     /// Returns what the last survey found out about an upstream.

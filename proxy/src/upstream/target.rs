@@ -1,4 +1,4 @@
-//! One upstream as all workers see it: its address, its TLS settings and its state.
+//! One directory server as all workers see it: its address, its TLS settings and its state.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -15,7 +15,6 @@ use super::health::{Finding, Health, Transition};
 use super::holds::{HeldByClients, Holds};
 use super::idle_limit::IdleLimit;
 use super::permits::Permits;
-use super::select::Candidate;
 use crate::clock::Tick;
 use crate::config::{HealthCheck, UpstreamPolicy};
 use crate::metrics::UpstreamMetrics;
@@ -23,17 +22,16 @@ use crate::metrics::UpstreamMetrics;
 /// Bounds the list of addresses, because a host name may get new ones all the time.
 const MOST_ADDRESSES: usize = 64;
 
-/// One upstream of one generation of the configuration.
+/// One server of an upstream, in one generation of the configuration.
 pub struct Target {
+    /// Unique among all servers: the upstream's name, or `upstream/host:port` for a server that DNS lists.
     pub name: Arc<str>,
+    /// The configured name, which metrics use as a label.
+    pub upstream: Arc<str>,
     /// The hash of `name`, for [`crate::config::Strategy::Affinity`].
     pub hash: UpstreamHash,
     pub endpoint: Endpoint,
     pub tls: Option<TargetTls>,
-    /// Lower values are tried first.
-    pub priority: u32,
-    /// The share among equal priorities.
-    pub weight: u32,
     /// Set if connections carry the proxy's own identity (a client certificate, or the peer credentials of a unix
     /// socket), which SASL EXTERNAL would lend to any client.
     pub has_own_identity: bool,
@@ -50,6 +48,12 @@ pub enum Endpoint {
     /// An IP address, which needs no DNS.
     Address(IpAddr, u16),
     Name(String, u16),
+    /// A server that DNS has listed, with the addresses that it had then.
+    Listed {
+        place: String,
+        addresses: Vec<IpAddr>,
+        port: u16,
+    },
     Socket(PathBuf),
 }
 
@@ -67,6 +71,7 @@ impl std::fmt::Display for Endpoint {
         match self {
             Self::Address(address, port) => write!(f, "{}", std::net::SocketAddr::new(*address, *port)),
             Self::Name(host, port) => write!(f, "{host}:{port}"),
+            Self::Listed { place, addresses: _, port: _ } => f.write_str(place),
             Self::Socket(path) => write!(f, "{}", path.display()),
         }
     }
@@ -258,18 +263,6 @@ impl Target {
         self.proven_harmless.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the facts that decide the place of this upstream in the order.
-    #[must_use]
-    pub fn candidate(&self) -> Candidate {
-        Candidate {
-            priority: self.priority,
-            weight: self.weight,
-            up: self.state.is_up(),
-            connections: self.state.permits.taken(),
-            hash: self.hash,
-        }
-    }
-
     /// Records the result of a connection made for a client. Ignored while the upstream leads back, because a
     /// connection opened before that says nothing about new ones.
     pub fn record_health(&self, outcome: Result<(), Option<Fault>>, policy: &HealthCheck) {
@@ -300,7 +293,6 @@ impl Target {
             let mut health = self.state.health.lock();
             let transition = health.record(finding, policy);
             self.state.up.store(health.is_up(), Ordering::Relaxed);
-            self.metrics.up.set(i64::from(health.is_up()));
             transition
         };
         let error = outcome.as_ref().err().map(|fault| fault.detail.clone()).unwrap_or_default();
@@ -310,12 +302,12 @@ impl Target {
         match transition {
             Some(Transition::Up) => {
                 *self.state.last_fault.lock() = None;
-                tracing::info!(upstream = %self.name, endpoint = %self.endpoint, "upstream is up again");
+                tracing::info!(upstream = %self.upstream, endpoint = %self.endpoint, "upstream is up again");
             }
             Some(Transition::Down) => {
                 // The directory may come back with another configuration.
                 self.proven_harmless.store(false, Ordering::Relaxed);
-                tracing::warn!(upstream = %self.name, endpoint = %self.endpoint, error, "upstream is down");
+                tracing::warn!(upstream = %self.upstream, endpoint = %self.endpoint, error, "upstream is down");
             }
             None => {}
         }

@@ -1,37 +1,27 @@
 //! The upstreams of one generation of the configuration.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
-use thiserror::Error;
-
-use super::affinity::{NameHash, UpstreamHash};
+use super::affinity::NameHash;
+use super::endpoints::{Endpoints, TargetError};
 use super::holds::HeldByClients;
 use super::mark::{CheckMark, Origin};
 use super::reader::Reader;
-use super::select::{self, Candidate};
-use super::target::{Endpoint, Target, TargetState, TargetTls};
+use super::select;
+use super::target::{Target, TargetState};
 use crate::account::Lockout;
 use crate::account::safety::Lives;
 use crate::clock::Tick;
 use crate::codec::frame::Peek;
-use crate::config::{
-    CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, Upstream, UpstreamPolicy, UpstreamTlsMode,
-};
+use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::metrics::Metrics;
 
-/// The server name of an upstream cannot appear in a certificate.
-#[derive(Debug, Error)]
-#[error("upstream {upstream}: {cause}")]
-pub struct TargetError {
-    upstream: String,
-    cause: String,
-}
-
+#[derive(Clone)]
 pub struct Targets {
     /// In the order of the configuration.
+    upstreams: Vec<Arc<Endpoints>>,
+    /// The servers of all upstreams. It may be empty.
     list: Vec<Arc<Target>>,
-    configured: Vec<Upstream>,
     pub policy: UpstreamPolicy,
     pub request_password_policy: RequestPasswordPolicy,
     /// Marks the health checks of this process.
@@ -56,14 +46,14 @@ impl Targets {
         previous: Option<&Self>,
     ) -> Result<Arc<Self>, TargetError> {
         let config = &loaded.config;
-        let mut list = Vec::with_capacity(config.upstreams.len());
+        let mut upstreams = Vec::with_capacity(config.upstreams.len());
         for upstream in &config.upstreams {
-            let tls = tls_of(upstream, loaded)?;
-            list.push(build_target(upstream, tls, &config.upstream_policy, metrics, previous));
+            let old = previous.into_iter().flat_map(Self::upstreams).find(|old| old.configured.name == upstream.name);
+            upstreams.push(Arc::new(Endpoints::build(upstream, loaded, metrics, old.map(Arc::as_ref))?));
         }
         Ok(Arc::new(Self {
-            list,
-            configured: config.upstreams.clone(),
+            list: servers_of(&upstreams),
+            upstreams,
             policy: config.upstream_policy.clone(),
             request_password_policy: config.cache.request_password_policy,
             check_mark,
@@ -74,32 +64,53 @@ impl Targets {
         }))
     }
 
-    /// Iterates in the order of the configuration.
+    /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
+    #[must_use]
+    pub fn replacing(&self, before: &Arc<Endpoints>, after: Arc<Endpoints>) -> Option<Arc<Self>> {
+        let mut next = self.clone();
+        *next.upstreams.iter_mut().find(|upstream| Arc::ptr_eq(upstream, before))? = after;
+        next.list = servers_of(&next.upstreams);
+        Some(Arc::new(next))
+    }
+
+    #[must_use]
+    pub fn upstreams(&self) -> &[Arc<Endpoints>] {
+        &self.upstreams
+    }
+
+    /// Returns the servers that speak for their upstreams, see [`Endpoints::representatives`].
+    #[must_use]
+    pub fn representatives(&self) -> Vec<&Arc<Target>> {
+        self.upstreams.iter().flat_map(|upstream| upstream.representatives()).collect()
+    }
+
+    /// Iterates over all servers, in the order of the configuration.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Arc<Target>> {
         self.list.iter()
     }
 
-    /// Returns the upstreams that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
+    /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
     #[must_use]
     pub fn in_order(&self, name: Option<NameHash>, now: Tick) -> Vec<Arc<Target>> {
         let turn = self.list.first().map_or(0, |target| target.state.next_turn());
-        let mut candidates = self.candidates();
-        let mut order = self.order(&candidates, name, turn);
-        if order.is_empty() {
-            // All upstreams are down: one client per second may try them.
-            candidates.iter_mut().for_each(|candidate| candidate.up = true);
-            order = self.order(&candidates, name, turn);
-            order.retain(|&index| self.list[index].state.may_probe(now));
+        let up: Vec<_> = self.order(name, turn, TargetState::is_up).cloned().collect();
+        if !up.is_empty() {
+            return up;
         }
-        order.into_iter().map(|index| self.list[index].clone()).collect()
+        // All servers are down: one client per second may try them.
+        self.order(name, turn, |_| true).filter(|target| target.state.may_probe(now)).cloned().collect()
     }
 
-    fn candidates(&self) -> Vec<Candidate> {
-        self.list.iter().map(|target| target.candidate()).collect()
-    }
-
-    fn order(&self, candidates: &[Candidate], name: Option<NameHash>, turn: u64) -> Vec<usize> {
-        select::order(self.policy.strategy, candidates, name, turn, &mut rand::rng())
+    fn order(
+        &self,
+        name: Option<NameHash>,
+        turn: u64,
+        is_usable: fn(&TargetState) -> bool,
+    ) -> impl Iterator<Item = &Arc<Target>> {
+        let strategy = self.policy.strategy;
+        let candidates: Vec<_> = self.upstreams.iter().map(|upstream| upstream.candidate(is_usable)).collect();
+        let order = select::order(strategy, &candidates, name, turn, &mut rand::rng());
+        order.into_iter().flat_map(move |index| self.upstreams[index].in_order(strategy, name, is_usable))
     }
 
     /// Returns the hash that decides to which upstream the binds of `name` go, or `None` if the name does not matter.
@@ -108,10 +119,10 @@ impl Targets {
         (self.policy.strategy == Strategy::Affinity && !name.is_empty()).then(|| NameHash::of(name))
     }
 
-    /// Returns the upstream to which the binds of `name` go now, or `None` if all are down.
+    /// Returns the server to which the binds of `name` go now, or `None` if all are down.
     #[must_use]
     pub fn upstream_of(&self, name: NameHash) -> Option<&Arc<Target>> {
-        self.order(&self.candidates(), Some(name), 0).first().map(|&index| &self.list[index])
+        self.order(Some(name), 0, TargetState::is_up).next()
     }
 
     /// Returns whether a client that could not keep its connection would keep one after its next bind.
@@ -132,19 +143,25 @@ impl Targets {
         self.list.iter().any(|current| Arc::ptr_eq(current, target))
     }
 
+    /// Returns whether the server of `target` is still configured or listed, even with changed settings.
+    #[must_use]
+    pub fn has_server_of(&self, target: &Target) -> bool {
+        self.list.iter().any(|current| Arc::ptr_eq(&current.state, &target.state))
+    }
+
     /// Returns whether a new anonymous client may be sent to `target`. With priorities, it must not be sent to a server
     /// that only helps out.
     #[must_use]
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
-        let candidate = target.candidate();
-        let helps_out = || match self.policy.strategy {
-            Strategy::Priority | Strategy::Affinity => self
-                .candidates()
-                .iter()
-                .any(|other| other.up && other.weight > 0 && other.priority < candidate.priority),
-            Strategy::RoundRobin | Strategy::LeastConnections => false,
-        };
-        self.is_current(target) && candidate.up && !helps_out()
+        let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target)) else { return false };
+        match self.policy.strategy {
+            Strategy::Priority | Strategy::Affinity => !self.upstreams.iter().any(|other| {
+                other.configured.weight > 0
+                    && other.configured.priority < own.configured.priority
+                    && other.iter().any(|target| target.state.is_up())
+            }),
+            Strategy::RoundRobin | Strategy::LeastConnections => true,
+        }
     }
 
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.
@@ -174,73 +191,11 @@ impl Targets {
         match self.check_mark.origin_of(search, peek) {
             None => false,
             Some(Origin::Own) => true,
-            Some(Origin::Other) => self.list.iter().all(|target| target.state.leads_back()),
+            Some(Origin::Other) => !self.list.is_empty() && self.list.iter().all(|target| target.state.leads_back()),
         }
     }
 }
 
-fn tls_of(upstream: &Upstream, loaded: &Loaded) -> Result<Option<TargetTls>, TargetError> {
-    let start_tls = match upstream.tls.mode {
-        UpstreamTlsMode::Disabled => return Ok(None),
-        UpstreamTlsMode::StartTLS => true,
-        UpstreamTlsMode::LDAPS => false,
-    };
-    let Some(config) = loaded.material.upstream_tls.get(&upstream.name).cloned() else { return Ok(None) };
-    let server_name = upstream
-        .certificate_name()
-        .map_err(|cause| TargetError { upstream: upstream.name.clone(), cause: cause.to_string() })?;
-    Ok(Some(TargetTls { start_tls, config, server_name }))
-}
-
-fn build_target(
-    upstream: &Upstream,
-    tls: Option<TargetTls>,
-    policy: &UpstreamPolicy,
-    metrics: &Metrics,
-    previous: Option<&Targets>,
-) -> Arc<Target> {
-    let endpoint = endpoint(upstream);
-    let old = previous.and_then(|previous| {
-        previous.list.iter().zip(&previous.configured).find(|(target, _)| *target.name == *upstream.name)
-    });
-    let state = match old {
-        Some((target, _)) if target.endpoint == endpoint => {
-            target.state.set_limits(policy);
-            target.state.clone()
-        }
-        _ => TargetState::new(policy),
-    };
-    let same_tls = |old: &Target| match (&old.tls, &tls) {
-        (None, None) => true,
-        // A reload rebuilds the TLS configuration only if a certificate file changed.
-        (Some(old), Some(new)) => Arc::ptr_eq(&old.config, &new.config),
-        _ => false,
-    };
-    if let Some((target, configured)) = old
-        && configured == upstream
-        && same_tls(target)
-    {
-        return target.clone();
-    }
-    let metrics = metrics.upstream(&upstream.name);
-    metrics.up.set(i64::from(state.is_up()));
-    Arc::new(Target {
-        name: upstream.name.as_str().into(),
-        hash: UpstreamHash::of(&upstream.name),
-        has_own_identity: matches!(endpoint, Endpoint::Socket(_)) || upstream.tls.certificate_file.is_some(),
-        proven_harmless: AtomicBool::new(false),
-        endpoint,
-        tls,
-        priority: upstream.priority,
-        weight: upstream.weight,
-        metrics,
-        state,
-    })
-}
-
-fn endpoint(upstream: &Upstream) -> Endpoint {
-    if let Some(path) = &upstream.socket {
-        return Endpoint::Socket(path.clone());
-    }
-    Endpoint::of_host(upstream.host.as_deref().unwrap_or_default(), upstream.effective_port())
+fn servers_of(upstreams: &[Arc<Endpoints>]) -> Vec<Arc<Target>> {
+    upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect()
 }

@@ -10,15 +10,19 @@ use rustls::{ClientConfig, ServerConfig};
 use super::sessions::TimeLimits;
 use crate::bind::{HashKey, Keys, Policy, Servers, VerdictRules};
 use crate::cluster::dial_plan::MOST_ADDRESSES;
-use crate::config::{self, CertificateExpiry, Config, Loaded};
+use crate::config::{self, CertificateExpiry, Config, Loaded, Upstream};
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};
+use crate::upstream::connect::Dialer;
+use crate::upstream::endpoints::TargetError;
 use crate::upstream::mark::CheckMark;
-use crate::upstream::targets::{TargetError, Targets};
+use crate::upstream::refresh;
+use crate::upstream::targets::Targets;
 
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.
 pub const CLOCKS_APART: Duration = Duration::from_millis(10);
 
+#[derive(Clone)]
 pub struct Settings {
     pub config: Config,
     /// The configuration's hash, as shown by `/configz` and a metric.
@@ -62,29 +66,34 @@ impl Settings {
             },
         };
         let targets = Targets::build(loaded, check_mark, metrics, previous.map(|previous| &*previous.targets))?;
-        // Each client of a relay needs a connection to a target.
-        let relayed = if config.relays.is_empty() { 0 } else { u64::from(config.limits.max_connections) };
-        let forward_external = !targets.iter().any(|target| target.has_own_identity);
+        let forward_external = !config.upstreams.iter().any(Upstream::has_own_identity);
         Ok(Arc::new(Self {
             hash: loaded.hash.to_string(),
             server_tls: loaded.material.server_tls.clone(),
             syslog_tls: loaded.material.syslog_tls.clone(),
             certificates: loaded.material.certificates.clone(),
             forward_external,
+            most_clients: most_clients(&config, &targets),
             targets,
             check_accounts_after: config.directory.as_ref().map(|directory| directory.check_seconds.duration()),
-            most_clients: descriptors::most_clients(Demand {
-                clients: config.limits.max_connections,
-                upstream: u64::from(config.upstream_policy.max_connections) * config.upstreams.len() as u64 + relayed,
-                // Two connections with each other member.
-                members: if config.cluster.is_some() { 2 * MOST_ADDRESSES as u64 } else { 0 },
-            }),
             max_message_bytes: config.limits.max_message_bytes as usize,
             max_pipelined: config.limits.max_pipelined_requests as usize,
             request_timeout: config.upstream_policy.request_timeout_seconds.duration(),
             answer_delay: Duration::from_millis(u64::from(config.cache.answer_delay_milliseconds)),
             config,
         }))
+    }
+
+    /// Returns these settings after the first lookup for each new upstream with `discover`.
+    pub async fn discovered(self: Arc<Self>, dialer: &Arc<Dialer>) -> Arc<Self> {
+        let targets = refresh::first(dialer, self.targets.clone()).await;
+        if Arc::ptr_eq(&targets, &self.targets) { self } else { self.with_targets(targets) }
+    }
+
+    /// Returns the same configuration with other servers.
+    #[must_use]
+    pub fn with_targets(&self, targets: Arc<Targets>) -> Arc<Self> {
+        Arc::new(Self { most_clients: most_clients(&self.config, &targets), targets, ..self.clone() })
     }
 
     #[must_use]
@@ -100,6 +109,17 @@ impl Settings {
     }
 }
 
+fn most_clients(config: &Config, targets: &Targets) -> u32 {
+    // Each client of a relay needs a connection to a target.
+    let relayed = if config.relays.is_empty() { 0 } else { u64::from(config.limits.max_connections) };
+    descriptors::most_clients(Demand {
+        clients: config.limits.max_connections,
+        upstream: u64::from(config.upstream_policy.max_connections) * targets.iter().len() as u64 + relayed,
+        // Two connections with each other member.
+        members: if config.cluster.is_some() { 2 * MOST_ADDRESSES as u64 } else { 0 },
+    })
+}
+
 /// Returns the rules of the failed-bind cache. `random` is the key if the configuration has no `keyFile`.
 #[must_use]
 pub fn policy(loaded: &Loaded, random: &HashKey) -> Policy {
@@ -111,7 +131,10 @@ pub fn policy(loaded: &Loaded, random: &HashKey) -> Policy {
         ttl: cache.ttl_seconds.duration(),
         max_ttl: cache.max_ttl_seconds.duration(),
         first_ttl: cache.first_ttl_seconds.duration(),
-        servers: if loaded.config.upstreams.len() > 1 { Servers::Several } else { Servers::One },
+        servers: match loaded.config.upstreams.as_slice() {
+            [] | [Upstream { discover: None, .. }] => Servers::One,
+            [Upstream { discover: Some(_), .. }] | [_, _, ..] => Servers::Several,
+        },
         // Covers the difference between the members' clocks. Without a cluster there is only one clock.
         forgiveness: if loaded.config.cluster.is_some() { CLOCKS_APART } else { Duration::ZERO },
         rules: VerdictRules::new(&cache.verdicts),

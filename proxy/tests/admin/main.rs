@@ -56,6 +56,7 @@ impl AdminApi for Guard {
             listeners: vec![ListenerReport { name: "ldap".into(), address: "127.0.0.1:3389".into(), active: 3 }],
             upstreams: vec![UpstreamReport {
                 name: "dc1".into(),
+                endpoints: Vec::new(),
                 address: "dc1.example:636".into(),
                 up: false,
                 idle: 1,
@@ -78,6 +79,7 @@ impl AdminApi for Guard {
             draining: false,
             upstreams: vec![UpstreamHealth {
                 name: "dc1".to_owned(),
+                endpoints: Vec::new(),
                 up: false,
                 reason: UpstreamReason::DNSFailed,
                 message: Some("cannot resolve dc1.example".to_owned()),

@@ -102,7 +102,7 @@ fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it
     let changed =
         text.replace("of-the-file", "other").replace("192.0.2.1", "192.0.2.2") + "drain: {timeoutSeconds: 7}\n";
     folder.write("bindproxy.yaml", changed);
-    server.reloader.reload();
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(server.reloader.reload());
     let after = status(admin);
     assert_eq!((after.config_error, after.cluster.unwrap().node.as_str()), (None, "corp-0"));
     assert_ne!(before.config_hash, after.config_hash);

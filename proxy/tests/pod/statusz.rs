@@ -140,7 +140,7 @@ fn it_tells_which_configuration_serves_until_which_certificate_ends() {
     until("the listeners are open", PATIENCE, || status(admin).ready.then_some(()));
 
     folder.write("bindproxy.yaml", good.replace("mode: Disabled", "mode: Perhaps"));
-    server.reloader.reload();
+    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(server.reloader.reload());
     let refused = status(admin);
     assert_eq!(refused.config_hash, before.config_hash);
     let told = refused.config_error.unwrap();

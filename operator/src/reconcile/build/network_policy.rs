@@ -194,6 +194,20 @@ mod tests {
     }
 
     #[test]
+    fn discovered_servers_are_reached_on_their_ports() {
+        let proxy = from_yaml(
+            "upstreams:\n\
+             - {name: corp, discover: {srv: _gc._tcp.corp.example}, port: 3269}\n\
+             - {name: slapd, discover: {addresses: openldap.ldap.svc.cluster.local}}\n\
+             networkPolicy: {enabled: true, upstreamCIDRs: [10.1.2.0/24]}",
+        );
+        assert_eq!(
+            json_of(&network_policy(&proxy).unwrap())["spec"]["egress"][2]["ports"],
+            json!([{ "protocol": "TCP", "port": 636 }, { "protocol": "TCP", "port": 3269 }])
+        );
+    }
+
+    #[test]
     fn without_networks_no_port_is_opened_to_everywhere() {
         let proxy = from_yaml("upstreams: [{name: dc1, host: dc1.corp.example}]\nnetworkPolicy: {enabled: true}");
         let policy = json_of(&network_policy(&proxy).unwrap());

@@ -140,10 +140,11 @@ fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, Tr
 }
 
 fn upstream(from: &crd::Upstream) -> Result<config::Upstream, TryFromIntError> {
-    let crd::Upstream { name, host, port, priority, weight, insecure_allow_cleartext, tls } = from;
+    let crd::Upstream { name, host, discover, port, priority, weight, insecure_allow_cleartext, tls } = from;
     Ok(config::Upstream {
         name: name.clone(),
-        host: Some(host.clone()),
+        host: host.clone(),
+        discover: discover.clone().map(|crd::Discover { srv, addresses }| config::Discover { srv, addresses }),
         port: port.map(u16::try_from).transpose()?,
         socket: None,
         priority: u32::try_from(*priority)?,

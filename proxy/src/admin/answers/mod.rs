@@ -10,15 +10,14 @@ use serde::de::DeserializeOwned;
 
 use crate::admin::api::{
     AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
-    Offender, Offenders, Report, StatusReport, Unresolved, UpstreamReport,
+    Offender, Offenders, Report, StatusReport, Unresolved,
 };
-use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus, UpstreamHealth, UpstreamReason};
+use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
 use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash, offenders};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
 use crate::relay::Relays;
 use crate::status::rfc3339;
-use crate::upstream::inquiry;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -34,6 +33,7 @@ mod report;
 mod reporting;
 mod sources;
 mod subject;
+mod upstreams;
 
 pub use flush::Flush;
 use inquirer::Inquirer;
@@ -229,18 +229,7 @@ impl AdminApi for Api {
                     active: count(self.shared.metrics.listener(name).active.get()),
                 })
                 .collect(),
-            upstreams: settings
-                .targets
-                .iter()
-                .map(|target| UpstreamReport {
-                    name: target.name.to_string(),
-                    address: target.endpoint.to_string(),
-                    up: target.state.is_up(),
-                    idle: count(target.metrics.idle.get()),
-                    busy: count(target.metrics.busy.get()),
-                    last_error: target.last_error(),
-                })
-                .collect(),
+            upstreams: settings.targets.upstreams().iter().map(|upstream| upstreams::report(upstream)).collect(),
             relays: self.relays.report(),
             binds: BindCounts::of(&self.shared.metrics),
             cluster: self.peers.report(),
@@ -250,20 +239,8 @@ impl AdminApi for Api {
     fn pod_status(&self) -> PodStatus {
         let settings = self.settings.load();
         let config = self.shared.status.config();
-        let upstreams = settings.targets.iter().map(|target| {
-            let (reason, message) = target.verdict();
-            let up = matches!(reason, UpstreamReason::Healthy | UpstreamReason::HeldByClients);
-            let reader = settings.targets.reader.as_ref();
-            let directory = reader.and_then(|reader| reader.directory(&target.name));
-            UpstreamHealth {
-                name: target.name.to_string(),
-                up,
-                reason,
-                message,
-                accounts: reader.and_then(|reader| reader.open_access(&target.name)),
-                lockout: Some(inquiry::safety(&settings.targets, directory.as_deref())),
-            }
-        });
+        let targets = &settings.targets;
+        let upstreams = targets.upstreams().iter().map(|upstream| upstreams::health(targets, upstream));
         let cluster = self.peers.report().map(|report| PodCluster {
             node: report.node,
             joined: report.joined,
@@ -325,8 +302,8 @@ impl AdminApi for Api {
     fn before_scrape(&self) {
         let live = self.shared.gate.guard.stats().live;
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
-        for target in self.settings.load().targets.iter() {
-            target.metrics.exhausted.set(i64::from(target.state.holds.is_exhausted()));
+        for upstream in self.settings.load().targets.upstreams() {
+            upstreams::set_gauges(&self.shared, upstream);
         }
     }
 }

@@ -42,7 +42,9 @@ impl Api {
         let sees_locks = self.shared.gate.lockout().is_some()
             && settings.targets.reader.as_ref().is_some_and(|reader| {
                 let directory = |name| reader.directory(name);
-                settings.targets.iter().all(|target| directory(&target.name).is_some_and(|it| it.readable.is_ok()))
+                let servers = settings.targets.representatives();
+                !servers.is_empty()
+                    && servers.into_iter().all(|target| directory(&target.name).is_some_and(|it| it.readable.is_ok()))
             });
         (!listeners.is_empty()).then(|| ShadowReport {
             listeners,

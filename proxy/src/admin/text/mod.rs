@@ -199,6 +199,7 @@ mod tests {
         });
         let upstream = UpstreamReport {
             name: evil.to_owned(),
+            endpoints: Vec::new(),
             address: evil.to_owned(),
             up: false,
             idle: 0,

@@ -73,6 +73,10 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
     text.push_str(&table(["LISTENER", "ADDRESS", ">CONNECTIONS"], &listeners));
     text.push('\n');
     text.push_str(&table(["UPSTREAM", "ADDRESS", "UP", ">IDLE", ">BUSY", "LAST ERROR"], &upstreams));
+    if report.upstreams.iter().any(|upstream| !upstream.endpoints.is_empty()) {
+        text.push('\n');
+        text.push_str(&endpoints(report));
+    }
     if !report.relays.is_empty() {
         text.push('\n');
         text.push_str(&relays(&report.relays));
@@ -82,6 +86,26 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
         text.push_str(&cluster(report));
     }
     text
+}
+
+fn endpoints(report: &StatusReport) -> String {
+    let rows = report.upstreams.iter().flat_map(|upstream| {
+        upstream.endpoints.iter().map(|endpoint| {
+            [
+                safe(&upstream.name),
+                safe(&endpoint.address),
+                yes(endpoint.up),
+                endpoint.priority.to_string(),
+                endpoint.weight.to_string(),
+                endpoint.connections.to_string(),
+                endpoint.last_error.as_deref().map_or_else(|| "-".to_owned(), safe),
+            ]
+        })
+    });
+    table(
+        ["UPSTREAM", "ENDPOINT", "UP", ">PRIORITY", ">WEIGHT", ">CONNECTIONS", "LAST ERROR"],
+        &rows.collect::<Vec<_>>(),
+    )
 }
 
 /// Explains why the latest configuration is not active, with a line for each problem.

@@ -6,6 +6,7 @@ mod audit;
 mod bounds;
 mod cluster;
 mod directory;
+mod discover;
 mod listeners;
 mod relays;
 mod servers;

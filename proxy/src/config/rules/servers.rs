@@ -52,15 +52,20 @@ impl<Mode> Server<'_, Mode> {
                 report.problem(format!("{path}.port"), &[], "a unix socket has no port", "remove it");
             }
         }
+        self.check_port(report);
+        if let Some(host) = self.host {
+            self.check_host(report, host);
+        }
+    }
+
+    pub(super) fn check_port(&self, report: &mut Report) {
+        let path = self.path;
         if self.port == Some(0) {
             let remedy = match self.kind {
                 Kind::Upstream => "write a port from 1 to 65535, or remove the field",
                 Kind::Target => "write a port from 1 to 65535",
             };
             report.problem(format!("{path}.port"), &[], "0 is not a valid port", remedy);
-        }
-        if let Some(host) = self.host {
-            self.check_host(report, host);
         }
     }
 

@@ -2,11 +2,13 @@
 
 use std::net::IpAddr;
 
-use super::name;
 use super::servers::{Kind, Server};
+use super::{discover, name};
 use crate::config::problem::Report;
 use crate::config::tree::quoted;
-use crate::config::{Config, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
+use crate::config::{
+    Config, Discover, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode,
+};
 
 pub(super) fn check(config: &Config, report: &mut Report) {
     let only_relays = !config.listeners.is_empty() && config.listeners.iter().all(|listener| listener.relay.is_some());
@@ -27,7 +29,13 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             socket: upstream.socket.as_deref(),
             tls: &upstream.tls,
         };
-        server.check_place(report);
+        match &upstream.discover {
+            Some(wanted) => {
+                discover::check(report, &path, upstream, wanted);
+                server.check_port(report);
+            }
+            None => server.check_place(report),
+        }
         match upstream.tls.mode {
             UpstreamTlsMode::Disabled => {
                 clear_text(report, &path, upstream);
@@ -38,7 +46,9 @@ pub(super) fn check(config: &Config, report: &mut Report) {
     }
     reserve(&config.upstream_policy, report);
     sharing(config, report);
-    if config.upstream_policy.strategy == Strategy::Affinity {
+    if config.upstream_policy.strategy == Strategy::Affinity
+        && config.upstreams.iter().all(|upstream| upstream.discover.is_none())
+    {
         affinity(&config.upstreams, report);
     }
 }
@@ -99,8 +109,9 @@ fn sharing(config: &Config, report: &mut Report) {
 
 /// Passwords in clear text must not leave this host unless the administrator allows it.
 fn clear_text(report: &mut Report, path: &str, upstream: &Upstream) {
-    let Some(host) = &upstream.host else { return };
-    if upstream.insecure_allow_cleartext || is_loopback(host) {
+    let remote = upstream.host.as_deref().filter(|host| !is_loopback(host));
+    let Some(host) = remote.or(upstream.discover.as_ref().map(Discover::name)) else { return };
+    if upstream.insecure_allow_cleartext {
         return;
     }
     report.problem(

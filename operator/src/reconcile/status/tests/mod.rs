@@ -244,6 +244,7 @@ fn statusz(ordinal: usize, number: usize) -> PodStatus {
 fn up(name: &str) -> UpstreamHealth {
     UpstreamHealth {
         name: name.into(),
+        endpoints: Vec::new(),
         up: true,
         reason: UpstreamReason::Healthy,
         message: None,

@@ -14,7 +14,7 @@ fn upstream(name: &'static str) -> impl Strategy<Value = UpstreamHealth> {
     let safe = |old_passwords| Safety::Safe { failures: 1, max_failures: 5, old_passwords };
     let lockout = prop::option::of(prop::sample::select(vec![safe(4), safe(1), Safety::PolicyUnreadable]));
     (any::<bool>(), reason, text(), accounts, lockout).prop_map(move |(up, reason, message, accounts, lockout)| {
-        UpstreamHealth { name: name.into(), up, reason, message, accounts, lockout }
+        UpstreamHealth { name: name.into(), up, reason, message, accounts, lockout, endpoints: Vec::new() }
     })
 }
 

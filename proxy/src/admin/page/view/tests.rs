@@ -89,6 +89,7 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
 fn status(name: &str) -> StatusReport {
     let upstream = |name: &str, up, last_error: Option<&str>| UpstreamReport {
         name: name.to_owned(),
+        endpoints: Vec::new(),
         address: format!("{name}.corp.example:636"),
         up,
         idle: 1,
@@ -133,6 +134,7 @@ fn pod() -> PodStatus {
         draining: false,
         upstreams: vec![UpstreamHealth {
             name: "dc1".to_owned(),
+            endpoints: Vec::new(),
             up: true,
             reason: UpstreamReason::Healthy,
             message: None,

@@ -1,0 +1,77 @@
+//! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
+
+use crate::admin::api::{EndpointReport, UpstreamReport};
+use crate::admin::pod_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
+use crate::upstream::endpoints::Endpoints;
+use crate::upstream::inquiry;
+use crate::upstream::targets::Targets;
+use crate::worker::Shared;
+
+pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
+    let servers = upstream.members().iter().map(|(target, rank)| EndpointReport {
+        address: target.endpoint.to_string(),
+        up: target.state.is_up(),
+        priority: rank.priority,
+        weight: rank.weight,
+        connections: target.state.permits.taken(),
+        last_error: target.last_error(),
+    });
+    let mut endpoints: Vec<_> = servers.collect();
+    let up = endpoints.iter().any(|endpoint| endpoint.up);
+    let (address, last_error) = match upstream.listing() {
+        Some(listing) => {
+            (listing.source.name().to_owned(), Some(listing.remarks().join("; ")).filter(|text| !text.is_empty()))
+        }
+        None => endpoints.pop().map(|only| (only.address, only.last_error)).unwrap_or_default(),
+    };
+    UpstreamReport {
+        name: upstream.configured.name.clone(),
+        address,
+        up,
+        idle: u64::try_from(upstream.metrics.idle.get()).unwrap_or(0),
+        busy: u64::try_from(upstream.metrics.busy.get()).unwrap_or(0),
+        last_error,
+        endpoints,
+    }
+}
+
+/// An upstream is healthy while one of its servers is. About accounts, it reports the worst that one of them says.
+pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth {
+    let (servers, listing) = (upstream.representatives(), upstream.listing());
+    let verdicts = servers.iter().map(|target| match target.verdict() {
+        (reason, Some(message)) if listing.is_some() => (reason, Some(format!("{}: {message}", target.endpoint))),
+        verdict => verdict,
+    });
+    let (reason, message) = verdicts
+        .min_by_key(|(reason, _)| *reason != UpstreamReason::Healthy)
+        .unwrap_or_else(|| (UpstreamReason::DNSFailed, listing.as_ref().map(|listing| listing.remarks().join("; "))));
+    let reader = targets.reader.as_ref();
+    let accesses = servers.iter().filter_map(|target| reader?.open_access(&target.name));
+    let directories = servers.iter().filter_map(|target| reader?.directory(&target.name));
+    let safeties = directories.map(|directory| inquiry::safety(targets, Some(&directory)));
+    let listed = upstream.iter().filter(|_| listing.is_some());
+    UpstreamHealth {
+        name: upstream.configured.name.clone(),
+        up: matches!(reason, UpstreamReason::Healthy | UpstreamReason::HeldByClients),
+        reason,
+        message,
+        accounts: accesses.min_by_key(|access| (access.is_readable(), access.message.is_none())),
+        lockout: safeties.min_by_key(|safety| safety.is_safe()).or_else(|| Some(inquiry::safety(targets, None))),
+        endpoints: listed
+            .map(|target| EndpointHealth { address: target.endpoint.to_string(), reason: target.verdict().0 })
+            .collect(),
+    }
+}
+
+pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
+    let (mut up, mut down) = (0, 0);
+    for target in upstream.iter() {
+        if target.state.is_up() { up += 1 } else { down += 1 }
+    }
+    let metrics = &upstream.metrics;
+    metrics.up.set(i64::from(up > 0));
+    metrics.endpoints_up.set(up);
+    metrics.endpoints_down.set(down);
+    metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.holds.is_exhausted())));
+    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.guard.distrusts(&target.name))));
+}

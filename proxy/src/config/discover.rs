@@ -1,0 +1,57 @@
+//! `upstreams[].discover`: the name in DNS that lists the servers of an upstream.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The name in DNS that lists the servers. Set exactly one of `srv` and `addresses`. Search domains are not used.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Discover {
+    /// A name with one SRV record for each server, as in `_ldap._tcp.corp.example`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub srv: Option<String>,
+    /// A name with one address for each server, as in `openldap.ldap.svc.cluster.local`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub addresses: Option<String>,
+}
+
+impl Discover {
+    /// Returns `srv` or `addresses`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.srv.as_deref().or(self.addresses.as_deref()).unwrap_or_default()
+    }
+
+    /// Returns the domain of `srv` in lower case, or `None` if it is no service name.
+    ///
+    /// The domain follows the last label with an underscore, because Active Directory lists `dc1.corp.example` under
+    /// `_ldap._tcp.dc._msdcs.corp.example`.
+    #[must_use]
+    pub fn domain(&self) -> Option<String> {
+        let name = self.srv.as_deref()?.trim_end_matches('.').to_ascii_lowercase();
+        let (service, rest) = name.split_once('.')?;
+        let (_, domain) = name.rsplit_once("._")?.1.split_once('.')?;
+        (service.starts_with('_') && rest.starts_with("_tcp.")).then(|| domain.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_domain_follows_the_last_underscore() {
+        for (name, domain) in [
+            ("_ldap._tcp.Corp.Example.", Some("corp.example")),
+            ("_ldap._tcp.Berlin._sites.dc._msdcs.corp.example", Some("corp.example")),
+            ("_ldaps._tcp.openldap.ldap.svc.cluster.local", Some("openldap.ldap.svc.cluster.local")),
+            ("_ldap._udp.corp.example", None),
+            ("ldap._tcp.corp.example", None),
+            ("_ldap._tcp.dc._msdcs", None),
+            ("_ldap._tcp.", None),
+            ("corp.example", None),
+        ] {
+            assert_eq!(Discover { srv: Some(name.to_owned()), addresses: None }.domain().as_deref(), domain, "{name}");
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Rules for `upstreams[].discover`.
+
+use std::net::IpAddr;
+
+use crate::config::host_port::is_host;
+use crate::config::problem::Report;
+use crate::config::tree::quoted;
+use crate::config::{Discover, Upstream, UpstreamTlsMode};
+
+pub(super) fn check(report: &mut Report, path: &str, upstream: &Upstream, discover: &Discover) {
+    if upstream.host.is_some() || upstream.socket.is_some() {
+        report.problem(path, &[], "the server is given twice", "write host, socket or discover, not two of them");
+    }
+    let field = format!("{path}.discover");
+    match (&discover.srv, &discover.addresses) {
+        (Some(_), Some(_)) => report.problem(field, &[], "both srv and addresses are given", "keep one of them"),
+        (None, None) => report.problem(
+            field,
+            &[],
+            "neither srv nor addresses is given",
+            "write `srv: _ldap._tcp.corp.example`, or a name with one address for each server as `addresses:`",
+        ),
+        (Some(name), None) if !is_name(name) || discover.domain().is_none() => {
+            let domain = if is_name(name) && !name.contains('_') { name } else { "corp.example" };
+            let cause = format!("{} is no service name", quoted(name));
+            report.problem(format!("{field}.srv"), &[], cause, format!("write _ldap._tcp.{domain}"));
+        }
+        (Some(name), None) => {
+            if name.starts_with("_ldap.") && upstream.tls.mode == UpstreamTlsMode::LDAPS && upstream.port.is_none() {
+                report.warning(
+                    format!("{field}.srv"),
+                    &[&format!("{path}.port")],
+                    "records of _ldap usually name port 389, which does not speak LDAPS",
+                    "write `port: 636`, or `tls: {mode: StartTLS}`",
+                );
+            }
+        }
+        (None, Some(name)) if !is_name(name) || name.starts_with('_') => report.problem(
+            format!("{field}.addresses"),
+            &[],
+            format!("{} is no host name", quoted(name)),
+            "write a name as in `openldap.ldap.svc.cluster.local`; an IP address belongs in host, a service name in srv",
+        ),
+        (None, Some(_)) => {}
+    }
+}
+
+fn is_name(name: &str) -> bool {
+    is_host(name) && name.parse::<IpAddr>().is_err()
+}

@@ -1,0 +1,209 @@
+//! The servers of one configured upstream: the one that it names, or those that DNS lists for it.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use parking_lot::Mutex;
+use rustls::ClientConfig;
+use thiserror::Error;
+
+use super::affinity::{NameHash, UpstreamHash};
+use super::discover::listing::{Listing, Server};
+use super::discover::rank::{self, Rank};
+use super::discover::source::Source;
+use super::select::Candidate;
+use super::target::{Endpoint, Target, TargetState, TargetTls};
+use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
+use crate::metrics::{Metrics, UpstreamMetrics};
+
+/// The server name of an upstream cannot appear in a certificate.
+#[derive(Debug, Error)]
+#[error("upstream {upstream}: {cause}")]
+pub struct TargetError {
+    upstream: String,
+    cause: String,
+}
+
+pub struct Endpoints {
+    pub configured: Upstream,
+    pub metrics: UpstreamMetrics,
+    /// Present with `discover`. It is replaced in place only by a listing with the same servers.
+    pub listing: Option<Mutex<Listing>>,
+    hash: UpstreamHash,
+    tls: Option<Arc<ClientConfig>>,
+    /// The rank is not part of the target, so that a server keeps its connections when its weight changes.
+    members: Vec<(Arc<Target>, Rank)>,
+}
+
+impl Endpoints {
+    /// Builds the servers of `upstream`. What DNS has listed for `previous` is kept if the question is the same.
+    pub fn build(
+        upstream: &Upstream,
+        loaded: &Loaded,
+        metrics: &Metrics,
+        previous: Option<&Self>,
+    ) -> Result<Self, TargetError> {
+        let listing = Source::of(upstream).map(|source| {
+            let known = previous.and_then(Self::listing).filter(|listing| listing.source == source);
+            known.unwrap_or_else(|| Listing::new(source))
+        });
+        let empty = Self {
+            configured: upstream.clone(),
+            metrics: metrics.upstream(&upstream.name),
+            listing: listing.map(Mutex::new),
+            hash: UpstreamHash::of(&upstream.name),
+            tls: loaded.material.upstream_tls.get(&upstream.name).cloned(),
+            members: Vec::new(),
+        };
+        let policy = &loaded.config.upstream_policy;
+        let built = empty.filled(policy, previous)?;
+        built.iter().for_each(|target| target.state.set_limits(policy));
+        Ok(built)
+    }
+
+    /// Returns the same upstream with the servers of `listing`. Those that stay keep their targets.
+    pub fn with(&self, listing: Listing, policy: &UpstreamPolicy) -> Result<Self, TargetError> {
+        let empty = Self {
+            configured: self.configured.clone(),
+            metrics: self.metrics.clone(),
+            listing: Some(Mutex::new(listing)),
+            hash: self.hash,
+            tls: self.tls.clone(),
+            members: Vec::new(),
+        };
+        empty.filled(policy, Some(self))
+    }
+
+    fn filled(mut self, policy: &UpstreamPolicy, previous: Option<&Self>) -> Result<Self, TargetError> {
+        let Upstream { name, host, socket, .. } = &self.configured;
+        if let Some(listing) = self.listing() {
+            for Server { host, place, addresses, port, rank } in listing.servers {
+                let name = format!("{name}/{place}");
+                let target =
+                    self.target(&name, Endpoint::Listed { place, addresses, port }, &host, policy, previous)?;
+                self.members.push((target, rank));
+            }
+        } else {
+            let host = host.as_deref().unwrap_or_default();
+            let endpoint = match socket {
+                Some(path) => Endpoint::Socket(path.clone()),
+                None => Endpoint::of_host(host, self.configured.effective_port()),
+            };
+            self.members.push((self.target(name, endpoint, host, policy, previous)?, Rank::default()));
+        }
+        Ok(self)
+    }
+
+    fn target(
+        &self,
+        name: &str,
+        endpoint: Endpoint,
+        host: &str,
+        policy: &UpstreamPolicy,
+        previous: Option<&Self>,
+    ) -> Result<Arc<Target>, TargetError> {
+        let old = previous.and_then(|previous| previous.iter().find(|old| old.endpoint == endpoint));
+        let tls = |endpoints: &Self| endpoints.tls.as_ref().map(Arc::as_ptr);
+        if let Some(old) = old
+            && previous.is_some_and(|previous| previous.configured == self.configured && tls(previous) == tls(self))
+        {
+            return Ok(old.clone());
+        }
+        Ok(Arc::new(Target {
+            name: name.into(),
+            upstream: self.configured.name.as_str().into(),
+            hash: UpstreamHash::of(name),
+            has_own_identity: self.configured.has_own_identity(),
+            proven_harmless: AtomicBool::new(false),
+            endpoint,
+            tls: self.tls_to(host)?,
+            metrics: self.metrics.clone(),
+            state: old.map_or_else(|| TargetState::new(policy), |old| old.state.clone()),
+        }))
+    }
+
+    fn tls_to(&self, host: &str) -> Result<Option<TargetTls>, TargetError> {
+        let Upstream { name, tls, .. } = &self.configured;
+        let start_tls = match tls.mode {
+            UpstreamTlsMode::Disabled => return Ok(None),
+            UpstreamTlsMode::StartTLS => true,
+            UpstreamTlsMode::LDAPS => false,
+        };
+        let Some(config) = self.tls.clone() else { return Ok(None) };
+        let server_name = tls
+            .certificate_name(Some(host))
+            .map_err(|cause| TargetError { upstream: name.clone(), cause: cause.to_string() })?;
+        Ok(Some(TargetTls { start_tls, config, server_name }))
+    }
+
+    /// Returns a copy of what DNS has listed, or `None` without `discover`.
+    #[must_use]
+    pub fn listing(&self) -> Option<Listing> {
+        self.listing.as_ref().map(|listing| listing.lock().clone())
+    }
+
+    #[must_use]
+    pub fn members(&self) -> &[(Arc<Target>, Rank)] {
+        &self.members
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<Target>> {
+        self.members.iter().map(|(target, _)| target)
+    }
+
+    #[must_use]
+    pub fn contains(&self, target: &Arc<Target>) -> bool {
+        self.iter().any(|member| Arc::ptr_eq(member, target))
+    }
+
+    /// Returns the servers that speak for the upstream: those that are up, or else the first.
+    #[must_use]
+    pub fn representatives(&self) -> Vec<&Arc<Target>> {
+        let up: Vec<_> = self.iter().filter(|target| target.state.is_up()).collect();
+        if up.is_empty() { self.iter().take(1).collect() } else { up }
+    }
+
+    /// Returns whether `target` is up, and no server of this upstream with a better priority is.
+    #[must_use]
+    pub fn prefers(&self, target: &Arc<Target>) -> bool {
+        let up = || self.members.iter().filter(|(member, _)| member.state.is_up());
+        let own = up().find(|(member, _)| Arc::ptr_eq(member, target));
+        own.is_some_and(|(_, own)| up().all(|(_, other)| own.tier() <= other.tier()))
+    }
+
+    /// Returns the facts that decide the place of this upstream among the others.
+    #[must_use]
+    pub fn candidate(&self, is_usable: fn(&TargetState) -> bool) -> Candidate {
+        Candidate {
+            priority: self.configured.priority,
+            weight: self.configured.weight,
+            up: self.iter().any(|target| is_usable(&target.state)),
+            connections: self.iter().map(|target| target.state.permits.taken()).sum(),
+            hash: self.hash,
+        }
+    }
+
+    /// Returns the usable servers of an upstream that has some, best first.
+    pub fn in_order(
+        &self,
+        strategy: Strategy,
+        name: Option<NameHash>,
+        is_usable: fn(&TargetState) -> bool,
+    ) -> impl Iterator<Item = &Arc<Target>> {
+        let candidate = |(target, rank): &(Arc<Target>, Rank)| Candidate {
+            priority: rank.tier(),
+            weight: rank.share(),
+            up: is_usable(&target.state),
+            connections: target.state.permits.taken(),
+            hash: target.hash,
+        };
+        // Every login comes here, so a single server costs no allocation.
+        let (only, several) = match self.members.as_slice() {
+            [_] => (Some(0), Vec::new()),
+            all => {
+                (None, rank::order(strategy, &all.iter().map(candidate).collect::<Vec<_>>(), name, &mut rand::rng()))
+            }
+        };
+        only.into_iter().chain(several).map(|index| &self.members[index].0)
+    }
+}

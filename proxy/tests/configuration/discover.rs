@@ -1,0 +1,49 @@
+//! `upstreams[].discover`.
+
+use crate::folder::Folder;
+
+const TLS: &str = "tls: {mode: LDAPS, caFile: ca.crt}";
+
+fn with(fields: &str) -> String {
+    format!("listeners: [{{name: a, address: \"127.0.0.1:3389\"}}]\nupstreams: [{{name: corp, {fields}}}]\n")
+}
+
+#[test]
+fn each_mistake_is_named() {
+    let folder = Folder::furnished();
+    for (fields, problem) in [
+        (
+            "host: dc1, discover: {addresses: a.example}",
+            ": the server is given twice; write host, socket or discover, not two of them",
+        ),
+        (
+            "discover: {srv: corp.example}",
+            r#".discover.srv: "corp.example" is no service name; write _ldap._tcp.corp.example"#,
+        ),
+        ("discover: {}", ".discover: neither srv nor addresses is given"),
+        ("discover: {srv: _ldap._tcp.a.example, addresses: a.example}", ".discover: both srv and addresses are given"),
+        ("discover: {addresses: 10.1.2.3}", r#".discover.addresses: "10.1.2.3" is no host name"#),
+        ("discover: {addresses: a.example}, port: 0", ".port: 0 is not a valid port"),
+    ] {
+        let found = folder.problems(&with(&format!("{fields}, {TLS}")));
+        assert!(found.len() == 1 && found[0].starts_with(&format!("upstreams[0]{problem}")), "{fields}: {found:?}");
+    }
+}
+
+#[test]
+fn clear_text_must_be_allowed() {
+    let found = Folder::furnished().problems(&with("discover: {srv: _ldap._tcp.corp.example}"));
+    assert!(found.len() == 1 && found[0].contains("in clear text"), "{found:?}");
+}
+
+#[test]
+fn ldaps_on_the_port_of_the_record_is_doubted_and_affinity_is_not() {
+    let folder = Folder::furnished();
+    let warnings = |port: &str| {
+        let text = with(&format!("discover: {{srv: _ldap._tcp.corp.example}}, {TLS}, {port}"));
+        let loaded = folder.load(&format!("{text}upstreamPolicy: {{strategy: Affinity}}")).unwrap();
+        loaded.warnings.iter().map(ToString::to_string).collect::<String>()
+    };
+    assert!(warnings("").contains("write `port: 636`"));
+    assert_eq!(warnings("port: 636"), "");
+}

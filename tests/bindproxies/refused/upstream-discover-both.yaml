@@ -1,0 +1,9 @@
+# Two names.
+# refused: spec.upstreams[0].discover
+# refused: discover needs exactly one of srv and addresses
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams:
+  - {name: corp, discover: {srv: _ldap._tcp.corp.example, addresses: corp.example}}

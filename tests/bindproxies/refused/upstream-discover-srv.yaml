@@ -1,0 +1,9 @@
+# A domain in place of a service name.
+# refused: spec.upstreams[0].discover.srv
+# refused: write _ldap._tcp.corp.example
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams:
+  - {name: corp, discover: {srv: corp.example}}

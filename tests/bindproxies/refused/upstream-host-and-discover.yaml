@@ -1,0 +1,9 @@
+# Two ways to find the server.
+# refused: spec.upstreams[0]
+# refused: an upstream needs exactly one of host and discover
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams:
+  - {name: dc1, host: dc1.corp.example, discover: {addresses: corp.example}}
