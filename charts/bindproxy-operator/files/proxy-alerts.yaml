@@ -124,6 +124,23 @@ groups:
         First: see status.upstreams in `kubectl -n {{ $labels.namespace }} get bp {{ $labels.bindproxy }} -o yaml`.
       runbook_url: $runbookBaseURL/BindProxyUpstreamDown.md
 
+  - alert: BindProxyEndpointsDown
+    # If all endpoints are down, BindProxyUpstreamDown fires instead.
+    expr: |-
+      max by (namespace, bindproxy, upstream) (
+        bindproxy_upstream_endpoints{state="down",$selector} > 0
+        and on (namespace, bindproxy, pod, upstream) bindproxy_upstream_up{$selector} == 1
+      )
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: Some servers of {{ $labels.upstream }} of {{ $labels.namespace }}/{{ $labels.bindproxy }} are down
+      description: >-
+        A pod does not reach {{ $value }} of the servers that DNS lists for {{ $labels.upstream }}. It uses the others.
+        First: look for "upstream is down" in `kubectl -n {{ $labels.namespace }} logs -l app.kubernetes.io/instance={{ $labels.bindproxy }} --tail=-1`.
+      runbook_url: $runbookBaseURL/BindProxyEndpointsDown.md
+
   - alert: BindProxyUpstreamSlow
     # Only binds, because searches can legitimately take long.
     expr: |-

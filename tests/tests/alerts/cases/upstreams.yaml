@@ -115,3 +115,19 @@ tests:
     eval_time: 15m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp}
+
+- name: some, all and none of the endpoints of an upstream are down
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_upstream_up{namespace="mail",bindproxy="corp",pod="corp-0",upstream="some"}', values: '1+0x40'}
+  - {series: 'bindproxy_upstream_endpoints{namespace="mail",bindproxy="corp",pod="corp-0",upstream="some",state="down"}', values: '1+0x40'}
+  - {series: 'bindproxy_upstream_up{namespace="mail",bindproxy="corp",pod="corp-0",upstream="all"}', values: '0+0x40'}
+  - {series: 'bindproxy_upstream_endpoints{namespace="mail",bindproxy="corp",pod="corp-0",upstream="all",state="down"}', values: '3+0x40'}
+  - {series: 'bindproxy_upstream_up{namespace="mail",bindproxy="corp",pod="corp-0",upstream="none"}', values: '1+0x40'}
+  - {series: 'bindproxy_upstream_endpoints{namespace="mail",bindproxy="corp",pod="corp-0",upstream="none",state="down"}', values: '0+0x40'}
+  alert_rule_test:
+  - {alertname: BindProxyEndpointsDown, eval_time: 25m, exp_alerts: []}
+  - alertname: BindProxyEndpointsDown
+    eval_time: 35m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: some}

@@ -19,7 +19,8 @@ const FOLDER: &str = "charts/bindproxy-operator/files";
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 8] = [
+const LEFT_OUT: [(&str, &str); 9] = [
+    ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
     ("BindProxyPanic", "needs a bug"),
     ("BindProxyInvalidBindsForwarded", "compares with a full day"),
