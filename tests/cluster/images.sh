@@ -3,6 +3,7 @@
 #
 #   localhost/pause:e2e    holds a pod's namespaces
 #   localhost/client:e2e   for pods that play a client: a shell, curl, ldapwhoami, ldapsearch, a few of coreutils
+#   localhost/slapd:e2e    for pods that play a directory: a shell, slapd and its core schema
 
 client_programs=(dash curl ldapwhoami ldapsearch getent cat date env false head hostname id ls mkdir sleep timeout true)
 
@@ -20,21 +21,35 @@ make_pause_image() {
   make_image pause "$root" /pause
 }
 
+# copy_programs ROOT PROGRAM...
 # This machine's programs with the libraries that they are linked with, and nothing else of Debian.
-make_client_image() {
-  local root=$cluster/images/client program folder
+copy_programs() {
+  local root=$1 program folder
   mkdir -p "$root"/usr/{bin,lib,lib64} "$root/etc"
   for folder in bin lib lib64; do
     ln -s "usr/$folder" "$root/$folder"
   done
-  for program in "${client_programs[@]}"; do
+  for program in "${@:2}"; do
     program=$(type -P "$program")
     cp --dereference "$program" "$root/bin/"
     ldd "$program" | grep -o '/[^ ]*' | xargs cp --dereference --parents --update --target-directory="$root"
   done
   ln -s dash "$root/bin/sh"
   printf 'root:x:0:0::/:/bin/sh\nnonroot:x:65532:65532::/:/bin/sh\n' >"$root/etc/passwd"
+}
+
+make_client_image() {
+  local root=$cluster/images/client
+  copy_programs "$root" "${client_programs[@]}"
   make_image client "$root"
+}
+
+make_slapd_image() {
+  local root=$cluster/images/slapd
+  copy_programs "$root" dash /usr/sbin/slapd
+  # libc loads libgcc_s when a thread ends, so ldd does not list it.
+  cp --parents /etc/ldap/schema/core.schema /usr/lib/*/libgcc_s.so.1 "$root"
+  make_image slapd "$root"
 }
 
 make_state() {
@@ -52,4 +67,5 @@ make_state() {
   echo "nameserver 10.96.0.10" >"$cluster/resolv.conf"
   make_pause_image
   make_client_image
+  make_slapd_image
 }

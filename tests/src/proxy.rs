@@ -26,6 +26,9 @@ const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 #[derive(Clone, Debug, Default)]
 pub struct Configuration {
     upstreams: Vec<Upstream>,
+    /// Further lines of `upstreams`.
+    written_upstreams: Vec<String>,
+    resolv_conf: Option<PathBuf>,
     /// Top level lines: `cache: {...}`.
     sections: Vec<String>,
     /// Further lines of `listeners`.
@@ -51,6 +54,18 @@ impl Configuration {
     /// Adds an upstream; `more` are further fields (`priority: 1`).
     pub fn upstream(mut self, name: &str, server: &Endpoint, more: &str) -> Self {
         self.upstreams.push(Upstream { name: name.to_owned(), endpoint: server.clone(), more: more.to_owned() });
+        self
+    }
+
+    /// Adds an upstream with exactly these fields.
+    pub fn written_upstream(mut self, fields: &str) -> Self {
+        self.written_upstreams.push(format!("- {{{fields}}}"));
+        self
+    }
+
+    /// Starts the proxy with this file in the place of `/etc/resolv.conf`.
+    pub fn resolv_conf(mut self, file: &Path) -> Self {
+        self.resolv_conf = Some(file.to_owned());
         self
     }
 
@@ -110,6 +125,9 @@ impl Configuration {
                 command
             }
         };
+        if let Some(file) = &self.resolv_conf {
+            command = with_resolv_conf(&command, file);
+        }
         let mut process = Process::start(
             "bindproxy",
             command.args(["run", "--config"]).arg(proxy.file()).args(&self.arguments),
@@ -207,8 +225,8 @@ impl Proxy {
         for Upstream { name, endpoint, more } in &configuration.upstreams {
             writeln!(text, "- {{name: {name}, {}, {more}}}", upstream_fields(endpoint)).expect("write to a string");
         }
-        for section in &configuration.sections {
-            writeln!(text, "{section}").expect("write to a string");
+        for line in configuration.written_upstreams.iter().chain(&configuration.sections) {
+            writeln!(text, "{line}").expect("write to a string");
         }
         writeln!(text, "admin: {{address: \"{}\"}}", self.admin).expect("write to a string");
         self.write_text(&text);
@@ -273,6 +291,14 @@ fn upstream_fields(endpoint: &Endpoint) -> String {
             .expect("write to a string");
     }
     format!("{place}, tls: {{{tls}}}")
+}
+
+/// Returns a command that runs `command` in a mount namespace with `file` as `/etc/resolv.conf`. Needs root.
+pub fn with_resolv_conf(command: &Command, file: &Path) -> Command {
+    let mut wrapped = Command::new("unshare");
+    wrapped.args(["--mount", "sh", "-c", r#"mount --bind "$0" /etc/resolv.conf && exec "$@""#]).arg(file);
+    wrapped.arg(command.get_program()).args(command.get_args());
+    wrapped
 }
 
 /// Where the binary under test lies.

@@ -26,7 +26,16 @@ const PAUSE: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug, Default)]
 struct Records {
     addresses: Vec<IpAddr>,
-    services: Vec<(u16, String)>,
+    services: Vec<Service>,
+}
+
+/// An SRV record.
+#[derive(Clone, Debug)]
+pub struct Service {
+    pub priority: u16,
+    pub weight: u16,
+    pub port: u16,
+    pub host: String,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +80,12 @@ impl Names {
 
     /// `name` has exactly these services (port and host) from now on.
     pub fn set_services(&self, name: &str, services: Vec<(u16, String)>) {
+        let records = services.into_iter().map(|(port, host)| Service { priority: 0, weight: 1, port, host });
+        self.set_records(name, records.collect());
+    }
+
+    /// `name` has exactly these SRV records from now on.
+    pub fn set_records(&self, name: &str, services: Vec<Service>) {
         self.zone.names.lock().entry(name.to_owned()).or_default().services = services;
     }
 
@@ -175,8 +190,8 @@ impl Records {
             IpAddr::V6(address) if kind == AAAA => Some(address.octets().to_vec()),
             IpAddr::V4(_) | IpAddr::V6(_) => None,
         });
-        let services = self.services.iter().filter(|_| kind == SRV).map(|(port, host)| {
-            let mut data = [[0, 0], [0, 1], port.to_be_bytes()].concat();
+        let services = self.services.iter().filter(|_| kind == SRV).map(|Service { priority, weight, port, host }| {
+            let mut data = [priority.to_be_bytes(), weight.to_be_bytes(), port.to_be_bytes()].concat();
             for label in host.split('.') {
                 data.push(label.len() as u8);
                 data.extend(label.bytes());

@@ -8,6 +8,7 @@ mod all_upstreams_down;
 mod bad_configuration;
 mod bad_image;
 mod crd_rules;
+mod discovery;
 mod examples;
 mod foreign_owner;
 mod from_outside;

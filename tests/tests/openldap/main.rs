@@ -8,6 +8,7 @@ mod audit;
 mod client_address;
 mod crowd;
 mod devices;
+mod discovery;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod mistakes;

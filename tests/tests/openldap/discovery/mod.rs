@@ -1,0 +1,159 @@
+//! `upstreams[].discover`: the servers come from a name server, and their logs tell where the binds went.
+
+mod site;
+
+use std::time::Duration;
+
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, Stopwatch};
+use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
+
+#[test]
+fn binds_follow_the_weights_of_the_best_priority() {
+    let Some(site) = Site::of(3) else { return };
+    site.list(&[(0, 0, 3), (1, 0, 1), (2, 1, 100)]);
+    let proxy = site.by_srv(CLEAR).start();
+    let binds = site.logins(&proxy, 1_000);
+    println!("binds for the weights 3 and 1: {binds:?}");
+    assert!((675..=825).contains(&binds[0]) && binds[0] + binds[1] == 1_000, "{binds:?}");
+    assert!(site.servers[1].logged(" ACCEPT ") < 100, "each endpoint keeps its idle connections");
+    let first = &upstream_in(&proxy, "/api/v1/status")["endpoints"][0];
+    assert!(first["address"].as_str().unwrap().starts_with("dc0.corp.test:") && first["weight"] == 3, "{first}");
+}
+
+#[test]
+fn a_server_whose_record_is_gone_gets_no_new_bind() {
+    let Some(site) = Site::of(2) else { return };
+    site.list(&[(0, 0, 1)]);
+    let proxy = site.by_srv(CLEAR).start();
+    let mut staying = proxy.endpoint().connect();
+    assert_eq!(staying.bind(ALICE, "right"), 0);
+
+    site.list(&[(1, 0, 1)]);
+    let watch = Stopwatch::start();
+    log_in_until(&proxy, "a bind at the new server", || site.binds()[1] > 0);
+    watch.report("the new record is used");
+    assert!(watch.elapsed() < Duration::from_secs(10), "the shortest interval is 5 s");
+    let log = site.servers[1].log();
+    assert!(log.find("SRCH attr=supportedControl").unwrap() < log.find(&format!("BIND dn=\"{ALICE}")).unwrap());
+    assert_eq!(site.logins(&proxy, 50), [0, 50]);
+
+    assert_eq!(staying.who_am_i(), format!("dn:{ALICE}"), "a session keeps its login");
+    let before = site.binds();
+    assert_eq!(staying.bind(ALICE, "right"), 0);
+    assert_eq!(site.binds(), [before[0], before[1] + 1], "and moves with its next bind");
+}
+
+#[test]
+fn only_the_clients_of_a_killed_server_notice() {
+    let Some(mut site) = Site::of(3) else { return };
+    site.list(&[(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
+    let proxy = site.by_srv(CLEAR).section("upstreamPolicy", "sharing: {mode: \"Off\"}").start();
+    let (mut of_the_first, mut others) = (Vec::new(), Vec::new());
+    wait::until_true("clients at every server", SOON, || {
+        let (before, mut client) = (site.binds()[0], proxy.endpoint().connect());
+        assert_eq!(client.bind(ALICE, "right"), 0);
+        if site.binds()[0] > before { &mut of_the_first } else { &mut others }.push(client);
+        site.binds().iter().all(|&binds| binds >= 2)
+    });
+    site.servers[0].stop();
+    for mut client in of_the_first {
+        assert_eq!(client.frame().code(), 52);
+    }
+    for mut client in others {
+        assert_eq!(client.who_am_i(), format!("dn:{ALICE}"));
+    }
+    log_in_until(&proxy, "one endpoint down", || endpoints(&proxy) == [2, 1]);
+    assert!(proxy.metric("bindproxy_upstream_up", &[]) > 0.0);
+    let health = upstream_in(&proxy, "/statusz");
+    assert!(health["reason"] == "Healthy" && health["endpoints"][0]["reason"] == "ConnectFailed", "{health}");
+}
+
+/// The full ten minutes are in `upstream/discover/listing.rs`.
+#[test]
+fn nothing_changes_while_the_name_server_is_dead() {
+    let Some(site) = Site::of(2) else { return };
+    site.list(&[(0, 0, 1), (1, 0, 1)]);
+    let proxy = site.by_srv(CLEAR).start();
+    drop(site.names);
+    log_in_until(&proxy, "a failed lookup", || proxy.log().contains(&format!("cannot resolve {SRV}")));
+    proxy.reload();
+    log_in_until(&proxy, "a reload", || proxy.log().contains("configuration reloaded"));
+    // A restart leaves no idle connection, so the address of the server is needed again.
+    for mut server in site.servers {
+        server.stop();
+        server.start_again();
+        let before = server.binds(ALICE);
+        log_in_until(&proxy, "a bind on a new connection", || server.binds(ALICE) > before);
+    }
+}
+
+#[test]
+fn a_target_must_be_in_the_domain_and_in_its_certificate() {
+    let Some(site) = Site::of(1) else { return };
+    let ca_file = site.servers[0].authority().ca_file.display();
+    let proxy_for = |target: &str, more: &str| {
+        site.names.set_records(SRV, vec![site.record(0, target)]);
+        site.by_srv(&format!("tls: {{mode: StartTLS, caFile: {ca_file}, {more}}}")).start()
+    };
+    for (target, reason) in [("dc.evilcorp.test", "DNSFailed"), ("printer.corp.test", "TLSVerifyFailed")] {
+        let proxy = proxy_for(target, "");
+        let health = upstream_in(&proxy, "/statusz");
+        assert!(health["reason"] == reason && health["message"].as_str().unwrap().contains(target), "{health}");
+        assert_eq!(login(&proxy.endpoint(), ALICE, "right"), 52);
+        let (is_good, told) = site.check(&proxy);
+        assert!(!is_good && told.contains(target) && proxy.log().contains(target), "{told}");
+    }
+    assert_eq!(site.binds(), [0]);
+    for (target, more) in [("dc0.corp.test", ""), ("dc.elsewhere.test", "serverName: dc0.corp.test")] {
+        let proxy = proxy_for(target, more);
+        assert_eq!(site.logins(&proxy, 1), [1]);
+        let (is_good, told) = site.check(&proxy);
+        assert!(is_good && told.contains(&format!("ok    corp ({target}:")), "{told}");
+    }
+}
+
+#[test]
+fn addresses_that_appear_after_the_start_are_used() {
+    let Some(site) = Site::of(1) else { return };
+    let server = &site.servers[0];
+    let (port, ca_file) = (server.ldaps().socket_address().port(), server.authority().ca_file.display());
+    let upstream = format!(
+        "name: corp, discover: {{addresses: dc0.corp.test}}, port: {port}, tls: {{mode: LDAPS, caFile: {ca_file}}}"
+    );
+    let proxy = site.without_upstreams().written_upstream(&upstream).start();
+    assert_eq!(upstream_in(&proxy, "/statusz")["reason"], "DNSFailed");
+    assert!(proxy.metric("bindproxy_upstream_up", &[]) < 1.0);
+    assert_eq!(login(&proxy.endpoint(), ALICE, "right"), 52);
+
+    site.names.set_addresses("dc0.corp.test", vec![[127, 0, 0, 2].into(), [127, 0, 0, 3].into()]);
+    wait::until_true("a login", SOON, || login(&proxy.endpoint(), ALICE, "right") == 0);
+    assert_eq!((site.binds(), endpoints(&proxy)), (vec![1], [2, 0]));
+}
+
+#[test]
+fn a_reload_from_host_to_discover_fails_no_login() {
+    let Some(site) = Site::of(3) else { return };
+    site.list(&[(1, 0, 1), (2, 0, 1)]);
+    site.servers[2].process().freeze();
+    let proxy = site.without_upstreams().upstream("dc0", &site.servers[0].endpoint(), "").start();
+    proxy.write(&site.by_srv(CLEAR).section("upstreamPolicy", "connectTimeoutSeconds: 1"));
+    proxy.reload();
+    log_in_until(&proxy, "a bind at a discovered server", || site.binds()[1] > 0);
+    assert_eq!(endpoints(&proxy), [1, 1], "a new server that fails its first check is down at once");
+}
+
+#[test]
+fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
+    let Some(site) = Site::of(2) else { return };
+    let names: Vec<_> = (0..30).map(|number| format!("uid=user{number},dc=example,dc=org")).collect();
+    for records in [[(0, 0, 1), (1, 0, 1)], [(1, 0, 1), (0, 0, 1)]] {
+        site.list(&records);
+        let proxy = site.by_srv(CLEAR).section("upstreamPolicy", "strategy: Affinity").start();
+        for name in &names {
+            assert_eq!(["one", "two"].map(|guess| login(&proxy.endpoint(), name, guess)), [49, 49]);
+        }
+    }
+    let spread = names.iter().map(|name| [0, 1].map(|number| site.servers[number].binds(name)));
+    assert_eq!(spread.collect::<std::collections::BTreeSet<_>>(), [[0, 4], [4, 0]].into());
+}
