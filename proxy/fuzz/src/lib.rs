@@ -11,8 +11,9 @@ use bindproxy::proxy_protocol::{self, MAX_HEADER_OCTETS};
 use bindproxy_codec::bind_request::{self, Authentication};
 use bindproxy_codec::control::Controls;
 use bindproxy_codec::frame::{self, PEEK_MAX_OCTETS, Peek};
+use bindproxy_codec::multiplex::Multiplexer;
 use bindproxy_codec::search::Entry;
-use bindproxy_codec::{edit, element, oid, op};
+use bindproxy_codec::{edit, element, oid, op, paged, well_formed};
 use bindproxy_directory::answer::Session;
 use bindproxy_directory::entry::default_entries;
 use bindproxy_directory::message::with_long_lengths;
@@ -65,6 +66,11 @@ pub fn frame(data: &[u8]) {
     let _ = element::check_depth(data, DEPTH);
     let Some((frame, peek)) = message(data) else { return };
     assert!(peek.op_offset < peek.total && frame[peek.op_offset] == peek.op);
+    let _ = paged::cookie(frame, &peek);
+    assert!(!well_formed::is_search(&frame[peek.op_offset..]) || peek.op == op::SEARCH_REQUEST);
+    let mut shared = Multiplexer::default();
+    shared.request((), frame, &peek, &mut Vec::new());
+    let _ = shared.answers(data, |_, piece| piece.append_to(&mut Vec::new()));
     if Entry::parse(frame).is_some() {
         assert_eq!(peek.op, op::SEARCH_RESULT_ENTRY);
     }

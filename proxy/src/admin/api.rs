@@ -97,6 +97,12 @@ pub struct UpstreamReport {
     pub idle: u64,
     /// Connections that a session uses.
     pub busy: u64,
+    /// Connections that several sessions use.
+    #[serde(default)]
+    pub shared: u64,
+    /// The sessions that use them. They change between the connections of their identity.
+    #[serde(default)]
+    pub shared_sessions: u64,
     /// The last error. Cleared when a server that was down is up again. With `discover`: what is wrong with the last
     /// answer of DNS.
     pub last_error: Option<String>,

@@ -19,6 +19,7 @@ pub(crate) mod discover;
 pub(crate) mod endpoints;
 pub(crate) mod fault;
 pub(crate) mod first_login;
+pub(crate) mod groups;
 pub(crate) mod health;
 pub(crate) mod holds;
 pub(crate) mod idle_limit;

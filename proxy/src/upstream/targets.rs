@@ -154,14 +154,15 @@ impl Targets {
     #[must_use]
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
         let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target)) else { return false };
-        match self.policy.strategy {
-            Strategy::Priority | Strategy::Affinity => !self.upstreams.iter().any(|other| {
-                other.configured.weight > 0
-                    && other.configured.priority < own.configured.priority
-                    && other.iter().any(|target| target.state.is_up())
-            }),
-            Strategy::RoundRobin | Strategy::LeastConnections => true,
-        }
+        let has_priorities = match self.policy.strategy {
+            Strategy::Priority | Strategy::Affinity => true,
+            Strategy::RoundRobin | Strategy::LeastConnections => false,
+        };
+        !self.upstreams.iter().any(|other| {
+            other.configured.weight > 0
+                && (own.configured.weight == 0 || has_priorities && other.configured.priority < own.configured.priority)
+                && other.iter().any(|target| target.state.is_up())
+        })
     }
 
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.

@@ -27,8 +27,8 @@ use crate::gate::Gate;
 use crate::metrics::Metrics;
 use crate::status::{Heartbeat, Status};
 use crate::upstream::connect::Dialer;
+use crate::upstream::groups::Groups;
 use crate::upstream::pool::{Plea, Pool};
-use crate::upstream::shared::groups::Groups;
 
 /// Size of the read buffer in octets. It also limits how much of an answer one pass forwards.
 pub const READ_BYTES: usize = 64 * 1024;

@@ -30,6 +30,8 @@ pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
         up,
         idle: u64::try_from(upstream.metrics.idle.get()).unwrap_or(0),
         busy: u64::try_from(upstream.metrics.busy.get()).unwrap_or(0),
+        shared: u64::try_from(upstream.metrics.shared.get()).unwrap_or(0),
+        shared_sessions: u64::try_from(upstream.metrics.shared_sessions.get()).unwrap_or(0),
         last_error,
         endpoints,
     }

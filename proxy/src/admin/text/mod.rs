@@ -204,6 +204,8 @@ mod tests {
             up: false,
             idle: 0,
             busy: 0,
+            shared: 0,
+            shared_sessions: 0,
             last_error: Some(evil.to_owned()),
         };
         let report = StatusReport {

@@ -65,6 +65,8 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
                 yes(upstream.up),
                 upstream.idle.to_string(),
                 upstream.busy.to_string(),
+                upstream.shared.to_string(),
+                upstream.shared_sessions.to_string(),
                 upstream.last_error.as_deref().map_or_else(|| "-".to_owned(), safe),
             ]
         })
@@ -72,7 +74,10 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
     text.push('\n');
     text.push_str(&table(["LISTENER", "ADDRESS", ">CONNECTIONS"], &listeners));
     text.push('\n');
-    text.push_str(&table(["UPSTREAM", "ADDRESS", "UP", ">IDLE", ">BUSY", "LAST ERROR"], &upstreams));
+    text.push_str(&table(
+        ["UPSTREAM", "ADDRESS", "UP", ">IDLE", ">BUSY", ">SHARED", ">BY CLIENTS", "LAST ERROR"],
+        &upstreams,
+    ));
     if report.upstreams.iter().any(|upstream| !upstream.endpoints.is_empty()) {
         text.push('\n');
         text.push_str(&endpoints(report));

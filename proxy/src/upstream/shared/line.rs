@@ -21,10 +21,10 @@ use crate::upstream::holds::Hold;
 use crate::upstream::target::Target;
 
 /// After this many octets of answers, the sessions get their turn.
-pub(super) const TURN_BYTES: usize = 64 * 1024;
+pub const TURN_BYTES: usize = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub enum Role {
     Serving,
     /// Finishes its answers, and then goes to a session that needs a connection of its own.
     Claimed,
@@ -34,7 +34,7 @@ pub(super) enum Role {
 }
 
 /// The right to run paged searches on a line. slapd remembers only one for each connection.
-pub(super) enum PagingPlace {
+pub enum PagingPlace {
     Free,
     /// With the time of the last page.
     Taken(Rc<Seat>, Tick),
@@ -42,16 +42,16 @@ pub(super) enum PagingPlace {
     Left,
 }
 
-pub(super) struct Line {
-    pub(super) bound: Serial,
-    pub(super) target: Arc<Target>,
-    pub(super) role: Cell<Role>,
+pub struct Line {
+    pub bound: Serial,
+    pub target: Arc<Target>,
+    pub role: Cell<Role>,
     /// False if the server should get no more requests from the group.
-    pub(super) is_wanted: Cell<bool>,
-    pub(super) paging: RefCell<PagingPlace>,
+    pub is_wanted: Cell<bool>,
+    pub paging: RefCell<PagingPlace>,
     /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
     /// turn choose the same line.
-    pub(super) load: Cell<usize>,
+    pub load: Cell<usize>,
     /// `None` when the line has ended.
     open: RefCell<Option<Box<Open>>>,
 }
@@ -71,7 +71,7 @@ struct Open {
 }
 
 impl Line {
-    pub(super) fn new(bound: Serial, mut connection: UpstreamConnection, max_in_flight: usize) -> Rc<Self> {
+    pub fn new(bound: Serial, mut connection: UpstreamConnection, max_in_flight: usize) -> Rc<Self> {
         connection.count_as(PoolState::Shared);
         Rc::new(Self {
             bound,
@@ -97,36 +97,36 @@ impl Line {
         self.open.borrow_mut().as_deref_mut().map(act)
     }
 
-    pub(super) fn is_serving(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         self.role.get() == Role::Serving
     }
 
     /// Returns whether the line leads to this server. A reload may replace the target of a server, but not its state.
-    pub(super) fn leads_to(&self, server: &Target) -> bool {
+    pub fn leads_to(&self, server: &Target) -> bool {
         Arc::ptr_eq(&self.target.state, &server.state)
     }
 
-    pub(super) fn is_paged_by(&self, seat: &Seat) -> bool {
+    pub fn is_paged_by(&self, seat: &Seat) -> bool {
         matches!(&*self.paging.borrow(), PagingPlace::Taken(holder, _) if **holder == *seat)
     }
 
     /// Returns whether a session would notice if the line ended.
-    pub(super) fn is_used(&self) -> bool {
+    pub fn is_used(&self) -> bool {
         matches!(*self.paging.borrow(), PagingPlace::Taken(..))
             || self.if_open(|open| open.multiplexer.has_clients() || !open.queue.is_empty()) == Some(true)
     }
 
-    pub(super) fn is_abandoning(&self) -> bool {
+    pub fn is_abandoning(&self) -> bool {
         self.if_open(|open| open.multiplexer.is_abandoning()) == Some(true)
     }
 
     /// Returns whether late answers to abandoned requests may arrive, at any time.
-    pub(super) fn expects_strays(&self) -> bool {
+    pub fn expects_strays(&self) -> bool {
         self.if_open(|open| open.multiplexer.expects_strays()) != Some(false)
     }
 
     /// Returns whether nothing is on its way in either direction.
-    pub(super) fn is_clean(&self) -> bool {
+    pub fn is_clean(&self) -> bool {
         let is_clean = |open: &mut Open| {
             open.multiplexer.is_clean()
                 && open.requests.is_empty()
@@ -136,12 +136,12 @@ impl Line {
         self.if_open(is_clean) == Some(true)
     }
 
-    pub(super) fn take_hold(&self) -> Option<Hold> {
+    pub fn take_hold(&self) -> Option<Hold> {
         self.if_open(|open| open.connection.hold.take()).flatten()
     }
 
     /// Sends whole requests. Those for which there is no room wait in the seat.
-    pub(super) fn send(&self, seat: &Rc<Seat>, requests: &[u8]) {
+    pub fn send(&self, seat: &Rc<Seat>, requests: &[u8]) {
         let sent = self.if_open(|open| {
             let mut waiting = seat.waiting.borrow_mut();
             let taken = if waiting.is_empty() { open.take(seat, requests, usize::MAX) } else { 0 };
@@ -162,7 +162,7 @@ impl Line {
     }
 
     /// Abandons the requests of a session.
-    pub(super) fn leave(&self, seat: &Rc<Seat>) {
+    pub fn leave(&self, seat: &Rc<Seat>) {
         if seat.is_busy() {
             seat.waiting.take();
             seat.in_flight.set(0);
@@ -176,7 +176,7 @@ impl Line {
 
     /// Applies a changed limit, and keeps the directory from closing an idle connection: without the password, the proxy
     /// could not replace it.
-    pub(super) fn sweep(&self, now: Tick, max_in_flight: usize, max_idle: Duration) {
+    pub fn sweep(&self, now: Tick, max_in_flight: usize, max_idle: Duration) {
         self.if_open(|open| {
             open.max_in_flight = max_in_flight;
             // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
@@ -189,7 +189,7 @@ impl Line {
     }
 
     /// Ends the line, and returns the connection if it can be used again.
-    pub(super) fn end(&self) -> Option<UpstreamConnection> {
+    pub fn end(&self) -> Option<UpstreamConnection> {
         let is_clean = self.is_clean();
         self.role.set(Role::Ended);
         self.paging.replace(PagingPlace::Free);
@@ -201,12 +201,7 @@ impl Line {
     }
 
     /// Moves requests and answers until the line ends. `notify` gets unsolicited notifications.
-    pub(super) fn poll(
-        &self,
-        cx: &mut Context<'_>,
-        buffer: &mut [u8],
-        notify: impl Fn(&Piece<'_>),
-    ) -> Poll<io::Result<()>> {
+    pub fn poll(&self, cx: &mut Context<'_>, buffer: &mut [u8], notify: impl Fn(&Piece<'_>)) -> Poll<io::Result<()>> {
         let mut open = self.open.borrow_mut();
         let Some(open) = open.as_deref_mut() else { return Poll::Ready(Ok(())) };
         let mut received = 0;

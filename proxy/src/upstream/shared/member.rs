@@ -12,13 +12,13 @@ use crate::clock::Tick;
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Member {
-    pub(super) group: Rc<Group>,
-    pub(super) login: Serial,
+    pub group: Rc<Group>,
+    pub login: Serial,
     since: Tick,
 }
 
 impl Member {
-    pub(super) fn new(group: Rc<Group>, login: Serial) -> Self {
+    pub fn new(group: Rc<Group>, login: Serial) -> Self {
         group.members.set(group.members.get() + 1);
         let member = Self { since: group.resources.pool.now(), group, login };
         member.start_reminder();

@@ -26,20 +26,20 @@ pub struct Port {
     /// True from the choice of a line until the requests are sent.
     has_chosen: bool,
     /// Octets that were received and held back.
-    pub(in crate::upstream) held: Vec<u8>,
+    pub held: Vec<u8>,
     /// Octets still to come of the message that is being passed on.
-    pub(in crate::upstream) streaming: usize,
+    pub streaming: usize,
 }
 
 impl Port {
-    pub(super) fn open(member: Member, line: Rc<Line>) -> Self {
+    pub fn open(member: Member, line: Rc<Line>) -> Self {
         line.target.metrics.shared_sessions.inc();
         let seat = member.group.add_seat(member.login, &line.target);
         Self { member, seat, line, has_chosen: false, held: Vec::new(), streaming: 0 }
     }
 
     /// Gives the connection on which a member has logged in to its group.
-    pub(in crate::upstream) fn in_exchange_for(connection: UpstreamConnection, member: Member) -> Self {
+    pub fn in_exchange_for(connection: UpstreamConnection, member: Member) -> Self {
         let line = member.group.add_line(member.login, connection);
         let port = Self::open(member, line);
         port.member.group.tidy();

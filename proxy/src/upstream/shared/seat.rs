@@ -11,27 +11,27 @@ use crate::upstream::target::Target;
 
 /// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Serial(pub(super) u64);
+pub struct Serial(pub u64);
 
 /// Why a session gets no more answers to its outstanding requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interruption {
+pub enum Interruption {
     Lost,
     /// The client left too many answers unread.
     CutOff,
 }
 
-pub(super) struct Seat {
-    pub(super) login: Serial,
+pub struct Seat {
+    pub login: Serial,
     /// The server of the last request.
-    pub(super) server: RefCell<Arc<Target>>,
+    pub server: RefCell<Arc<Target>>,
     /// The line of the last request.
-    pub(super) line: Cell<Serial>,
+    pub line: Cell<Serial>,
     /// Requests that wait until the directory has answered others.
-    pub(super) waiting: RefCell<Vec<u8>>,
+    pub waiting: RefCell<Vec<u8>>,
     /// The number of requests on the line whose answers have not arrived completely.
-    pub(super) in_flight: Cell<usize>,
-    pub(super) interruption: Cell<Option<Interruption>>,
+    pub in_flight: Cell<usize>,
+    pub interruption: Cell<Option<Interruption>>,
     answers: RefCell<Vec<u8>>,
     /// The number of octets in `answers` that the session has read.
     read: Cell<usize>,
@@ -42,7 +42,7 @@ pub(super) struct Seat {
 
 /// The answers that the sessions of a worker have not read yet.
 #[derive(Default)]
-pub(super) struct Backlog {
+pub struct Backlog {
     octets: Cell<usize>,
     /// The seats that may have more than [`WHOLE_ANSWER_BYTES`].
     long: RefCell<Vec<Weak<Seat>>>,
@@ -55,7 +55,7 @@ impl PartialEq for Seat {
 }
 
 impl Seat {
-    pub(super) fn new(login: Serial, server: Arc<Target>, backlog: Rc<Backlog>) -> Rc<Self> {
+    pub fn new(login: Serial, server: Arc<Target>, backlog: Rc<Backlog>) -> Rc<Self> {
         Rc::new(Self {
             login,
             server: RefCell::new(server),
@@ -72,15 +72,15 @@ impl Seat {
     }
 
     /// Returns whether the session has requests on its line, and so cannot change to another one.
-    pub(super) fn is_busy(&self) -> bool {
+    pub fn is_busy(&self) -> bool {
         self.in_flight.get() > 0 || !self.waiting.borrow().is_empty()
     }
 
-    pub(super) fn register(&self, cx: &Context<'_>) {
+    pub fn register(&self, cx: &Context<'_>) {
         self.session.borrow_mut().clone_from(cx.waker());
     }
 
-    pub(super) fn wake(&self) {
+    pub fn wake(&self) {
         self.session.borrow().wake_by_ref();
     }
 
@@ -88,7 +88,7 @@ impl Seat {
         self.answers.borrow().len() - self.read.get()
     }
 
-    pub(super) fn deliver(self: &Rc<Self>, piece: &Piece<'_>) {
+    pub fn deliver(self: &Rc<Self>, piece: &Piece<'_>) {
         self.in_flight.set(self.in_flight.get() - usize::from(piece.is_last));
         if self.interruption.get().is_some() {
             return;
@@ -108,7 +108,7 @@ impl Seat {
     }
 
     /// Reads answers. An interruption is reported after those that arrived before it.
-    pub(super) fn poll_receive(&self, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+    pub fn poll_receive(&self, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let taken = self.unread().min(buffer.len());
         if taken == 0 {
             return match self.interruption.get() {
@@ -130,7 +130,7 @@ impl Seat {
     }
 
     /// Drops the unread answers behind the first `most` octets.
-    pub(super) fn keep_only(&self, most: usize) {
+    pub fn keep_only(&self, most: usize) {
         let kept = self.unread().min(most);
         self.backlog.octets.set(self.backlog.octets.get() - (self.unread() - kept));
         let mut answers = self.answers.borrow_mut();
@@ -138,7 +138,7 @@ impl Seat {
     }
 
     /// Tells the session that its line has ended.
-    pub(super) fn lose(&self) {
+    pub fn lose(&self) {
         self.in_flight.set(0);
         self.waiting.take();
         self.interruption.set(self.interruption.get().or(Some(Interruption::Lost)));
@@ -155,7 +155,7 @@ impl Drop for Seat {
 impl Backlog {
     /// Cuts off the slowest clients until none has more than `limit` unread octets, and all together have at most twice
     /// as many. Returns their number.
-    pub(super) fn enforce(&self, limit: usize) -> u64 {
+    pub fn enforce(&self, limit: usize) -> u64 {
         let mut long = self.long.borrow_mut();
         let mut cut = 0;
         loop {

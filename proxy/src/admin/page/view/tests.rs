@@ -94,6 +94,8 @@ fn status(name: &str) -> StatusReport {
         up,
         idle: 1,
         busy: 0,
+        shared: 0,
+        shared_sessions: 0,
         last_error: last_error.map(str::to_owned),
     };
     let member = |name: &str| MemberReport {

@@ -15,14 +15,14 @@ use crate::upstream::shared::line::Line;
 const RETRY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub(super) struct Opening {
+pub struct Opening {
     /// Gets the error of the session that opens the first connection. It is closed while none does.
     first: RefCell<Option<watch::Receiver<Option<CheckoutError>>>>,
     is_growing: Cell<bool>,
 }
 
 impl Group {
-    pub(super) fn most_anonymous_lines(&self) -> usize {
+    pub fn most_anonymous_lines(&self) -> usize {
         let targets = self.resources.pool.targets();
         self.resources.limits.get().connections
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
@@ -30,9 +30,7 @@ impl Group {
 
     /// Returns a line, and opens one if there is none. The inner error is a connection to a server that only helps out:
     /// it serves one session.
-    pub(in crate::upstream::shared) async fn anonymous_line(
-        self: &Rc<Self>,
-    ) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
+    pub async fn anonymous_line(self: &Rc<Self>) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
         let is_good = |line: &&Rc<Line>| line.is_serving() && line.is_wanted.get() && line.target.state.is_up();
         let good = || self.lines.borrow().iter().find(is_good).cloned();
         let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
@@ -58,7 +56,7 @@ impl Group {
     }
 
     /// Opens a further connection in the background if even the best line has requests in flight.
-    pub(in crate::upstream::shared) fn grow(self: &Rc<Self>, best: &Line) {
+    pub fn grow(self: &Rc<Self>, best: &Line) {
         if self.kind != Kind::Anonymous || best.load.get() == 0 || self.opening.is_growing.replace(true) {
             return;
         }

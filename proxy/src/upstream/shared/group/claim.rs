@@ -12,7 +12,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 impl Group {
     /// Returns a connection that the other sessions can do without, after their requests on it are answered.
-    pub(in crate::upstream::shared) async fn claim(&self, seat: &Seat) -> Option<UpstreamConnection> {
+    pub async fn claim(&self, seat: &Seat) -> Option<UpstreamConnection> {
         let line = self.spare_line(seat)?;
         let pool = &self.resources.pool;
         let deadline = pool.now().after(pool.targets().policy.connect_timeout_seconds.duration());

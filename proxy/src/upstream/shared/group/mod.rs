@@ -5,7 +5,7 @@
 
 mod anonymous;
 mod claim;
-pub(super) mod paging;
+pub mod paging;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -28,17 +28,17 @@ const DISMISSAL_BATCHES: u32 = 30;
 
 /// The part of `upstreamPolicy.sharing` that applies to one worker.
 #[derive(Clone, Copy)]
-pub(super) struct Limits {
-    pub(super) mode: SharingMode,
+pub struct Limits {
+    pub mode: SharingMode,
     /// For each identity and server.
-    pub(super) connections: usize,
-    pub(super) after: std::time::Duration,
+    pub connections: usize,
+    pub after: std::time::Duration,
     in_flight: usize,
     backlog_bytes: usize,
 }
 
 impl Limits {
-    pub(super) fn of(targets: &Targets, workers: usize) -> Self {
+    pub fn of(targets: &Targets, workers: usize) -> Self {
         let sharing = &targets.policy.sharing;
         Self {
             mode: sharing.effective_mode(targets.request_password_policy),
@@ -51,42 +51,42 @@ impl Limits {
 }
 
 /// The resources of a worker that all its groups use.
-pub(super) struct Resources {
-    pub(super) pool: Rc<Pool>,
-    pub(super) limits: Cell<Limits>,
+pub struct Resources {
+    pub pool: Rc<Pool>,
+    pub limits: Cell<Limits>,
     last_serial: Cell<u64>,
     backlog: Rc<Backlog>,
     buffer: RefCell<Box<[u8]>>,
 }
 
 impl Resources {
-    pub(super) fn new(pool: Rc<Pool>, limits: Limits) -> Rc<Self> {
+    pub fn new(pool: Rc<Pool>, limits: Limits) -> Rc<Self> {
         let buffer = RefCell::new(vec![0; TURN_BYTES].into_boxed_slice());
         Rc::new(Self { pool, limits: Cell::new(limits), last_serial: Cell::new(0), backlog: Rc::default(), buffer })
     }
 
-    pub(super) fn next_serial(&self) -> Serial {
+    pub fn next_serial(&self) -> Serial {
         self.last_serial.set(self.last_serial.get() + 1);
         Serial(self.last_serial.get())
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub enum Kind {
     /// The group opens connections as it needs them.
     Anonymous,
     /// The group has only the connections that its members brought.
     LoggedIn,
 }
 
-pub(super) struct Group {
-    pub(super) kind: Kind,
-    pub(super) resources: Rc<Resources>,
+pub struct Group {
+    pub kind: Kind,
+    pub resources: Rc<Resources>,
     /// The number of sessions, including those that still have their own connection.
-    pub(super) members: Cell<usize>,
+    pub members: Cell<usize>,
     /// The idle members that still have their own connection.
-    pub(super) to_remind: RefCell<BTreeMap<Serial, Waker>>,
-    pub(super) has_reminder: Cell<bool>,
+    pub to_remind: RefCell<BTreeMap<Serial, Waker>>,
+    pub has_reminder: Cell<bool>,
     seats: RefCell<BTreeMap<Serial, Rc<Seat>>>,
     /// The newest first.
     lines: RefCell<Vec<Rc<Line>>>,
@@ -96,7 +96,7 @@ pub(super) struct Group {
 }
 
 impl Group {
-    pub(super) fn new(kind: Kind, resources: Rc<Resources>) -> Rc<Self> {
+    pub fn new(kind: Kind, resources: Rc<Resources>) -> Rc<Self> {
         Rc::new(Self {
             kind,
             resources,
@@ -111,7 +111,7 @@ impl Group {
     }
 
     /// Returns whether sharing is allowed and would save connections.
-    pub(super) fn is_crowded(&self) -> bool {
+    pub fn is_crowded(&self) -> bool {
         let limits = self.resources.limits.get();
         let is_allowed = match limits.mode {
             SharingMode::Off => false,
@@ -121,7 +121,7 @@ impl Group {
         is_allowed && self.members.get() > limits.connections
     }
 
-    pub(super) fn add_seat(&self, login: Serial, server: &Arc<Target>) -> Rc<Seat> {
+    pub fn add_seat(&self, login: Serial, server: &Arc<Target>) -> Rc<Seat> {
         let seat = Seat::new(login, server.clone(), self.resources.backlog.clone());
         let mut seats = self.seats.borrow_mut();
         self.resources.pool.metrics.sharing.identities.add(i64::from(seats.is_empty()));
@@ -129,14 +129,14 @@ impl Group {
         seat
     }
 
-    pub(super) fn remove_seat(&self, seat: &Seat) {
+    pub fn remove_seat(&self, seat: &Seat) {
         self.seats.borrow_mut().remove(&seat.login);
         self.resources.pool.metrics.sharing.identities.sub(i64::from(self.seats.borrow().is_empty()));
         self.stop_paging(seat);
     }
 
     /// Shares a connection whose last bind had the number `bound`.
-    pub(super) fn add_line(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<Line> {
+    pub fn add_line(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<Line> {
         let line = Line::new(bound, connection, self.resources.limits.get().in_flight);
         line.is_wanted.set(self.wants(&line.target));
         let mut lines = self.lines.borrow_mut();
@@ -150,7 +150,7 @@ impl Group {
         let targets = self.resources.pool.targets();
         match self.kind {
             Kind::Anonymous => targets.takes_new_clients(server),
-            Kind::LoggedIn => targets.is_current(server),
+            Kind::LoggedIn => targets.has_server_of(server),
         }
     }
 
@@ -167,14 +167,14 @@ impl Group {
     }
 
     /// Returns the line for the next request of a session.
-    pub(super) fn choose(&self, seat: &Seat) -> Option<Rc<Line>> {
+    pub fn choose(&self, seat: &Seat) -> Option<Rc<Line>> {
         let lines = self.lines.borrow();
         let ranked = lines.iter().filter_map(|line| Some(((self.rank(line, seat)?, line.load.get()), line)));
         ranked.min_by_key(|(order, _)| *order).map(|(_, line)| line.clone())
     }
 
     /// Returns a line to `server` that was bound after `login`.
-    pub(super) fn newer_line(&self, login: Serial, server: &Target) -> Option<Rc<Line>> {
+    pub fn newer_line(&self, login: Serial, server: &Target) -> Option<Rc<Line>> {
         self.lines
             .borrow()
             .iter()
@@ -183,7 +183,7 @@ impl Group {
     }
 
     /// Retires the oldest line to `server` in favour of a newer connection, and returns its hold.
-    pub(super) fn make_way(&self, newer: Serial, server: &Target) -> Option<Hold> {
+    pub fn make_way(&self, newer: Serial, server: &Target) -> Option<Hold> {
         let lines = self.lines.borrow();
         let oldest = lines.iter().rfind(|line| line.is_serving() && line.leads_to(server) && line.bound < newer)?;
         // A line that stays in use without a hold would take a connection that is reserved for binds.
@@ -195,7 +195,7 @@ impl Group {
 
     /// Retires the lines that the group does not need, gives them back when they are unused, and serves the sessions that
     /// wait for a paging place.
-    pub(super) fn tidy(&self) {
+    pub fn tidy(&self) {
         let lines = self.lines.borrow().clone();
         for (place, line) in lines.iter().enumerate() {
             if line.is_serving() && !self.needs(line, &lines[..place]) {
@@ -227,7 +227,7 @@ impl Group {
     }
 
     /// Follows changes of the configuration and of the servers. Called every second.
-    pub(super) fn sweep(&self) {
+    pub fn sweep(&self) {
         let pool = &self.resources.pool;
         for line in self.lines.borrow().iter() {
             line.is_wanted.set(self.wants(&line.target));

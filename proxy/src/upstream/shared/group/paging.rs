@@ -12,18 +12,18 @@ pub const NEXT_PAGE: Duration = Duration::from_secs(30);
 
 impl Group {
     /// Puts a session into the queue for a place. It is woken when it has one, or when it has no line left.
-    pub(in crate::upstream::shared) fn start_paging(&self, seat: &Rc<Seat>) {
+    pub fn start_paging(&self, seat: &Rc<Seat>) {
         self.pagers.borrow_mut().push_back(seat.clone());
         self.serve_pagers();
     }
 
     /// Returns the line whose place the session has.
-    pub(in crate::upstream::shared) fn paged_by(&self, seat: &Seat) -> Option<Rc<Line>> {
+    pub fn paged_by(&self, seat: &Seat) -> Option<Rc<Line>> {
         self.lines.borrow().iter().find(|line| line.is_paged_by(seat)).cloned()
     }
 
     /// Frees the place of a session, or takes it out of the queue.
-    pub(in crate::upstream::shared) fn stop_paging(&self, seat: &Seat) {
+    pub fn stop_paging(&self, seat: &Seat) {
         match self.paged_by(seat) {
             Some(line) => drop(line.paging.replace(PagingPlace::Left)),
             None => self.pagers.borrow_mut().retain(|other| **other != *seat),
@@ -31,7 +31,7 @@ impl Group {
         self.tidy();
     }
 
-    pub(super) fn serve_pagers(&self) {
+    pub fn serve_pagers(&self) {
         let mut pagers = self.pagers.borrow_mut();
         for line in self.lines.borrow().iter() {
             let mut place = line.paging.borrow_mut();
@@ -49,7 +49,7 @@ impl Group {
         }
     }
 
-    pub(super) fn free_forgotten_places(&self) {
+    pub fn free_forgotten_places(&self) {
         let is_waited_for = !self.pagers.borrow().is_empty();
         for line in self.lines.borrow().iter().filter(|line| is_waited_for || !line.is_serving()) {
             let mut place = line.paging.borrow_mut();

@@ -7,16 +7,16 @@ use std::rc::{Rc, Weak};
 use rand::RngExt as _;
 use zeroize::Zeroizing;
 
-use super::group::{Group, Kind, Limits, Resources};
-use super::member::Member;
-use super::port::Port;
-use super::seat::Serial;
+use super::attachment::Attachment;
+use super::holds::{HeldByClients, Keeper};
+use super::own::OwnConnection;
+use super::pool::{CheckoutError, Need, Pool};
+use super::shared::group::{Group, Kind, Limits, Resources};
+use super::shared::member::Member;
+use super::shared::port::Port;
+use super::shared::seat::Serial;
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
-use crate::upstream::attachment::Attachment;
-use crate::upstream::holds::{HeldByClients, Keeper};
-use crate::upstream::own::OwnConnection;
-use crate::upstream::pool::{CheckoutError, Need, Pool};
 
 pub struct Groups {
     resources: Rc<Resources>,
