@@ -20,6 +20,7 @@ mod filter;
 pub mod frame;
 pub mod modify;
 pub mod multiplex;
+pub mod name;
 pub mod paged;
 pub mod result;
 pub mod search;

@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use bindproxy::bind::name::FoldedName;
 use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire;
+use bindproxy::codec::name::FoldedName;
 use bindproxy::proxy_protocol::{self, MAX_HEADER_OCTETS};
 use bindproxy_codec::bind_request::{self, Authentication};
 use bindproxy_codec::control::Controls;

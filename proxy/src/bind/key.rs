@@ -9,7 +9,7 @@ use std::str::FromStr;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::memo::NameMemo;
-use super::name::FoldedName;
+use crate::codec::name::FoldedName;
 
 const NAME_CONTEXT: &str = "bindproxy 2026 failed-bind cache: name key";
 const ID_CONTEXT: &str = "bindproxy 2026 failed-bind cache: which keys these are";
@@ -220,7 +220,7 @@ impl fmt::Debug for Keys {
 impl Keys {
     /// Creates the keys for new entries (`current`) and for entries from before the last rotation (`previous`).
     ///
-    /// `fold_names` treats the spellings of one DN as one name, see [`super::name`].
+    /// `fold_names` treats the spellings of one DN as one name, see [`crate::codec::name`].
     #[must_use]
     pub fn new(current: &HashKey, previous: Option<&HashKey>, fold_names: bool) -> Self {
         let id_of = |key: &HashKey| {

@@ -19,7 +19,6 @@ mod life;
 pub mod lockouts;
 mod memo;
 mod memory;
-pub mod name;
 pub(crate) mod offenders;
 pub(crate) mod rules;
 mod shard;

@@ -4,7 +4,7 @@
 //! a server goes, comes or changes its weight, only the names that must move do. All members of a cluster compute the
 //! same without asking each other, so a release that changes these hashes makes them disagree during its rollout.
 
-use crate::bind::name::FoldedName;
+use crate::codec::name::FoldedName;
 
 /// The hash of a bind name, the same for all spellings of one DN.
 ///

@@ -1,6 +1,6 @@
 //! Folding of names: what is one name, what stays apart, and that nothing else ever merges.
 
-use bindproxy::bind::name::FoldedName;
+use bindproxy::codec::name::FoldedName;
 use proptest::prelude::{Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
 
 fn fold(name: impl AsRef<[u8]>) -> Vec<u8> {
