@@ -88,6 +88,12 @@ pub fn expect<'a>(input: &mut &'a [u8], tag: u8) -> Result<Element<'a>, ElementE
     if element.tag == tag { Ok(element) } else { Err(ElementError::UnexpectedTag { found: element.tag }) }
 }
 
+/// Returns the elements in `input`, up to the first that cannot be read.
+#[inline]
+pub fn each(mut input: &[u8]) -> impl Iterator<Item = Element<'_>> {
+    std::iter::from_fn(move || take(&mut input).ok())
+}
+
 /// Returns the value of an INTEGER or ENUMERATED body (two's complement, at most 32 bits).
 #[inline]
 pub fn integer(body: &[u8]) -> Result<i32, ElementError> {

@@ -4,7 +4,7 @@ use rasn_ldap::{AttributeValueAssertion, MatchingRuleAssertion, SubstringChoice,
 use thiserror::Error;
 
 /// Nobody nests deeper by hand, and each level costs stack.
-const MAX_DEPTH: usize = 20;
+pub(crate) const MAX_DEPTH: usize = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filter(rasn_ldap::Filter);
@@ -52,9 +52,17 @@ impl Filter {
 
     /// Parses a filter such as `(&(objectClass=person)(uid=a*))`.
     pub fn parse(text: &str) -> Result<Self, FilterError> {
-        let mut parser = Parser { text, at: 0 };
+        Self::read(Parser { text, at: 0, is_pattern: false })
+    }
+
+    /// Parses a filter in which `*` may also follow `>=`, `<=`, `~=` and `:=`.
+    pub(crate) fn parse_pattern(text: &str) -> Result<Self, FilterError> {
+        Self::read(Parser { text, at: 0, is_pattern: true })
+    }
+
+    fn read(mut parser: Parser<'_>) -> Result<Self, FilterError> {
         let filter = parser.filter(0)?;
-        if parser.at < text.len() {
+        if parser.at < parser.text.len() {
             return Err(parser.error("there is more after the filter"));
         }
         Ok(Self(filter))
@@ -72,6 +80,7 @@ fn assertion(attribute: &str, value: Vec<u8>) -> AttributeValueAssertion {
 struct Parser<'t> {
     text: &'t str,
     at: usize,
+    is_pattern: bool,
 }
 
 impl<'t> Parser<'t> {
@@ -172,6 +181,11 @@ impl<'t> Parser<'t> {
 
     /// Reads up to the closing parenthesis. Returns the parts between the asterisks.
     fn value(&mut self) -> Result<Vec<Vec<u8>>, FilterError> {
+        let follows = |sign| self.text[..self.at].ends_with(sign);
+        if self.is_pattern && self.rest().starts_with("*)") && [">=", "<=", "~=", ":="].into_iter().any(follows) {
+            self.at += 1;
+            return Ok(vec![b"*".to_vec()]);
+        }
         let mut parts = vec![Vec::new()];
         while let Some(&octet) = self.text.as_bytes().get(self.at) {
             let octet = match octet {

@@ -9,10 +9,12 @@
 //! Never decode and re-encode a forwarded message: rasn sorts `SET OF` and rejects some legal messages, and the client
 //! must receive exactly the bytes that the directory sent.
 
+pub mod attribute;
 pub mod bind;
 pub mod bind_request;
 pub mod build;
 pub mod control;
+pub mod dn;
 pub mod edit;
 pub mod element;
 pub mod extended;
@@ -24,6 +26,8 @@ pub mod name;
 pub mod paged;
 pub mod result;
 pub mod search;
+pub mod search_request;
+pub mod shape;
 pub mod well_formed;
 
 /// Tags of `protocolOp` (RFC 4511 section 4.1.1), as encoded.

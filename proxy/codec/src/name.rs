@@ -33,6 +33,12 @@ impl FoldedName {
         folded
     }
 
+    /// Returns `None` if `name` is not a DN.
+    pub(crate) fn of_dn(name: &[u8]) -> Option<Self> {
+        let mut folded = Self { inline: [0; INLINE], len: 0, spilled: Vec::new() };
+        fold_dn(name, &mut folded).map(|()| folded)
+    }
+
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         if self.spilled.is_empty() { &self.inline[..self.len] } else { &self.spilled }
@@ -78,8 +84,28 @@ impl FoldedName {
     }
 }
 
-/// Folds a DN into `out`. Returns `None` if `name` is not a DN; the contents of `out` are then useless.
+/// Returns true for a DN of which only the case has to be folded, as in `uid=j.doe,ou=people`. Every cached search has two.
+fn is_plain(name: &[u8]) -> bool {
+    let is_usual = |octet: u8| octet.is_ascii_alphanumeric() | matches!(octet, b'=' | b',' | b'-' | b'.' | b'_' | b'@');
+    let has_type = |rdn: &[u8]| {
+        rdn.iter().position(|octet| !octet.is_ascii_alphabetic()).is_some_and(|end| end > 0 && rdn[end] == b'=')
+    };
+    // Without an early exit, the compiler tests many octets at once.
+    name.iter().fold(true, |all, &octet| all & is_usual(octet)) && name.split(|&octet| octet == b',').all(has_type)
+}
+
+/// Folds a DN into the empty `out`. Returns `None` if `name` is not a DN; the contents of `out` are then useless.
 fn fold_dn(name: &[u8], out: &mut FoldedName) -> Option<()> {
+    let Some(place) = out.inline.get_mut(..name.len()).filter(|_| is_plain(name)) else {
+        return fold_any_dn(name, out);
+    };
+    place.copy_from_slice(name);
+    place.make_ascii_lowercase();
+    out.len = name.len();
+    Some(())
+}
+
+fn fold_any_dn(name: &[u8], out: &mut FoldedName) -> Option<()> {
     let mut rest = name;
     // Start of the current RDN, and the positions of the `+` between its parts.
     let mut rdn = out.len();
@@ -234,4 +260,25 @@ fn trim(mut text: &[u8]) -> &[u8] {
         text = inner;
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_short_way_for_plain_names_gives_the_same_result() {
+        const OCTETS: &[u8; 8] = b"A1=,. +#";
+        let mut plain = 0;
+        for number in 0..1 << 18 {
+            let name = [0, 3, 6, 9, 12, 15].map(|shift| OCTETS[number >> shift & 7]);
+            if is_plain(&name) {
+                let mut slowly = FoldedName::new(b"");
+                assert_eq!(fold_any_dn(&name, &mut slowly), Some(()));
+                assert_eq!(FoldedName::new(&name).as_bytes(), slowly.as_bytes());
+                plain += 1;
+            }
+        }
+        assert!(plain > 100, "{plain}");
+    }
 }

@@ -13,6 +13,8 @@ use bindproxy_codec::control::Controls;
 use bindproxy_codec::frame::{self, PEEK_MAX_OCTETS, Peek};
 use bindproxy_codec::multiplex::Multiplexer;
 use bindproxy_codec::search::Entry;
+use bindproxy_codec::search_request::{SearchRequest, entry_has};
+use bindproxy_codec::shape::{self, Shape};
 use bindproxy_codec::{edit, element, oid, op, paged, well_formed};
 use bindproxy_directory::answer::Session;
 use bindproxy_directory::entry::default_entries;
@@ -23,13 +25,14 @@ use rasn_ldap::{AuthenticationChoice, LdapMessage, ProtocolOp};
 pub type Check = fn(&[u8]);
 
 /// All checks, by the name of the fuzz target, which is also the corpus folder.
-pub const CHECKS: [(&str, Check); 11] = [
+pub const CHECKS: [(&str, Check); 12] = [
     ("frame", frame),
     ("bind_request", bind_request),
     ("result", result),
     ("controls", controls),
     ("extended", extended),
     ("modify", modify),
+    ("search", search),
     ("directory", directory),
     ("dn_fold", dn_fold),
     ("config", config),
@@ -234,6 +237,22 @@ pub fn modify(data: &[u8]) {
     match ours {
         Some(entry) => assert_eq!(entry, theirs.object.as_bytes()),
         None => assert!(!changes_password),
+    }
+}
+
+/// Searches and their entries: no password that rasn finds is overlooked, and rasn reads the same base.
+pub fn search(data: &[u8]) {
+    use bindproxy_codec::attribute::may_be_secret;
+    let Some((frame, peek)) = message(data) else { return };
+    if entry_has(frame, &peek, may_be_secret) == Ok(false) {
+        assert!(Entry::parse(frame).is_none_or(|entry| entry.values("userPassword").is_empty()));
+    }
+    let Ok(ours) = SearchRequest::parse(frame, &peek) else { return };
+    // Must return without a panic.
+    let _ = Shape::parse("(&(cn=*)(!(sn>=a))(|(member:1.2:=*)))").map(|shape| shape.matches(ours.filter));
+    let _ = (shape::may_test(ours.filter, may_be_secret), ours.attributes().count());
+    if let Some(ProtocolOp::SearchRequest(theirs)) = rasn_reads(frame).map(|message| message.protocol_op) {
+        assert_eq!(ours.base, theirs.base_object.as_bytes());
     }
 }
 

@@ -1,0 +1,73 @@
+//! Compares the places of two entries in the tree. Without the schema the answer is sometimes unknown, so "certainly
+//! within" and "certainly apart" are two questions.
+
+use crate::name::FoldedName;
+
+/// A distinguished name other than that of the root, folded.
+#[derive(Clone)]
+pub struct Dn(FoldedName);
+
+impl Dn {
+    /// Returns `None` for the empty name, and for forms such as `user@domain` and `<GUID=...>`.
+    #[must_use]
+    pub fn parse(name: impl AsRef<[u8]>) -> Option<Self> {
+        FoldedName::of_dn(name.as_ref()).map(Self)
+    }
+
+    #[must_use]
+    pub fn folded(&self) -> &FoldedName {
+        &self.0
+    }
+
+    /// Returns true if this is certainly `base` or an entry below it.
+    #[must_use]
+    pub fn is_within(&self, base: &Self) -> bool {
+        // A comma inside a value is folded to `\2c`.
+        self.0.as_bytes().strip_suffix(base.0.as_bytes()).is_some_and(|rest| matches!(rest, [] | [.., b',']))
+    }
+
+    /// Returns true if certainly neither entry is the other one or below it.
+    #[must_use]
+    pub fn is_apart_from(&self, other: &Self) -> bool {
+        self.parts().zip(other.parts()).any(|(one, other)| match (essence(one), essence(other)) {
+            (Some(one), Some(other)) => one.ne(other),
+            (None, _) | (_, None) => false,
+        })
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &[u8]> {
+        self.0.as_bytes().rsplit(|&octet| octet == b',')
+    }
+}
+
+/// Returns what all spellings of an RDN have in common, or `None` if only the directory knows. The attribute is left out,
+/// because it has several names.
+fn essence(rdn: &[u8]) -> Option<impl Iterator<Item = &u8>> {
+    let is_plain = rdn.iter().all(|octet| octet.is_ascii() && !matches!(octet, b'+' | b'#' | b'\\'));
+    is_plain.then(|| rdn.iter().skip_while(|&&octet| octet != b'=').filter(|octet| octet.is_ascii_alphanumeric()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unusual_spelling_is_neither_within_nor_apart() {
+        let groups = Dn::parse("ou=all groups,dc=org").unwrap();
+        for (name, within, apart) in [
+            ("ou=all groups,dc=org", true, false),
+            ("CN=a\\,b , OU=All Groups, DC=org", true, false),
+            ("cn=jürgen,ou=people,dc=org", false, true),
+            ("dc=org", false, false),
+            ("cn=a\\,ou=all groups,dc=org", false, false),
+            ("cn=a,2.5.4.11=all groups,dc=org", false, false),
+            ("cn=a,ou=all  groups,dc=org", false, false),
+            ("cn=a,ou=ａll groups,dc=org", false, false),
+            ("xou=all groups,dc=org", false, false),
+        ] {
+            let dn = Dn::parse(name).unwrap();
+            assert_eq!((dn.is_within(&groups), dn.is_apart_from(&groups)), (within, apart), "{name}");
+        }
+        assert!(["", "<GUID=1234>", "alice@example.org"].iter().all(|name| Dn::parse(name).is_none()));
+    }
+}
