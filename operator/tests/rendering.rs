@@ -204,3 +204,11 @@ fn only_what_pods_cannot_take_over_changes_the_restart_hash() {
     let (unchanged, _) = hashes(&|changed| changed.spec.replicas = 7);
     assert_eq!(unchanged, hash, "pods need not know how many they are");
 }
+
+#[test]
+fn the_search_cache_reaches_the_pods_field_by_field() {
+    let bind_proxy = stored(&fs::read_to_string(folder().join("search-cache.yaml")).unwrap());
+    let text = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text;
+    let config = bindproxy::config::review(&text).unwrap().config;
+    assert_eq!(json!(config.search_cache), json!(bind_proxy.spec.search_cache));
+}

@@ -33,6 +33,7 @@ pub mod logging;
 pub mod metrics;
 mod net;
 mod relay;
+pub mod search_cache;
 pub mod server;
 mod session;
 pub mod status;

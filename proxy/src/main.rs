@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use bindproxy::cli::ask::{self, Verb};
 use bindproxy::cli::reach;
 use bindproxy::cli::termination_log;
-use bindproxy::cli::{self, Cli, Command, ExplainArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs};
+use bindproxy::cli::{
+    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs,
+};
 use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
 use bindproxy::server::run::{self, RunError};
@@ -54,6 +56,10 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
         Command::Report(ReportArgs { days, admin }) => ask::run_verb(&Verb::Report { days: *days }, admin, &mut out),
         Command::Explain(ExplainArgs { name, admin }) => {
             ask::run_verb(&Verb::Explain { name: name.clone() }, admin, &mut out)
+        }
+        Command::ExplainSearch(arguments) => {
+            let ExplainSearchArgs { base, identity, filter, attributes, admin } = arguments.clone();
+            ask::run_verb(&Verb::ExplainSearch { base, filter, attributes, identity }, &admin, &mut out)
         }
         Command::Flush(FlushArgs { name, all: _, admin }) => {
             let verb = name.clone().map_or(Verb::FlushAll, |name| Verb::Flush { name });

@@ -36,7 +36,7 @@ fn every_file_that_the_architecture_names_exists() {
 #[test]
 fn every_metric_that_a_document_names_exists() {
     let metrics = document("docs/metrics.md");
-    for name in ["README.md", "docs/operations.md", "docs/bench.md"] {
+    for name in ["README.md", "docs/operations.md", "docs/bench.md", "docs/search-cache.md"] {
         let text = document(name);
         let words = text.split(|c: char| !(c.is_ascii_lowercase() || c == '_'));
         for word in words.filter(|word| word.starts_with("bindproxy_")) {
@@ -99,6 +99,7 @@ fn every_file_that_a_document_links_to_exists() {
         "docs/try/kubernetes.md",
         "docs/install.md",
         "docs/relay.md",
+        "docs/search-cache.md",
         "docs/operations-kubernetes.md",
         "docs/shadow.md",
         "docs/sidecar.md",

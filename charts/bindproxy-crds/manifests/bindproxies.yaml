@@ -1872,6 +1872,114 @@ spec:
                     - OnDelete
                     type: string
                 type: object
+              searchCache:
+                description: "The searches whose answers the pods remember. Default: none."
+                properties:
+                  maxAnswerBytes:
+                    default: 65536
+                    description: The longest answer that is kept, in bytes.
+                    format: int32
+                    maximum: 4194304
+                    minimum: 256
+                    type: integer
+                  maxBytes:
+                    default: 67108864
+                    description: Memory for the answers in each pod, in bytes.
+                    format: int32
+                    maximum: 1073741824
+                    minimum: 65536
+                    type: integer
+                  rules:
+                    description: The searches whose answers are kept. The first rule that matches applies.
+                    items:
+                      description: Searches whose answers are kept.
+                      properties:
+                        attributes:
+                          description: "All requested attributes are among these. Default: any."
+                          items:
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          maxItems: 128
+                          minItems: 1
+                          type: array
+                        base:
+                          description: >-
+                            The base of the search is this entry or below, as in
+                            ou=groups,dc=example,dc=org.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        dependsOn:
+                          description: "Adding or modifying an entry outside these subtrees leaves the answers alone. Default: every write removes them."
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          minItems: 1
+                          type: array
+                        filter:
+                          description: "The filter of the search, with an asterisk for any value, as in (memberUid=*). Default: any filter."
+                          maxLength: 2048
+                          minLength: 1
+                          type: string
+                        identities:
+                          description: "The client has logged in with one of these names, or is Anonymous. Default: any client."
+                          items:
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                        name:
+                          description: The name of the rule in metrics.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        negativeTTLSeconds:
+                          description: "Seconds for which an answer without an entry is used; 0 = not at all. Default: 10, or ttlSeconds if that is less."
+                          format: int32
+                          maximum: 86400
+                          minimum: 0
+                          type: integer
+                        ttlSeconds:
+                          default: 60
+                          description: Seconds for which an answer is used.
+                          format: int32
+                          maximum: 86400
+                          minimum: 1
+                          type: integer
+                      required:
+                      - base
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: "searchCache.rules[].negativeTTLSeconds is longer than ttlSeconds: write less, or raise ttlSeconds"
+                        rule: "!has(self.negativeTTLSeconds) || self.negativeTTLSeconds <= self.ttlSeconds"
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                  sealedClients:
+                    default: MayWrite
+                    description: |-
+                      What to assume about clients with a SASL security layer, whose requests the pods cannot read. MayWrite: no search is
+                      answered from memory while such a client is active. OnlyRead: their writes are seen when the TTL ends.
+                    enum:
+                    - MayWrite
+                    - OnlyRead
+                    type: string
+                  share:
+                    default: true
+                    description: Send answers of up to 16 KiB to the other pods, if there are at most five pods.
+                    type: boolean
+                required:
+                - rules
+                type: object
+                x-kubernetes-validations:
+                - message: "searchCache.maxAnswerBytes is over maxBytes: write less, or raise maxBytes"
+                  rule: self.maxAnswerBytes <= self.maxBytes
               serverTLS:
                 description: The certificate for listeners with TLS.
                 properties:

@@ -41,6 +41,21 @@ enum Command {
         #[command(flatten)]
         of: Of,
     },
+    /// Show whether the answer to a search would be cached, and by which rule.
+    ExplainSearch {
+        /// Base of the search.
+        #[arg(long, short, value_name = "DN")]
+        base: String,
+        /// Name with which the client logs in [default: it is anonymous].
+        #[arg(long, short = 'D', value_name = "NAME")]
+        identity: Option<String>,
+        /// Filter of the search.
+        filter: String,
+        /// Requested attributes [default: all].
+        attributes: Vec<String>,
+        #[command(flatten)]
+        of: Of,
+    },
     /// List the devices that keep sending wrong passwords.
     Offenders {
         /// The BindProxy, if the namespace has several.
@@ -143,6 +158,9 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
         Command::Offenders { name, limit: _, locked: true } => (name, Verb::Locked, Form::Text),
         Command::Offenders { name, limit, locked: false } => (name, Verb::Offenders { limit }, Form::Text),
         Command::Explain { who, of } => (of.proxy, Verb::Explain { name: who }, Form::Text),
+        Command::ExplainSearch { base, identity, filter, attributes, of } => {
+            (of.proxy, Verb::ExplainSearch { base, filter, attributes, identity }, Form::Text)
+        }
         Command::Flush { who, all: _, of } => {
             (of.proxy, who.map_or(Verb::FlushAll, |name| Verb::Flush { name }), Form::Text)
         }

@@ -18,6 +18,7 @@ mod pod;
 mod reference;
 mod reference_page;
 mod relay;
+mod search_cache;
 mod service;
 mod status;
 mod status_page;
@@ -37,6 +38,7 @@ pub use pod::{Image, Pod, PodDisruptionBudget, PullPolicy};
 pub use reference::{CaKind, CaRef, KeyRef, ObjectName};
 pub use reference_page::reference_text;
 pub use relay::{Relay, RelayTarget, RelayTls};
+pub use search_cache::{SearchCache, SearchRule};
 pub use service::{NetworkPolicy, Service, ServiceType, TrafficPolicy};
 pub use status::{BindProxyStatus, PeerCount, UpstreamStatus};
 pub use status_page::{ProxyLogin, StatusPage, StatusPageLogin};
@@ -157,6 +159,9 @@ pub struct BindProxySpec {
     /// The cache of failed binds.
     #[serde(default)]
     pub cache: Cache,
+    /// The searches whose answers the pods remember. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search_cache: Option<SearchCache>,
     /// The account with which the pods read the state of accounts. Default: they do not read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<Directory>,

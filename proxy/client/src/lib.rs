@@ -31,6 +31,14 @@ pub enum Verb {
         /// A login, a mail address, a part of a name, a bind name, or a short hash from the log.
         name: String,
     },
+    /// Tell whether the answer to a search would be cached.
+    ExplainSearch {
+        base: String,
+        filter: String,
+        attributes: Vec<String>,
+        /// The bind name, or `None` for an anonymous client.
+        identity: Option<String>,
+    },
     Flush {
         /// As for `Explain`.
         name: String,
@@ -109,6 +117,12 @@ fn request(
         Verb::Offenders { limit } => (Method::GET, format!("/api/v1/offenders?limit={limit}"), None),
         Verb::Locked => (Method::GET, "/api/v1/locked".to_owned(), None),
         Verb::Explain { name } => (Method::GET, format!("/api/v1/explain?name={}", percent_encoded(name)), None),
+        Verb::ExplainSearch { base, filter, attributes, identity } => {
+            let [base, filter, attributes, identity] =
+                [base, filter, &attributes.join(","), identity.as_deref().unwrap_or_default()].map(percent_encoded);
+            let query = format!("base={base}&filter={filter}&attributes={attributes}&identity={identity}");
+            (Method::GET, format!("/api/v1/explain-search?{query}"), None)
+        }
         Verb::Flush { name } => (Method::POST, "/api/v1/flush".to_owned(), Some(json!({ "name": name }))),
         Verb::FlushAll => (Method::POST, "/api/v1/flush".to_owned(), Some(json!({ "all": true }))),
         Verb::Check => (Method::GET, "/api/v1/check".to_owned(), None),

@@ -7,6 +7,7 @@ use super::reach::CheckReport;
 use super::report::{DayReport, ShadowReport};
 pub use crate::account::people::Person;
 use crate::cluster::peers::{Awaited, ClusterReport};
+use crate::config::SearchRule;
 use crate::metrics::{BindDecision, BindResult, Metrics};
 use crate::relay::RelayReport;
 
@@ -30,6 +31,10 @@ pub trait AdminApi: Send + Sync {
     fn check(&self) -> Awaited<'_, CheckReport>;
     /// Returns the counts of the last `days` days, today included, and the devices to work through.
     fn report(&self, days: u32) -> Awaited<'_, Report>;
+    /// Returns the active rules of the search cache.
+    fn search_rules(&self) -> Vec<SearchRule> {
+        Vec::new()
+    }
     /// Updates the gauges that are only computed for a scrape. Called before the metrics are rendered.
     fn before_scrape(&self) {}
 }

@@ -14,6 +14,7 @@ mod query;
 pub mod reach;
 pub mod report;
 mod routes;
+mod search_explanation;
 pub mod text;
 
 use std::net::{SocketAddr, TcpListener};

@@ -1,8 +1,8 @@
 //! The paths of the admin port and their handlers.
 
 use axum::body::Bytes;
-use axum::extract::rejection::BytesRejection;
-use axum::extract::{DefaultBodyLimit, Extension, RawQuery, Request, State};
+use axum::extract::rejection::{BytesRejection, QueryRejection};
+use axum::extract::{DefaultBodyLimit, Extension, Query, RawQuery, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -13,10 +13,11 @@ use serde::Serialize;
 use super::api::{ErrorReport, Unresolved};
 use super::auth::{self, Peer};
 use super::query::parameter;
+use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body, text};
 use crate::bind::days::MOST_DAYS;
 
-const PATHS: [&str; 13] = [
+const PATHS: [&str; 14] = [
     "GET /livez",
     "GET /readyz",
     "GET /startupz",
@@ -26,6 +27,7 @@ const PATHS: [&str; 13] = [
     "GET /api/v1/status",
     "GET /api/v1/offenders?limit=N",
     "GET /api/v1/explain?name=NAME",
+    "GET /api/v1/explain-search?base=DN&filter=FILTER&attributes=A,B&identity=NAME",
     "GET /api/v1/locked",
     "GET /api/v1/check",
     "GET /api/v1/report?days=N",
@@ -44,6 +46,7 @@ pub(super) fn router(state: AdminState) -> Router {
         .route("/api/v1/status", get(status))
         .route("/api/v1/offenders", get(offenders))
         .route("/api/v1/explain", get(explain))
+        .route("/api/v1/explain-search", get(explain_search))
         .route("/api/v1/locked", get(locked))
         .route("/api/v1/check", get(check))
         .route("/api/v1/report", get(report))
@@ -168,6 +171,19 @@ async fn explain(State(state): State<AdminState>, headers: HeaderMap, RawQuery(q
     match state.api.explain(name).await {
         Ok(explanation) => answer(&headers, &explanation, text::explanation),
         Err(reason) => unresolved(&headers, reason),
+    }
+}
+
+async fn explain_search(
+    State(state): State<AdminState>,
+    headers: HeaderMap,
+    query: Result<Query<SearchQuery>, QueryRejection>,
+) -> Response {
+    let query =
+        query.map_err(|_| "write ?base=DN&filter=FILTER, and optionally &attributes=A,B&identity=NAME".to_owned());
+    match query.and_then(|Query(query)| search_explanation::explain(query, &state.api.search_rules())) {
+        Ok(explanation) => answer(&headers, &explanation, text::search),
+        Err(told) => error(StatusCode::BAD_REQUEST, told),
     }
 }
 

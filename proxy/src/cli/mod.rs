@@ -54,7 +54,9 @@ pub enum Command {
     Report(ReportArgs),
     /// Show why somebody cannot log in, which device is the cause, and what to do now.
     Explain(ExplainArgs),
-    /// Remove the failed binds of a name, or of all names, from the caches of all members of the cluster.
+    /// Show whether the answer to a search would be cached, and by which rule.
+    ExplainSearch(ExplainSearchArgs),
+    /// Remove the failed binds and cached searches of a name, or of all names, at all members of the cluster.
     Flush(FlushArgs),
     /// Read the rootDSE of a directory, directly or through a proxy; exits with 0 if it answers.
     Probe(ProbeArgs),
@@ -184,6 +186,24 @@ pub struct ExplainArgs {
     /// Login, mail address, part of a name, bind name, or its short hash from the log.
     #[arg(value_name = "WHO")]
     pub name: String,
+    /// The proxy to ask.
+    #[command(flatten)]
+    pub admin: AdminArgs,
+}
+
+/// Arguments of `explain-search`.
+#[derive(Clone, Debug, Args)]
+pub struct ExplainSearchArgs {
+    /// Base of the search.
+    #[arg(long, short, value_name = "DN")]
+    pub base: String,
+    /// Name with which the client logs in [default: it is anonymous].
+    #[arg(long, short = 'D', value_name = "NAME")]
+    pub identity: Option<String>,
+    /// Filter of the search.
+    pub filter: String,
+    /// Requested attributes [default: all].
+    pub attributes: Vec<String>,
     /// The proxy to ask.
     #[command(flatten)]
     pub admin: AdminArgs,

@@ -5,17 +5,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release};
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
+use crate::search_cache::news::News;
 use crate::tls::PeerTls;
 
 use super::event::{Event, Permission};
 use super::message::{AskId, KeyIds};
 use super::owners::{Owner, Owners};
 use super::peers::{Awaited, ClusterReport, Gathered, Peers};
+use super::untold_searches::UntoldSearches;
 use super::waiter::PeerWaiter;
 
 /// The most [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it is this far
@@ -26,6 +29,8 @@ const MOST_UNTOLD: usize = 65_536;
 pub(super) enum Input {
     /// This process's guard learned or forgot something.
     Learned(Vec<BindEffect>),
+    /// Call [`ClusterHandle::take_searches`].
+    Searches,
     /// A session asks the owner of a name.
     Ask { ask: AskId, credential: Credential, replies: mpsc::UnboundedSender<Permission> },
     /// An event for the node that needs nothing else.
@@ -115,6 +120,7 @@ pub struct ClusterHandle {
     /// The number of queued [`Input::Learned`]s. The other inputs are bounded by the tasks that wait for them.
     untold: AtomicUsize,
     overran: AtomicBool,
+    searches: Mutex<UntoldSearches>,
     next_ask: AtomicU64,
     owners: ArcSwapOption<Owners>,
     coordination: ArcSwap<Coordination>,
@@ -145,6 +151,7 @@ impl ClusterHandle {
             inputs,
             untold: AtomicUsize::new(0),
             overran: AtomicBool::new(false),
+            searches: Mutex::default(),
             next_ask: AtomicU64::new(1),
             owners: ArcSwapOption::empty(),
             coordination: ArcSwap::from_pointee(coordination),
@@ -176,6 +183,19 @@ impl ClusterHandle {
         }
         // If the cluster's thread is gone, the process is no longer a member.
         let _ = self.inputs.send(Input::Learned(effects));
+    }
+
+    /// Tells the other members news of the search cache. Never waits.
+    pub fn publish_searches(&self, news: News) {
+        // The input is sent under the lock, so that the barrier of another worker cannot overtake it.
+        let mut untold = self.searches.lock();
+        if untold.push(news) {
+            let _ = self.inputs.send(Input::Searches);
+        }
+    }
+
+    pub(super) fn take_searches(&self) -> Vec<News> {
+        self.searches.lock().take()
     }
 
     /// Returns whether another member has to be asked before the directory.

@@ -21,6 +21,8 @@ use super::wire::{self, DecodeError};
 pub(super) const SILENCE: Duration = Duration::from_secs(6);
 /// The time that a closing connection has to write what is queued.
 pub(super) const LAST_WORDS: Duration = Duration::from_secs(1);
+/// Answers to searches are dropped while this many octets wait, so that they never delay a lease or the report of a write.
+const BUSY_OCTETS: usize = 256 * 1024;
 /// The most octets that a TLS record holds.
 const ONE_READ: usize = 16 * 1024;
 /// A buffer that grew beyond this is shrunk when it is empty.
@@ -84,6 +86,9 @@ impl Link {
     pub(super) fn send(&self, message: &Message, frame: &Frame, repairable: bool, now: Tick) -> Pushed {
         if matches!(message, Message::Ping { .. }) && self.unanswered.get().is_none() {
             self.unanswered.set(Some(now));
+        }
+        if repairable && matches!(message, Message::Searches { .. }) && self.outbox.octets() > BUSY_OCTETS {
+            return Pushed::Dropped;
         }
         self.outbox.push(frame, repairable)
     }
@@ -178,6 +183,7 @@ pub(super) fn kind(message: &Message) -> MessageKind {
         Message::Query { .. } | Message::Reply { .. } => MessageKind::Query,
         Message::Ping { .. } | Message::Pong { .. } => MessageKind::Ping,
         Message::Update { .. } => MessageKind::Update,
+        Message::Searches { .. } => MessageKind::Searches,
         Message::Unknown(_) => MessageKind::Unknown,
     }
 }

@@ -41,6 +41,8 @@ pub struct Member {
     pub name: String,
     pub standing: Standing,
     pub keys: KeyIds,
+    /// As in its greeting.
+    pub features: u64,
     /// Failed binds that it held when it was last heard from.
     pub entries: u32,
     /// The connection that this node dialled.
@@ -92,19 +94,8 @@ pub struct Members {
 impl Members {
     /// Adds a connection. Returns the one that it replaces, which has to be closed.
     pub fn linked(&mut self, link: LinkId, direction: Direction, hello: &Hello) -> Option<LinkId> {
-        let Hello {
-            oldest: _,
-            newest: _,
-            features: _,
-            cluster: _,
-            node,
-            name,
-            keys,
-            now: _,
-            standing,
-            entries,
-            port: _,
-        } = hello;
+        let Hello { oldest: _, newest: _, features, cluster: _, node, name, keys, now: _, standing, entries, port: _ } =
+            hello;
         // The previous run of the same name is over, however its connections ended.
         self.by_node.retain(|other, member| other == node || member.name != *name || member.gone.is_none());
         let member = self.by_node.entry(*node).or_insert_with(|| Member {
@@ -112,6 +103,7 @@ impl Members {
             name: name.clone(),
             standing: *standing,
             keys: *keys,
+            features: *features,
             entries: *entries,
             dialled: None,
             accepted: None,

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::bind::{Effect as BindEffect, Guard, Release};
 use crate::clock::{Clock, Tick};
 use crate::metrics::{ClusterMetrics, Metrics};
+use crate::search_cache::news::News;
 use crate::tls::PeerTls;
 
 use super::admission::{Greetings, Place};
@@ -45,6 +46,8 @@ pub trait Host: Send {
 
     /// Counts and logs what other members learned.
     fn learned(&self, effects: &[BindEffect]);
+    /// Passes another member's news on to the search cache.
+    fn searches(&self, news: &News);
 
     /// Answers a member's query on behalf of its admin API.
     fn answer(&self, query: &[u8]) -> Vec<u8>;
@@ -185,6 +188,11 @@ impl Mesh {
             Input::Learned(effects) => {
                 self.handle.taken();
                 self.handle(Event::Learned(effects));
+            }
+            Input::Searches => {
+                for news in self.handle.take_searches() {
+                    self.handle(Event::Searches(news));
+                }
             }
             Input::Ask { ask, credential, replies } => {
                 self.asks.borrow_mut().insert(ask, replies);

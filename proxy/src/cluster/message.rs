@@ -4,11 +4,15 @@ use std::sync::Arc;
 
 use crate::bind::{Conclusion, Digest, Fact, NameKey, Verdict};
 use crate::clock::Tick;
+use crate::search_cache::news::News;
 
 /// The newest protocol version of this build.
 pub const PROTOCOL: u16 = 1;
 /// The oldest protocol version that this build still speaks.
 pub const OLDEST_PROTOCOL: u16 = 1;
+
+/// The bit in [`Hello::features`] of a member that reports its writes and understands [`Message::Searches`].
+pub const SEARCH_CACHE: u64 = 1;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.
@@ -249,6 +253,12 @@ pub enum Message {
     Update {
         standing: Standing,
         keys: KeyIds,
+    },
+    /// News of the sender's search cache.
+    Searches {
+        /// The sender's cluster time.
+        sent: Tick,
+        news: News,
     },
     /// A message of a kind that this version does not know and may skip.
     Unknown(u8),

@@ -29,5 +29,6 @@ mod perform;
 mod report;
 mod serve;
 pub mod start;
+mod untold_searches;
 pub mod waiter;
 pub mod wire;

@@ -52,6 +52,11 @@ impl Outbox {
         Pushed::Queued
     }
 
+    /// Returns the number of octets that wait.
+    pub(super) fn octets(&self) -> usize {
+        self.octets.get()
+    }
+
     /// Announces that no more frames will come. Those that wait are still written.
     pub(super) fn close(&self) {
         self.closing.set(true);

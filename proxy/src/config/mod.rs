@@ -30,6 +30,7 @@ mod read;
 mod relay;
 mod restart_only;
 mod rules;
+mod search_cache;
 pub(crate) mod secret;
 mod shape;
 mod show;
@@ -55,6 +56,7 @@ pub use overrides::Overrides;
 pub use problem::{Problem, Problems};
 pub use relay::{Relay, RelayStrategy, RelayTarget, RelayTls, RelayTlsMode, SendProxyProtocol};
 pub use restart_only::RestartOnly;
+pub use search_cache::{SealedClients, SearchCache, SearchRule};
 pub use secret::{AdminToken, DirectoryLogin, HashKey};
 pub use show::show;
 pub use source::Source;
@@ -86,6 +88,9 @@ pub struct Config {
     /// The cache of failed binds.
     #[serde(default)]
     pub cache: Cache,
+    /// The searches whose answers are remembered. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search_cache: Option<SearchCache>,
     /// How the proxy reads the state of accounts in the directory. Default: it does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<Directory>,

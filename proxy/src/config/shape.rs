@@ -175,11 +175,11 @@ impl<'s> Walker<'s> {
         let _ = self.refuse(&field(path, name), "no such field".into(), remedy);
     }
 
-    /// Returns the place where a field of exactly this name belongs, if there is only one.
+    /// Returns the places where a field of exactly this name belongs, if there are only one or two.
     fn home_of(&self, name: &str) -> Option<String> {
         let mut homes = Vec::new();
         self.find("", name, self.root, 0, &mut homes);
-        if homes.len() == 1 { homes.pop() } else { None }
+        matches!(homes.len(), 1 | 2).then(|| homes.join("` or `"))
     }
 
     fn find(&self, path: &str, name: &str, schema: &'s Value, depth: usize, homes: &mut Vec<String>) {
@@ -431,7 +431,10 @@ mod tests {
     fn unknown_fields_name_the_nearest_or_their_home() {
         let found = problems(&format!("{GOOD}chache: {{ttl: 5}}\nttlSeconds: 3\nzzz: 1\nservertls: {{}}\n"));
         assert_eq!(found[0], "chache: no such field; write `cache`");
-        assert_eq!(found[1], "ttlSeconds: no such field; move it to `cache.ttlSeconds`");
+        assert_eq!(
+            found[1],
+            "ttlSeconds: no such field; move it to `cache.ttlSeconds` or `searchCache.rules[].ttlSeconds`"
+        );
         assert!(
             found[2].starts_with("zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`"),
             "{found:?}"

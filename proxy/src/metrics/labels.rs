@@ -47,6 +47,26 @@ closed_label! {
 }
 
 closed_label! {
+    /// What became of a search that a rule of the search cache takes.
+    SearchLookup {
+        Hit = "hit",
+        Miss = "miss",
+        /// Forwarded without a look at the cache.
+        Bypass = "bypass",
+    }
+}
+
+closed_label! {
+    /// The reason why the answer to a search was removed.
+    SearchRemoval {
+        Expired = "expired",
+        Evicted = "evicted",
+        Written = "written",
+        Flushed = "flushed",
+    }
+}
+
+closed_label! {
     /// The fate of an audit event.
     AuditResult {
         Written = "written",
@@ -368,6 +388,8 @@ closed_label! {
         Ping = "ping",
         /// A changed state of the member, or new hash keys.
         Update = "update",
+        /// Answers to searches, and the writes that remove them.
+        Searches = "searches",
         /// A kind of a later version, which is skipped.
         Unknown = "unknown",
     }

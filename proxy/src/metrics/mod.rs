@@ -11,6 +11,7 @@ mod listener;
 mod process;
 mod register;
 mod relay;
+mod search_cache;
 mod sharing;
 pub mod table;
 mod upstream;
@@ -34,6 +35,7 @@ use process::ProcessMetrics;
 use register::Registrar;
 use relay::RelayFamilies;
 pub use relay::{RelayMetrics, RelayTargetMetrics};
+pub use search_cache::{SearchCacheMetrics, SearchRuleMetrics};
 pub use sharing::SharingMetrics;
 use upstream::UpstreamFamilies;
 pub use upstream::UpstreamMetrics;
@@ -102,6 +104,7 @@ pub struct Metrics {
     upstream_names: Mutex<BTreeSet<String>>,
     relays: RelayFamilies,
     cache: CacheMetrics,
+    search_cache: SearchCacheMetrics,
     cluster: ClusterMetrics,
     queue: PoolQueueMetrics,
     pub sharing: SharingMetrics,
@@ -176,6 +179,7 @@ impl Metrics {
                 inserted_by_cluster: insertions.with_label_values(&[Origin::Cluster.label()]),
                 removals: each(&table::CACHE_REMOVALS, Removal::LABELS),
             },
+            search_cache: SearchCacheMetrics::new(&registrar),
             cluster: ClusterMetrics::new(&registrar),
             queue: PoolQueueMetrics {
                 waiting: gauge(&table::QUEUE_WAITING),
@@ -345,6 +349,11 @@ impl Metrics {
     #[must_use]
     pub fn cache(&self) -> CacheMetrics {
         self.cache.clone()
+    }
+
+    #[must_use]
+    pub fn search_cache(&self) -> SearchCacheMetrics {
+        self.search_cache.clone()
     }
 
     #[must_use]

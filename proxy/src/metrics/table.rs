@@ -5,8 +5,8 @@
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
     ConnectFailure, EndpointState, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
-    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, StreamDirection, SyncResult, TimedOperation,
-    UpstreamResult, Would,
+    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SearchRemoval, StreamDirection,
+    SyncResult, TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -55,6 +55,7 @@ const LISTENER: Label = open("listener", "`listeners[].name`");
 const UPSTREAM: Label = open("upstream", "`upstreams[].name`");
 const RELAY: Label = open("relay", "`relays[].name`");
 const TARGET: Label = open("target", "`relays[].targets[].name`");
+const RULE: Label = open("rule", "`searchCache.rules[].name`");
 const TIMED_OP: Label = closed("op", TimedOperation::LABELS);
 
 /// From an answer out of the cache (tens of microseconds) to the timeout of a directory.
@@ -118,6 +119,17 @@ families! {
         "Failed binds that were added to the cache, by origin.";
     CACHE_REMOVALS = Kind::Counter, "bindproxy_cache_removals_total", [closed("reason", Removal::LABELS)],
         "Failed binds that were removed from the cache, by reason.";
+
+    SEARCH_LOOKUPS = Kind::Counter, "bindproxy_search_cache_lookups_total", [RULE, closed("result", SearchLookup::LABELS)],
+        "Searches that a rule takes. `bypass`: the session, a control or a write in progress ruled the cache out.";
+    SEARCH_BYTES = Kind::Gauge, "bindproxy_search_cache_bytes", [],
+        "Memory of the answers in the search cache, as it counts towards `searchCache.maxBytes`.";
+    SEARCH_ENTRIES = Kind::Gauge, "bindproxy_search_cache_entries", [],
+        "Answers in the search cache.";
+    SEARCH_INSERTIONS = Kind::Counter, "bindproxy_search_cache_insertions_total", [RULE, closed("origin", Origin::LABELS)],
+        "Answers that were added to the search cache, by origin.";
+    SEARCH_REMOVALS = Kind::Counter, "bindproxy_search_cache_removals_total", [RULE, closed("reason", SearchRemoval::LABELS)],
+        "Answers that were removed from the search cache, by reason.";
 
     UPSTREAM_UP = Kind::Gauge, "bindproxy_upstream_up", [UPSTREAM],
         "1 while the directory server is in use, 0 while it is considered down. With `discover`: 1 while one of the servers is in use.";

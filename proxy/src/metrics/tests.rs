@@ -52,6 +52,7 @@ fn exercise(metrics: &Metrics, listeners: &[String], upstreams: &[String]) {
         upstreams.iter().filter(|to| *to != name).for_each(|to| metrics.failover(name, to));
         metrics.certificate_not_after(&format!("upstream/{name}"), 2_000_000_000);
     }
+    metrics.search_cache().rule("groups").looked_up(super::labels::SearchLookup::Hit);
     metrics.relay("mail").received.inc();
     RelayResult::ALL.iter().for_each(|result| metrics.relay_target("mail", "mx1").attempt(*result));
     metrics.certificate_not_after("server", 2_000_000_000);
@@ -68,11 +69,13 @@ fn four_listeners_and_four_upstreams_stay_under_600_series_and_all_exist_from_th
     let (listeners, upstreams) = (names("l", 4), names("u", 4));
     let metrics = Metrics::new(&listeners, &upstreams);
     let _relay = (metrics.relay("mail"), metrics.relay_target("mail", "mx1"));
+    let _rule = metrics.search_cache().rule("groups");
     let at_start: BTreeSet<String> = samples(&metrics.render()).into_keys().collect();
     exercise(&metrics, &listeners, &upstreams);
     let later: BTreeSet<String> = samples(&metrics.render()).into_keys().collect();
-    // A relay comes on top.
-    let count = later.iter().filter(|series| !series.starts_with("bindproxy_relay_")).count();
+    // A relay and a rule for searches come on top.
+    let count =
+        later.iter().filter(|series| !series.starts_with("bindproxy_relay_") && !series.contains("rule=")).count();
     assert!(count < 600, "{count} series");
     let new: Vec<&String> = later.difference(&at_start).collect();
     let expected = |series: &&String| {

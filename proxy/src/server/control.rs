@@ -99,15 +99,17 @@ impl Control {
     }
 }
 
-/// Removes expired entries from the failed-bind store, on the control thread so that no worker is delayed.
+/// Removes expired entries from both caches, on the control thread so that no worker is delayed.
 async fn sweep_store(shared: Arc<Shared>) {
     let heartbeat = shared.status.heartbeat("control", shared.clock.now());
     let cache = shared.metrics.cache();
     let mut before = Stats::default();
+    let mut next_answer = 0;
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         heartbeat.beat(shared.clock.now());
         shared.gate.guard.sweep(shared.gate.time.now(), SWEEP_SLOTS);
+        next_answer = shared.searches.sweep(next_answer);
         let stats = shared.gate.guard.stats();
         cache.removed(Removal::Expired, stats.expired - before.expired);
         cache.removed(Removal::Capacity, stats.evicted - before.evicted);

@@ -37,6 +37,7 @@ use crate::logging::LogHandle;
 use crate::metrics::Metrics;
 use crate::net::event_loop;
 use crate::relay::{RelayError, Relays};
+use crate::search_cache::news::News;
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;
@@ -95,6 +96,7 @@ impl Server {
         let first = discovery::at_start(first, clock)?;
         let shared = Shared::new(clock, guard, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
+        shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
         state_file::restore(loaded, &shared.gate);
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
@@ -205,6 +207,10 @@ impl Host for ClusterHost {
 
     fn learned(&self, effects: &[Effect]) {
         self.0.gate.heard(effects);
+    }
+
+    fn searches(&self, news: &News) {
+        self.0.searches.hear(news);
     }
 
     fn answer(&self, query: &[u8]) -> Vec<u8> {

@@ -178,7 +178,13 @@ impl Reloader {
         // The present servers serve until those of a new upstream are known.
         let next = next.discovered(&self.shared.dialer).await;
         super::coordinate_reader(&next, &self.shared);
-        self.shared.gate.guard.set_policy(settings::policy(loaded, &self.random_key));
+        let policy = settings::policy(loaded, &self.random_key);
+        self.shared.configure_searches(&loaded.config, &policy.keys);
+        if present.config.upstreams != loaded.config.upstreams {
+            // They may be another directory.
+            self.shared.searches.flush_all();
+        }
+        self.shared.gate.guard.set_policy(policy);
         self.shared.gate.guard.set_max_entries(loaded.config.cache.max_entries);
         if let (Some(cluster), Some(config), Some(tls)) =
             (self.shared.gate.cluster(), &loaded.config.cluster, &loaded.material.cluster)

@@ -48,6 +48,7 @@ impl Session {
     /// Forwards the bind, records the verdict, and answers the client.
     pub(super) async fn ask_directory(&mut self, bind: &Bind, attempt: Option<Attempt>) {
         let Some(admitted) = self.admit(bind, attempt).await else { return };
+        self.note_bind_for_searches();
         let serial = self.worker.groups.next_serial();
         let answer = match self.send_bind(bind).await {
             Ok(answer) => answer,

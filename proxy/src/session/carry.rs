@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::close::reason_of;
 use super::{Flow, Session};
+use crate::clock::Tick;
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::upstream::attachment::Attachment;
@@ -22,8 +23,9 @@ impl Session {
         let from_directory =
             self.attached.as_mut().and_then(Attachment::own).map(OwnConnection::take_held).unwrap_or_default();
         let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
+        let mut announced = Tick(0);
         loop {
-            let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange)).await {
+            let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
                 Ok(command) => command,
                 Err(reason) => return Flow::End(reason),
             };
@@ -41,10 +43,16 @@ impl Session {
         }
     }
 
-    fn poll_carry(&mut self, cx: &mut Context<'_>, exchange: &mut Exchange) -> Poll<Result<Command, CloseReason>> {
+    fn poll_carry(
+        &mut self,
+        cx: &mut Context<'_>,
+        exchange: &mut Exchange,
+        announced: &mut Tick,
+    ) -> Poll<Result<Command, CloseReason>> {
         if let Some(command) = self.handle.take_command() {
             return Poll::Ready(Ok(command));
         }
+        self.announce_sealed(announced);
         let Some(attached) = &mut self.attached else { return Poll::Ready(Err(CloseReason::UpstreamLost)) };
         // Messages from before the security layer may still wait for the sockets.
         let client_is_ready = self.client.poll_flush(cx).map_err(|_| CloseReason::Client)?.is_ready();

@@ -1,7 +1,7 @@
-//! Holds answers back until the other members of the cluster know of a password change.
+//! Holds answers back until the other members of the cluster know of a password change or another write.
 //!
 //! Otherwise a client could see the success and log in at another member at once. That member would refuse the new
-//! password if it was wrong there before.
+//! password if it was wrong there before, or answer a search as before the write.
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -21,6 +21,7 @@ pub mod pass;
 pub mod requests;
 pub mod responses;
 pub mod sasl;
+mod searches;
 mod sharing;
 pub mod start_tls;
 pub mod state;
@@ -29,10 +30,13 @@ use std::future::poll_fn;
 use std::net::IpAddr;
 use std::rc::Rc;
 
+use tokio::sync::oneshot;
+
 use self::bind_plan::BindPlan;
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
 use self::paging::Paging;
+use self::searches::Searches;
 use self::sharing::Class;
 use self::state::{Login, Operations};
 use crate::bind::Source;
@@ -56,6 +60,7 @@ pub struct Session {
     address: Option<ClientAddress>,
     client: ClientSide,
     login: Login,
+    searches: Searches,
     operations: Operations,
     attached: Option<Attachment>,
     paging: Paging,
@@ -77,6 +82,8 @@ pub enum Step {
     },
     /// The next request is a bind, but operations are outstanding.
     FinishOutstanding,
+    /// The next request is a search, and an equal one is on its way to the directory.
+    AwaitEqualSearch(oneshot::Receiver<()>),
     Bind(Bind, BindPlan),
     StartTls {
         message_id: u32,
@@ -116,6 +123,7 @@ impl Session {
             address: address.map(ClientAddress::new),
             client: ClientSide::new(client),
             login: Login::Anonymous,
+            searches: Searches::default(),
             operations: Operations::default(),
             attached: None,
             paging: Paging::default(),
@@ -144,6 +152,7 @@ impl Session {
             Step::Malformed(detail) => self.refuse_malformed(&detail),
             Step::TooLong { before_bind } => close::refuse_too_long(before_bind),
             Step::FinishOutstanding => self.finish_outstanding().await,
+            Step::AwaitEqualSearch(ended) => self.await_equal_search(ended).await,
             Step::Bind(bind, plan) => self.exchange_bind(bind, plan).await,
             Step::StartTls { message_id } => self.start_tls(message_id).await,
             Step::Attach(request, class) => self.attach_for(&request, class).await,

@@ -29,7 +29,7 @@ struct Moment {
     now: Tick,
 }
 
-enum Handled {
+pub(super) enum Handled {
     Done,
     /// The request stays in the buffer until the directory has answered the earlier ones.
     Waits,
@@ -137,7 +137,8 @@ impl Session {
                 self.worker.shared.metrics.request(Operation::Search, RequestResult::Error);
                 Handled::Done
             }
-            op::SEARCH_REQUEST | op::ADD_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::COMPARE_REQUEST => {
+            op::SEARCH_REQUEST => self.take_search(request, peek, now, to_client, to_upstream),
+            op::ADD_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::COMPARE_REQUEST => {
                 self.forward(request, peek, OnSuccess::Nothing, now, to_upstream)
             }
             other => Handled::Ends(Step::Malformed(format!("unknown operation {other:#04x}"))),
@@ -195,7 +196,7 @@ impl Session {
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
         let Some(target) = target.and_then(|target| u32::try_from(target).ok()) else { return };
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
-        if self.operations.finish(target).is_some()
+        if self.operations.abandon(target, peek.message_id)
             && let Some(attached) = &mut self.attached
         {
             self.paging.forget(target);
@@ -230,6 +231,7 @@ impl Session {
     }
 
     fn forward_tainting(&mut self, request: &[u8], peek: &Peek, now: Tick, to_upstream: &mut Vec<u8>) -> Handled {
+        self.searches.is_unusual = true;
         let handled = self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         if let Some(attached) = &mut self.attached {
             attached.taint();
@@ -237,7 +239,7 @@ impl Session {
         handled
     }
 
-    fn forward(
+    pub(super) fn forward(
         &mut self,
         request: &[u8],
         peek: &Peek,
@@ -254,7 +256,14 @@ impl Session {
         if class != Class::Shared && edit::has_control(request, peek, oid::PAGED_RESULTS) {
             self.paging.request(request, peek);
         }
-        self.operations.start(Outstanding { message_id: peek.message_id, request: peek.op, on_success, since: now });
+        self.operations.start(Outstanding {
+            message_id: peek.message_id,
+            request: peek.op,
+            on_success,
+            since: now,
+            watched: None,
+        });
+        self.watch_write(request, peek);
         match self.with_client_address(request, peek) {
             Some(extended) => to_upstream.extend_from_slice(&extended),
             None => to_upstream.extend_from_slice(request),

@@ -30,7 +30,9 @@ impl Session {
             self.interpose(&octets[..at], &mut pass_from, to_client);
             let Some(attached) = &mut self.attached else { break };
             if attached.is_mid_message() {
-                at += attached.take_streamed(octets.len() - at);
+                let piece = &octets[at..at + attached.take_streamed(octets.len() - at)];
+                self.operations.fetches().for_each(|fetch| fetch.add_rest(piece));
+                at += piece.len();
                 continue;
             }
             let rest = &octets[at..];
@@ -129,7 +131,7 @@ impl Session {
                 && extended::response_name(message, peek) == Some(oid::NOTICE_OF_DISCONNECTION);
             return if notice { Passing::Disconnected } else { Passing::Pass };
         }
-        let Some(operation) = self.operations.find(peek.message_id) else {
+        let Some(operation) = self.operations.find_mut(peek.message_id) else {
             let Some(attached) = &mut self.attached else { return Passing::Drop };
             if attached.expects_strays() {
                 // It may be a late answer to an abandoned operation, and the client expects those.
@@ -140,10 +142,13 @@ impl Session {
             return Passing::Drop;
         };
         if op::is_intermediate(peek.op) {
+            if let Some(fetch) = operation.fetch() {
+                fetch.add(message, peek);
+            }
             return Passing::Pass;
         }
         let is_page = self.paging.awaits(peek.message_id);
-        let matters = is_page || operation.on_success != OnSuccess::Nothing;
+        let matters = is_page || operation.on_success != OnSuccess::Nothing || operation.watched.is_some();
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
@@ -153,6 +158,9 @@ impl Session {
         }
         let code = result::code_of(message, peek);
         self.tally(tally, Alike { request: operation.request, code, taken: now.since(operation.since) });
+        if let Some(watched) = operation.watched {
+            self.finish_watched(*watched, operation.request, message, peek, now);
+        }
         match operation.on_success {
             OnSuccess::CredentialChanged(name) if code.is_none_or(|code| code == code::SUCCESS) => {
                 self.worker.shared.gate.password_changed(&name, now);

@@ -6,6 +6,7 @@ use crate::bind::Verdict;
 use crate::clock::Tick;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, op};
+use crate::search_cache::{Fetch, Write};
 use crate::upstream::holds::HeldByClients;
 
 /// The identity of the client at the directory (RFC 4513 section 4). Every login except [`Login::Anonymous`] and
@@ -67,64 +68,128 @@ pub enum OnSuccess {
     CredentialChanged(Box<[u8]>),
 }
 
+/// An operation that the search cache follows. The cache notices if it is dropped without an answer.
+pub enum Watched {
+    Search(Fetch),
+    Write(Write),
+}
+
 /// A forwarded request without a final answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outstanding {
     pub message_id: u32,
     /// The tag of the request.
     pub request: u8,
     pub on_success: OnSuccess,
     pub since: Tick,
+    pub watched: Option<Box<Watched>>,
+}
+
+impl Outstanding {
+    pub fn fetch(&mut self) -> Option<&mut Fetch> {
+        match self.watched.as_deref_mut()? {
+            Watched::Search(fetch) => Some(fetch),
+            Watched::Write(_) => None,
+        }
+    }
 }
 
 /// The outstanding operations of one session, in the order in which they were forwarded.
-#[derive(Debug, Default)]
-pub struct Operations(VecDeque<Outstanding>);
+#[derive(Default)]
+pub struct Operations {
+    list: VecDeque<Outstanding>,
+    /// Clients count upwards, so a message ID above this one needs no search for an equal one.
+    highest_started: u32,
+    /// Answers may still arrive for message IDs up to this one.
+    highest_given_up: u32,
+    last_is_ambiguous: bool,
+}
 
 impl Operations {
     /// Records a forwarded request.
     pub fn start(&mut self, operation: Outstanding) {
-        self.0.push_back(operation);
+        self.last_is_ambiguous = self.is_ambiguous(operation.message_id);
+        if self.last_is_ambiguous
+            && let Some(earlier) = self.find_mut(operation.message_id)
+        {
+            earlier.watched = None;
+        }
+        self.highest_started = self.highest_started.max(operation.message_id);
+        self.list.push_back(operation);
+    }
+
+    /// Returns true if the answers to a new request with this message ID could be mixed up with those to another one. A
+    /// client could use that to put a false answer into the search cache, or to hide a write from it.
+    #[must_use]
+    pub fn is_ambiguous(&self, message_id: u32) -> bool {
+        message_id <= self.highest_given_up
+            || message_id <= self.highest_started && self.list.iter().any(|other| other.message_id == message_id)
+    }
+
+    /// Lets the search cache follow the operation that was just started, if its answers can be recognised.
+    pub fn watch_last(&mut self, watched: Watched) {
+        if let Some(last) = self.list.back_mut().filter(|_| !self.last_is_ambiguous) {
+            last.watched = Some(Box::new(watched));
+        }
+    }
+
+    pub fn fetches(&mut self) -> impl Iterator<Item = &mut Fetch> {
+        self.list.iter_mut().filter_map(Outstanding::fetch)
+    }
+
+    #[must_use]
+    pub fn has_write(&self) -> bool {
+        self.list.iter().any(|operation| matches!(operation.watched.as_deref(), Some(Watched::Write(_))))
     }
 
     /// Returns the oldest outstanding operation with this message ID.
     #[must_use]
-    pub fn find(&self, message_id: u32) -> Option<&Outstanding> {
-        self.0.iter().find(|operation| operation.message_id == message_id)
+    pub fn find_mut(&mut self, message_id: u32) -> Option<&mut Outstanding> {
+        self.list.iter_mut().find(|operation| operation.message_id == message_id)
     }
 
-    /// Removes the oldest outstanding operation with this message ID: it has its final answer, or was abandoned.
+    /// Removes the oldest outstanding operation with this message ID: it has its final answer.
     pub fn finish(&mut self, message_id: u32) -> Option<Outstanding> {
-        let index = self.0.iter().position(|operation| operation.message_id == message_id)?;
-        self.0.remove(index)
+        let index = self.list.iter().position(|operation| operation.message_id == message_id)?;
+        self.list.remove(index)
+    }
+
+    /// Gives up the oldest outstanding operation with this message ID. Returns whether there was one. `by` is the
+    /// message ID of the abandon, which slapd sometimes answers.
+    pub fn abandon(&mut self, message_id: u32, by: u32) -> bool {
+        let was_outstanding = self.finish(message_id).is_some();
+        if was_outstanding {
+            self.highest_given_up = self.highest_given_up.max(message_id).max(by);
+        }
+        was_outstanding
     }
 
     pub fn take_all(&mut self) -> Vec<Outstanding> {
-        std::mem::take(&mut self.0).into()
+        self.highest_given_up = self.list.iter().map(|other| other.message_id).fold(self.highest_given_up, u32::max);
+        std::mem::take(&mut self.list).into()
     }
 
     /// Removes the extended operations that were forwarded before `deadline`.
     pub fn take_overdue_extended(&mut self, deadline: Tick) -> Vec<Outstanding> {
         let overdue = |operation: &Outstanding| operation.request == op::EXTENDED_REQUEST && operation.since < deadline;
         let (overdue, kept): (Vec<_>, Vec<_>) = self.take_all().into_iter().partition(overdue);
-        self.0 = kept.into();
+        self.list = kept.into();
         overdue
     }
 
     /// Returns the time at which the oldest extended operation was forwarded.
     #[must_use]
     pub fn oldest_extended(&self) -> Option<Tick> {
-        self.0.iter().find(|operation| operation.request == op::EXTENDED_REQUEST).map(|operation| operation.since)
+        self.list.iter().find(|operation| operation.request == op::EXTENDED_REQUEST).map(|operation| operation.since)
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.list.len()
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.list.is_empty()
     }
 }
 
@@ -133,7 +198,7 @@ mod tests {
     use super::*;
 
     fn operation(message_id: u32, request: u8, since: u64) -> Outstanding {
-        Outstanding { message_id, request, on_success: OnSuccess::Nothing, since: Tick(since) }
+        Outstanding { message_id, request, on_success: OnSuccess::Nothing, since: Tick(since), watched: None }
     }
 
     #[test]

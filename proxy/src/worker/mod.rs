@@ -18,13 +18,16 @@ use tokio::sync::{Notify, mpsc};
 
 use self::retirement::Retirement;
 use self::sessions::SessionTable;
-use self::settings::Settings;
-use crate::bind::{Guard, NameMemo};
+use self::settings::{CLOCKS_APART, Settings};
+use crate::bind::{Guard, Keys, NameMemo};
 use crate::clock::{Clock, Tick};
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::waiter::Waiter;
+use crate::config::Config;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
+use crate::search_cache::news::News;
+use crate::search_cache::{SearchCache, Surroundings, Terms};
 use crate::status::{Heartbeat, Status};
 use crate::upstream::connect::Dialer;
 use crate::upstream::groups::Groups;
@@ -40,6 +43,7 @@ pub struct Shared {
     /// The clock of this process, for timers, heartbeats and pools.
     pub clock: Clock,
     pub gate: Arc<Gate>,
+    pub searches: Arc<SearchCache>,
     pub metrics: Arc<Metrics>,
     pub status: Arc<Status>,
     pub dialer: Arc<Dialer>,
@@ -85,15 +89,22 @@ impl Shared {
     #[must_use]
     pub fn new(clock: Clock, guard: Guard<Waiter>, time: ClusterClock, metrics: Metrics, workers: usize) -> Arc<Self> {
         let metrics = Arc::new(metrics);
+        let gate = Gate::new(guard, time, clock, metrics.clone(), workers);
         Arc::new(Self {
             clock,
-            gate: Gate::new(guard, time, clock, metrics.clone(), workers),
+            searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),
+            gate,
             metrics,
             status: Arc::new(Status::new(clock.now())),
             dialer: Arc::new(Dialer::new(clock)),
             retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
             workers: OnceLock::new(),
         })
+    }
+
+    /// Gives the search cache its rules and its key.
+    pub fn configure_searches(&self, config: &Config, keys: &Keys) {
+        self.searches.configure(config.search_cache.as_ref().and_then(|cache| Terms::new(cache, keys)));
     }
 
     /// Sends `order` to every worker except `sender`.
@@ -108,6 +119,22 @@ impl Shared {
 
     pub fn order_all(&self, order: &Order) {
         self.order_others(None, order);
+    }
+}
+
+impl Surroundings for Arc<Gate> {
+    fn now(&self) -> Tick {
+        self.time.now()
+    }
+
+    fn clocks_apart(&self) -> Duration {
+        self.cluster().map_or(Duration::ZERO, |_| CLOCKS_APART)
+    }
+
+    fn tell(&self, news: News) {
+        if let Some(cluster) = self.cluster() {
+            cluster.publish_searches(news);
+        }
     }
 }
 

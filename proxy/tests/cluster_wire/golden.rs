@@ -61,7 +61,7 @@ fn what_is_written_now_is_what_was_written_then() {
 fn every_kind_and_only_what_is_known_has_a_frame() {
     let written: BTreeSet<u8> = samples::all().iter().map(|(_, message)| encoded(message)[4]).collect();
     // Without a gap: a kind of which there is no sample would leave one.
-    assert_eq!(written, (0x01..=0x17).collect());
+    assert_eq!(written, (0x01..=0x17).chain(0x98..=0x99).collect());
     assert_eq!(wire::decode(&[0x18, 0]), Err(wire::DecodeError::Kind(0x18)), "a new kind needs a sample");
     let named: BTreeSet<String> = samples::all().iter().map(|(name, _)| format!("{name}.bin")).collect();
     let found: BTreeSet<String> =

@@ -11,6 +11,7 @@ use bindproxy::cluster::message::{
     AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
 };
 use bindproxy::codec::{build, edit, frame};
+use bindproxy::search_cache::news::{Answer, Bucket, Change, Key, News, Question, Reach, TermsId};
 
 pub(crate) const SENT: Tick = Tick(27_993_600_000);
 
@@ -154,6 +155,28 @@ pub(crate) fn all() -> Vec<(&'static str, Message)> {
         ("reply", Message::Reply { number: 3, body: b"{}".to_vec() }),
         ("ping", Message::Ping { now: SENT, number: 4 }),
         ("pong", Message::Pong { now: SENT, number: 4, entries: 12 }),
+        ("searches-written", changed(Reach::Written(0b101))),
+        ("searches-flushed-name", changed(Reach::FlushedName(Bucket(0x0102)))),
+        ("searches-flushed-all", changed(Reach::FlushedAll)),
+        ("search-answered", answered()),
         ("update", Message::Update { standing: Standing::Leaving, keys: keys(None) }),
     ]
+}
+
+fn changed(reach: Reach) -> Message {
+    Message::Searches { sent: SENT, news: News::Changed(Change { terms: TermsId(6), reach, until: Tick(SENT.0 + 10) }) }
+}
+
+fn answered() -> Message {
+    let question = Question {
+        terms: TermsId(6),
+        key: Key(u128::from_le_bytes(key(0x30))),
+        rule: 3,
+        depends_on_everything: true,
+        identity: Bucket(0x0102),
+        base: Bucket(0x0304),
+    };
+    let octets = [0x30, 12, 2, 1, 1, 0x65, 7, 10, 1, 0, 4, 0, 4, 0].into();
+    let answer = Answer { question, began: Tick(SENT.0 - 2), expires: Tick(SENT.0 + 9_998), octets };
+    Message::Searches { sent: SENT, news: News::Answered(answer.into()) }
 }

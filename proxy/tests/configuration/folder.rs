@@ -145,6 +145,13 @@ cache:
 directory: {bindDN: "cn=bindproxy,dc=corp,dc=example", passwordFile: directory.password, baseDNs: ["dc=corp,dc=example"], checkSeconds: 2}
 lockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 0}
 softLockout: {reserve: 2}
+searchCache:
+  maxBytes: 1048576
+  maxAnswerBytes: 4096
+  share: false
+  sealedClients: OnlyRead
+  rules:
+  - {name: groups, base: "dc=org", filter: "(cn=*)", attributes: [cn], identities: [Anonymous], ttlSeconds: 30, negativeTTLSeconds: 5, dependsOn: ["dc=org"]}
 limits: {maxConnections: 10000, maxConnectionsPerClient: 9, maxMessageBytes: 1048576, messageTimeoutSeconds: 30, maxPipelinedRequests: 64,
          idleTimeoutSeconds: 0, handshakeTimeoutSeconds: 10, maxConnectionAgeSeconds: 0, retireAfterSessions: 1000000}
 drain: {timeoutSeconds: 25}

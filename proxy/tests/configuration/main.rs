@@ -11,5 +11,6 @@ mod layers;
 mod problems;
 mod properties;
 mod relays;
+mod search_cache;
 mod tls_material;
 mod warnings;

@@ -76,8 +76,8 @@ upstreamPolicy: {healthCheck: {interval: 5}}
         ),
         &[
             "chache: no such field; write `cache`",
-            "ttlSeconds: no such field; move it to `cache.ttlSeconds`",
-            "zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "ttlSeconds: no such field; move it to `cache.ttlSeconds` or `searchCache.rules[].ttlSeconds`",
+            "zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
             "cache.ttlSecond: no such field; write `ttlSeconds`",
             "cache.maxTtlSeconds: no such field; write `maxTTLSeconds`",
             "cache.verdicts.prset: no such field; write `preset`",
@@ -916,7 +916,7 @@ gossip: {}
             "limits.maxConnections: 0 is too small; write at least 1",
             r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
             r#"logging.level: "loud" is not a valid value; write one of `error`, `warn`, `info`, `debug`, `trace`"#,
-            "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
         ],
     );
 }

@@ -42,6 +42,8 @@ fn memory_gibibytes(spec: &BindProxySpec) -> u64 {
     let octets = [
         PROCESS,
         times(spec.cache.max_entries, ENTRY),
+        // Twice, because the allocator does not pass memory that one thread has freed on to the others at once.
+        times(spec.search_cache.as_ref().map_or(0, |cache| cache.max_bytes), 2),
         times(spec.limits.max_connections_per_pod, CONNECTION),
         times(spec.limits.max_message_bytes, MESSAGES),
     ];
@@ -57,6 +59,7 @@ mod tests {
     fn the_memory_limit_follows_the_bounds_of_the_spec() {
         for (bounds, gibibytes) in [
             ("", 2),
+            ("searchCache: {maxBytes: 1073741824, rules: []}", 4),
             ("limits: {maxConnectionsPerPod: 100}", 1),
             ("cache: {maxEntries: 1000000}", 2),
             ("cache: {maxEntries: 10000000}", 4),

@@ -57,6 +57,7 @@ fn configuration(
         listeners,
         server_tls,
         cache,
+        search_cache,
         directory,
         lockout_policy,
         soft_lockout,
@@ -87,6 +88,7 @@ fn configuration(
         upstream_policy: policy_config(upstream_policy)?,
         relays: relays.iter().map(relay).collect::<Result<_, _>>()?,
         cache: cache_config(cache, &files)?,
+        search_cache: search_cache.as_ref().map(search_cache_config).transpose()?,
         directory: directory.as_ref().map(directory_config).transpose()?,
         lockout_policy: lockout_policy.as_ref().map(lockout_config).transpose()?,
         soft_lockout: match soft_lockout {
@@ -115,6 +117,32 @@ fn configuration(
             ca_file: files.cluster_ca,
             coordination: cluster.coordination,
         }),
+    })
+}
+
+fn search_cache_config(from: &crd::SearchCache) -> Result<config::SearchCache, TryFromIntError> {
+    let crd::SearchCache { max_bytes, max_answer_bytes, share, sealed_clients, rules } = from;
+    Ok(config::SearchCache {
+        max_bytes: u32::try_from(*max_bytes)?,
+        max_answer_bytes: u32::try_from(*max_answer_bytes)?,
+        share: *share,
+        sealed_clients: *sealed_clients,
+        rules: rules.iter().map(search_rule).collect::<Result<_, _>>()?,
+    })
+}
+
+fn search_rule(from: &crd::SearchRule) -> Result<config::SearchRule, TryFromIntError> {
+    let crd::SearchRule { name, base, filter, attributes, identities, ttl_seconds, negative_ttl_seconds, depends_on } =
+        from.clone();
+    Ok(config::SearchRule {
+        name,
+        base,
+        filter,
+        attributes,
+        identities,
+        ttl_seconds: seconds(ttl_seconds)?,
+        negative_ttl_seconds: negative_ttl_seconds.map(seconds).transpose()?,
+        depends_on,
     })
 }
 

@@ -1,4 +1,4 @@
-//! Flushes failed binds, here and at the other members.
+//! Flushes failed binds and answers to searches, here and at the other members.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -103,6 +103,11 @@ impl Api {
 
 /// Flushes failed binds here, and tells the other members.
 pub(super) fn here(shared: &Arc<Shared>, scope: FlushScope<'_>) -> Flushed {
+    match scope {
+        FlushScope::Name(name) => shared.searches.flush_name(name),
+        // The search cache cannot tell which name a short hash stands for.
+        FlushScope::All | FlushScope::Short(_) => shared.searches.flush_all(),
+    }
     let flushed = shared.gate.flush(scope);
     tracing::info!(removed = flushed.removed, "failed binds flushed by the admin API");
     flushed

@@ -16,6 +16,7 @@ use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus}
 use crate::admin::reach::{CheckReport, reach};
 use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash, offenders};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
+use crate::config::SearchRule;
 use crate::relay::Relays;
 use crate::status::rfc3339;
 use crate::worker::Shared;
@@ -297,6 +298,10 @@ impl AdminApi for Api {
             let targets = self.settings.load().targets.clone();
             reach(&self.shared.dialer, &targets, &self.relays, LOOK_LIMIT).await
         })
+    }
+
+    fn search_rules(&self) -> Vec<SearchRule> {
+        self.settings.load().config.search_cache.as_ref().map(|cache| cache.rules.clone()).unwrap_or_default()
     }
 
     fn before_scrape(&self) {

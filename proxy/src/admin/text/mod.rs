@@ -12,6 +12,7 @@ mod layout;
 mod offenders;
 mod people;
 mod report;
+mod search;
 mod status;
 
 use layout::{facts, list, safe};
@@ -22,6 +23,7 @@ pub(super) use layout::grouped;
 pub(super) use offenders::offenders;
 pub(super) use people::{locked, people};
 pub(super) use report::{csv, report};
+pub(super) use search::search;
 pub(super) use status::status;
 
 pub(super) fn flush(report: &FlushReport) -> String {

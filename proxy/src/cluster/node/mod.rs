@@ -2,7 +2,7 @@
 //!
 //! `clock` aligns the members' clocks, `push` exchanges new facts, `lease` asks the owner of a name before the
 //! directory, `sync` finds what push missed, `join` and `leave` begin and end a run, `gather` asks every member for the
-//! admin API.
+//! admin API, `searches` serves the search cache.
 
 mod clock;
 mod gather;
@@ -10,6 +10,7 @@ mod join;
 mod lease;
 mod leave;
 mod push;
+mod searches;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -21,7 +22,7 @@ use crate::clock::Tick;
 
 use super::event::{Count, Direction, Effect, Event, LinkId};
 use super::members::{self, Beat, Member, Members};
-use super::message::{Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, Standing};
+use super::message::{Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE, Standing};
 use super::owners::Owners;
 use super::waiter::Waiter;
 
@@ -56,6 +57,8 @@ pub struct Node {
     syncs: sync::Syncs,
     joining: join::Joining,
     leaving: leave::Leaving,
+    /// The end of the last write or flush through this node.
+    last_change: Option<Tick>,
 }
 
 /// The inputs of one step, and the effects that it produces.
@@ -88,6 +91,7 @@ impl Node {
             syncs: sync::Syncs::default(),
             joining: join::Joining::default(),
             leaving: leave::Leaving::default(),
+            last_change: None,
         }
     }
 
@@ -107,6 +111,7 @@ impl Node {
             Event::Drained { link } => self.syncs.want(link),
             Event::Discovered { others } => self.joining.discovered(others),
             Event::Learned(effects) => self.learned(&mut step, effects),
+            Event::Searches(news) => self.tell_searches(&mut step, news),
             Event::Overran => self.sync_with_everybody(),
             Event::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
             Event::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
@@ -139,7 +144,7 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: 0,
+            features: SEARCH_CACHE,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),
@@ -182,6 +187,9 @@ impl Node {
         self.reckon_owners(step);
         // The greeting was written before the connection counted as up, and may be outdated.
         self.say(step, vec![link], Message::Update { standing: self.standing, keys: self.settings.keys });
+        if direction == Direction::Dialled {
+            self.repeat_changes(step, link);
+        }
         // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
         if direction == Direction::Dialled && self.standing == Standing::Joined {
             self.syncs.want(link);
@@ -219,6 +227,10 @@ impl Node {
             Message::Facts { sent, facts } => {
                 self.align(step, standing, sent);
                 self.take_in(step, link, sent, &facts);
+            }
+            Message::Searches { sent, news } => {
+                self.align(step, standing, sent);
+                step.effects.push(Effect::Searches(news));
             }
             // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
             Message::SnapshotRequest { .. }

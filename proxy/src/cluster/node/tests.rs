@@ -55,7 +55,7 @@ struct Network {
     said: Vec<Message>,
 }
 
-fn policy() -> Policy {
+pub(super) fn policy() -> Policy {
     Policy {
         ttl: Duration::from_secs(900),
         max_ttl: Duration::from_secs(86_400),
@@ -195,6 +195,7 @@ impl Network {
                 }
                 Effect::Close { .. }
                 | Effect::Merged(_)
+                | Effect::Searches(_)
                 | Effect::OwnersChanged
                 | Effect::MembersChanged
                 | Effect::Count(_) => {}

@@ -3,12 +3,13 @@
 use crate::bind::Conclusion;
 use crate::bind::key::{Digest, NameKey};
 use crate::cluster::message::{AskId, KeyId, LeaseAnswer, Message, SyncId};
+use crate::search_cache::news::News;
 
 use super::facts::{self, put_verdict, tick};
 use super::member::{hello, keys, put_hello, put_keys, refusal, refusal_code, standing, standing_code};
 use super::octets::{Octets, fields, flag, option, put_option, put_records};
 use super::tree::{MAX_SUMS, at_most_a_node, leaves, put_leaves, put_sums, sums};
-use super::{DecodeError, EncodeError, MAX_QUERY_OCTETS, OPTIONAL};
+use super::{DecodeError, EncodeError, MAX_QUERY_OCTETS, OPTIONAL, searches};
 
 const HELLO: u8 = 0x01;
 const REFUSED: u8 = 0x02;
@@ -33,6 +34,8 @@ const REPLY: u8 = 0x14;
 const PING: u8 = 0x15;
 const PONG: u8 = 0x16;
 const UPDATE: u8 = 0x17;
+const SEARCHES_CHANGED: u8 = OPTIONAL | 0x18;
+const SEARCH_ANSWERED: u8 = OPTIONAL | 0x19;
 
 /// No flag has a meaning yet.
 const NO_FLAGS: u8 = 0;
@@ -98,6 +101,14 @@ pub(super) fn put(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeErro
             put_keys(out, keys);
             Ok(())
         }
+        Message::Searches { sent, news: News::Changed(change) } => {
+            fields(begin(out, SEARCHES_CHANGED), &[&sent.0.to_le_bytes()])?;
+            searches::put_change(out, change)
+        }
+        Message::Searches { sent, news: News::Answered(answer) } => {
+            fields(begin(out, SEARCH_ANSWERED), &[&sent.0.to_le_bytes()])?;
+            searches::put_answer(out, answer)
+        }
         Message::Unknown(_) => Err(EncodeError::Unknown),
     }
 }
@@ -154,6 +165,8 @@ pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
         PING => Message::Ping { now: tick(octets.u64()?), number: octets.u64()? },
         PONG => Message::Pong { now: tick(octets.u64()?), number: octets.u64()?, entries: octets.u32()? },
         UPDATE => Message::Update { standing: standing(octets.u8()?)?, keys: keys(octets)? },
+        SEARCHES_CHANGED => Message::Searches { sent: tick(octets.u64()?), news: searches::change(octets)? },
+        SEARCH_ANSWERED => Message::Searches { sent: tick(octets.u64()?), news: searches::answer(octets)? },
         unknown if unknown & OPTIONAL != 0 => Message::Unknown(unknown),
         unknown => return Err(DecodeError::Kind(unknown)),
     })

@@ -11,6 +11,7 @@ mod body;
 mod facts;
 mod member;
 mod octets;
+mod searches;
 mod tree;
 
 use crate::bind::fact::Fact;

@@ -103,7 +103,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
     }
 }
 
-fn within(report: &mut Report, path: &str, value: u32, min: u32, max: u32) {
+pub(super) fn within(report: &mut Report, path: &str, value: u32, min: u32, max: u32) {
     if value < min {
         report.problem(path, &[], format!("{value} is too small"), format!("write at least {min}"));
     } else if value > max {

@@ -9,6 +9,7 @@ mod directory;
 mod discover;
 mod listeners;
 mod relays;
+mod search_cache;
 mod servers;
 mod sources;
 mod status_page;
@@ -35,6 +36,9 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     }
     if let Some(settings) = &config.soft_lockout {
         directory::soft_lockout(settings, config, report);
+    }
+    if let Some(settings) = &config.search_cache {
+        search_cache::check(settings, config, report);
     }
     sources::check(&config.sources, report);
     if let Some(settings) = &config.audit {

@@ -555,7 +555,11 @@ impl World {
                         self.release(slot, waiter, release)?;
                     }
                 }
-                Effect::Merged(_) | Effect::OwnersChanged | Effect::MembersChanged | Effect::Answer { .. } => {}
+                Effect::Merged(_)
+                | Effect::Searches(_)
+                | Effect::OwnersChanged
+                | Effect::MembersChanged
+                | Effect::Answer { .. } => {}
                 Effect::Gathered { number, from, body: _ } => self.acknowledged(slot, number, &from),
                 Effect::SetClock(tick) => {
                     let leaps = process.clock.tick(self.now).until(tick) > Duration::from_secs(5);

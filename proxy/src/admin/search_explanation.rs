@@ -1,0 +1,82 @@
+//! Explains whether the answer to a search would be cached, and by which rule.
+
+use serde::{Deserialize, Serialize};
+
+use crate::codec::search::{Filter, Scope, Search};
+use crate::codec::search_request::SearchRequest;
+use crate::codec::{build, frame};
+use crate::config::SearchRule;
+use crate::search_cache::{Identity, MAX_REQUEST_BYTES, Mismatch, Rule, depends_on_everything, may_be_kept};
+
+/// The parameters of `/api/v1/explain-search`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct SearchQuery {
+    base: String,
+    filter: String,
+    /// Separated by commas.
+    #[serde(default)]
+    attributes: String,
+    /// The bind name. Empty for an anonymous client.
+    #[serde(default)]
+    identity: String,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SearchExplanation {
+    /// `None` if the search always goes to the directory.
+    pub(super) cached_by: Option<CachedBy>,
+    pub(super) passed_over: Vec<PassedOver>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct CachedBy {
+    pub(super) rule: String,
+    pub(super) ttl_seconds: u32,
+    #[serde(rename = "negativeTTLSeconds")]
+    pub(super) negative_ttl_seconds: u32,
+    /// `None` if every write removes the answer.
+    pub(super) depends_on: Option<Vec<String>>,
+}
+
+#[derive(Serialize)]
+pub(super) struct PassedOver {
+    pub(super) rule: String,
+    pub(super) because: &'static str,
+}
+
+/// Encodes the search as a client would, and shows it to the rules. The error is for people.
+pub(super) fn explain(query: SearchQuery, rules: &[SearchRule]) -> Result<SearchExplanation, String> {
+    let SearchQuery { base, filter, attributes, identity } = query;
+    let filter = Filter::parse(&filter).map_err(|error| format!("filter: {error}"))?;
+    let attributes = attributes.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    let message = build::search(1, Search { base, scope: Scope::Subtree, filter, attributes, size_limit: 0 }, 0);
+    let peek = frame::peek(&message, MAX_REQUEST_BYTES).ok().flatten();
+    let request = peek.and_then(|peek| SearchRequest::parse(&message, &peek).ok());
+    let request = request.ok_or("the search is too long to be cached")?;
+    let identity = if identity.is_empty() { Identity::Anonymous } else { Identity::Bound(identity.as_bytes()) };
+
+    let mut explanation = SearchExplanation::default();
+    for rule in rules.iter().filter_map(Rule::new) {
+        let because = match rule.explain(identity, &request) {
+            Some(Mismatch::Attributes) => "a requested attribute is not among its attributes",
+            Some(Mismatch::Filter) => "the filter has another shape",
+            Some(Mismatch::Base) => "the base is outside its base",
+            Some(Mismatch::Identities) => "the client is not among its identities",
+            None if !may_be_kept(&request) => "the filter may test a password or a key",
+            None => {
+                explanation.cached_by = Some(CachedBy {
+                    ttl_seconds: rule.config.ttl_seconds.0,
+                    negative_ttl_seconds: rule.config.effective_negative_ttl().0,
+                    depends_on: rule.config.depends_on.filter(|_| !depends_on_everything(&request)),
+                    rule: rule.config.name,
+                });
+                break;
+            }
+        };
+        explanation.passed_over.push(PassedOver { rule: rule.config.name, because });
+    }
+    Ok(explanation)
+}

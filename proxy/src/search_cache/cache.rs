@@ -1,0 +1,165 @@
+//! The search cache of the process, which all workers share.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::oneshot;
+
+use super::marks::DOUBT;
+use super::news::{Change, News, Reach, TermsId};
+use super::recording::would_keep;
+use super::store::{Removed, Store};
+use super::terms::Terms;
+use crate::clock::Tick;
+use crate::codec::name::FoldedName;
+use crate::config::SealedClients;
+use crate::metrics::labels::{Origin, SearchRemoval};
+use crate::metrics::{SearchCacheMetrics, SearchRuleMetrics};
+
+/// A sweep looks at this many slots before it lets the workers have the store again.
+const SLOTS_AT_ONCE: u32 = 256;
+/// The most slots that one sweep looks at.
+const SLOTS_OF_A_SWEEP: u32 = 128 * SLOTS_AT_ONCE;
+
+/// What the cache needs of the cluster, which is on a higher floor.
+pub trait Surroundings: Send + Sync {
+    /// Returns the time of the cluster.
+    fn now(&self) -> Tick;
+    /// Returns by how much the clock of another member may be ahead.
+    fn clocks_apart(&self) -> Duration;
+    /// Tells the other members. Never waits.
+    fn tell(&self, news: News);
+}
+
+pub struct SearchCache {
+    pub(super) active: ArcSwapOption<Active>,
+    pub(super) store: Mutex<Store<oneshot::Sender<()>>>,
+    /// Octets of the answers that are being recorded.
+    pub(super) recorded_bytes: AtomicUsize,
+    pub(super) surroundings: Box<dyn Surroundings>,
+    metrics: SearchCacheMetrics,
+}
+
+pub(super) struct Active {
+    pub(super) terms: Terms,
+    /// In the order of the rules.
+    pub(super) metrics: Vec<SearchRuleMetrics>,
+}
+
+impl Active {
+    fn count(&self, removed: &Removed) {
+        for (metrics, counts) in self.metrics.iter().zip(removed) {
+            SearchRemoval::ALL.iter().zip(counts).for_each(|(&reason, &count)| metrics.removed(reason, count));
+        }
+    }
+}
+
+impl SearchCache {
+    /// Returns a cache without rules.
+    #[must_use]
+    pub fn new(surroundings: Box<dyn Surroundings>, metrics: SearchCacheMetrics) -> Arc<Self> {
+        let (active, store) = (ArcSwapOption::empty(), Mutex::new(Store::new()));
+        Arc::new(Self { active, store, recorded_bytes: AtomicUsize::new(0), surroundings, metrics })
+    }
+
+    /// Uses these terms from now on. If they differ from the present ones, all answers are removed.
+    pub fn configure(&self, terms: Option<Terms>) {
+        let before = self.active.load_full();
+        let old = before.as_ref().map(|active| &active.terms);
+        if old.map(|old| (old.id, &old.config)) == terms.as_ref().map(|new| (new.id, &new.config)) {
+            return;
+        }
+        let rules = terms.as_ref().map_or(&[][..], |terms| &terms.config.rules);
+        let metrics = rules.iter().map(|rule| self.metrics.rule(&rule.name)).collect();
+        for rule in old.iter().flat_map(|old| &old.config.rules) {
+            if rules.iter().all(|kept| kept.name != rule.name) {
+                self.metrics.rule_gone(&rule.name);
+            }
+        }
+        let (id, max_bytes) = terms.as_ref().map(|terms| (terms.id, terms.config.max_bytes)).unwrap_or_default();
+        let (_answers, removed) = {
+            let mut store = self.store.lock();
+            (store.reset(id, max_bytes as usize), store.take_removed())
+        };
+        self.active.store(terms.map(|terms| Arc::new(Active { terms, metrics })));
+        if let Some(before) = before {
+            before.count(&removed);
+        }
+    }
+
+    #[must_use]
+    pub fn has_rules(&self) -> bool {
+        self.active.load().is_some()
+    }
+
+    /// Removes all answers, here and at the other members.
+    pub fn flush_all(&self) {
+        self.change(TermsId::default(), Reach::FlushedAll, Duration::ZERO);
+    }
+
+    /// Removes the answers that have this name as their identity or base, here and at the other members.
+    pub fn flush_name(&self, name: &[u8]) {
+        let Some(active) = self.active.load_full() else { return self.flush_all() };
+        let bucket = active.terms.bucket(FoldedName::new(name).as_bytes());
+        self.change(active.terms.id, Reach::FlushedName(bucket), Duration::ZERO);
+    }
+
+    /// Notes traffic under a SASL security layer. Returns true if it counts as a write.
+    pub fn sealed_traffic(&self) -> bool {
+        match self.active.load().as_ref().map(|active| active.terms.config.sealed_clients) {
+            Some(SealedClients::MayWrite) => {
+                self.change(TermsId::default(), Reach::WRITTEN_ANYWHERE, DOUBT);
+                true
+            }
+            Some(SealedClients::OnlyRead) | None => false,
+        }
+    }
+
+    /// Applies a change that may go on for `lasting`, and tells the other members. A member without rules does that too,
+    /// because the others may have a newer configuration.
+    pub(super) fn change(&self, terms: TermsId, reach: Reach, lasting: Duration) {
+        let now = self.surroundings.now();
+        let change = Change { terms, reach, until: now.after(lasting + self.surroundings.clocks_apart()) };
+        self.store.lock().apply(change, now);
+        self.surroundings.tell(News::Changed(change));
+    }
+
+    /// Takes what another member tells.
+    pub fn hear(&self, news: &News) {
+        let now = self.surroundings.now();
+        match (news, self.active.load().as_deref()) {
+            (News::Changed(change), _) => self.store.lock().apply(*change, now),
+            (News::Answered(answer), Some(Active { terms, metrics })) => {
+                let rule = usize::from(answer.question.rule);
+                if terms.config.share
+                    && answer.octets.len() <= terms.config.max_answer_bytes as usize
+                    && terms.rules.get(rule).is_some_and(|rule| would_keep(answer, &rule.config))
+                    && self.store.lock().insert(answer, now)
+                {
+                    metrics[rule].inserted(Origin::Cluster);
+                }
+            }
+            (News::Answered(_), None) => {}
+        }
+    }
+
+    /// Frees outdated answers from slot `first` on, and updates the metrics. Returns `first` for the next call.
+    pub fn sweep(&self, first: u32) -> u32 {
+        let now = self.surroundings.now();
+        let mut store = self.store.lock();
+        let end = store.shelf().slots().min(first + SLOTS_OF_A_SWEEP);
+        for start in (first..end).step_by(SLOTS_AT_ONCE as usize) {
+            store.sweep(start..start + SLOTS_AT_ONCE, now);
+            MutexGuard::bump(&mut store);
+        }
+        self.metrics.bytes.set(i64::try_from(store.shelf().bytes()).unwrap_or(i64::MAX));
+        self.metrics.entries.set(i64::try_from(store.shelf().len()).unwrap_or(i64::MAX));
+        if let Some(active) = &*self.active.load() {
+            active.count(&store.take_removed());
+        }
+        if end < store.shelf().slots() { end } else { 0 }
+    }
+}

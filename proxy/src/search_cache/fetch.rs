@@ -1,0 +1,165 @@
+//! The life of a search that a rule wants: the lookup, and after a miss the recording of the directory's answer.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use arc_swap::Guard;
+use tokio::sync::oneshot;
+
+use super::cache::{Active, SearchCache};
+use super::news::{Answer, MAX_SHARED_BYTES, News, Question};
+use super::recording::{Recording, Unfit};
+use super::rule::{Asked, Identity};
+use super::store::{Decision, FlightId};
+use super::terms::MAX_REQUEST_BYTES;
+use crate::clock::Tick;
+use crate::codec::frame::Peek;
+use crate::codec::search_request::SearchRequest;
+use crate::metrics::labels::{Origin, SearchLookup};
+
+/// Answers that are being recorded may take this part of `maxBytes` in addition.
+const RECORDING_SHARE: u32 = 16;
+
+/// A search that a rule takes.
+pub struct Wanted {
+    active: Guard<Option<Arc<Active>>>,
+    rule: usize,
+    /// `None` if its answer must not be kept.
+    question: Option<Question>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Patience {
+    /// The search may wait for an equal one.
+    Waits,
+    Exhausted,
+}
+
+pub enum Lookup {
+    Hit(Arc<Answer>),
+    /// Ask the directory, and pass its answer to the [`Fetch`].
+    Miss(Fetch),
+    /// Look again when an equal search has ended. An error means that it was given up before its answer.
+    Wait(oneshot::Receiver<()>),
+    /// Ask the directory.
+    Bypass,
+}
+
+impl Wanted {
+    /// Returns `None` if no rule takes the search.
+    #[must_use]
+    pub fn by(cache: &SearchCache, identity: Identity<'_>, request: &[u8], peek: &Peek) -> Option<Self> {
+        let active = cache.active.load();
+        let terms = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.terms;
+        let request = SearchRequest::parse(request, peek).ok()?;
+        let asked = Asked::new(identity, &request);
+        let rule = terms.rule_for(&asked)?;
+        Some(Self { question: terms.question(rule, &asked), rule: rule.into(), active })
+    }
+
+    /// Looks for the answer. `now` is the time of the cluster.
+    #[must_use]
+    pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Patience, now: Tick) -> Lookup {
+        let (Some(active), Some(question)) = (&*self.active, self.question) else { return Lookup::Bypass };
+        let flight = match (cache.store.lock().decide(&question, now), patience) {
+            (Decision::Hit(answer), _) => return Lookup::Hit(answer),
+            (Decision::Bypass, _) => return Lookup::Bypass,
+            (Decision::Follow(waiters), Patience::Waits) => {
+                let (waiter, ended) = oneshot::channel();
+                waiters.push(waiter);
+                return Lookup::Wait(ended);
+            }
+            (Decision::Follow(_), Patience::Exhausted) => None,
+            (Decision::Lead(flight), _) => Some(flight),
+        };
+        let (cache, active, recording) = (cache.clone(), active.clone(), Some(Recording::default()));
+        Lookup::Miss(Fetch { cache, active, question, began: now, flight, recording, bytes: 0 })
+    }
+
+    /// Counts the search. Call it once, however often the search was looked up.
+    pub fn count(&self, result: SearchLookup) {
+        if let Some(active) = &*self.active {
+            active.metrics[self.rule].looked_up(result);
+        }
+    }
+}
+
+/// A search on its way to the directory. If it is dropped, one of the searches that wait for it takes its place.
+pub struct Fetch {
+    cache: Arc<SearchCache>,
+    active: Arc<Active>,
+    question: Question,
+    began: Tick,
+    flight: Option<FlightId>,
+    /// `None` once it is clear that the answer is not kept.
+    recording: Option<Recording>,
+    /// Its part of the cache's `recorded_bytes`.
+    bytes: usize,
+}
+
+impl Fetch {
+    /// Takes a message before the last one, or its start.
+    pub fn add(&mut self, start: &[u8], peek: &Peek) {
+        let has_room = self.recording.is_some() && self.reserve(peek.total);
+        self.record(|recording| if has_room { recording.add(start, peek) } else { Err(Unfit) });
+    }
+
+    /// Takes the next piece of a message, if the start of that message was added here.
+    pub fn add_rest(&mut self, piece: &[u8]) {
+        self.record(|recording| if recording.is_mid_message() { recording.add_rest(piece) } else { Ok(()) });
+    }
+
+    /// Takes the last message, and keeps the answer if it may be kept. `now` is the time of the cluster.
+    pub fn finish(mut self, last: &[u8], peek: &Peek, now: Tick) {
+        let (config, rule) = (&self.active.terms.config, usize::from(self.question.rule));
+        let recording = self.recording.take().filter(|_| self.bytes + peek.total <= config.max_answer_bytes as usize);
+        if let Some((octets, life)) = recording.and_then(|recording| recording.finish(last, peek, &config.rules[rule]))
+        {
+            let (question, began) = (self.question, self.began);
+            let answer = Arc::new(Answer { question, began, expires: began.after(life), octets });
+            if self.cache.store.lock().insert(&answer, now) {
+                self.active.metrics[rule].inserted(Origin::Local);
+                if config.share && answer.octets.len() <= MAX_SHARED_BYTES {
+                    self.cache.surroundings.tell(News::Answered(answer));
+                }
+            }
+        }
+        self.wake();
+    }
+
+    fn reserve(&mut self, bytes: usize) -> bool {
+        let config = &self.active.terms.config;
+        if self.bytes.saturating_add(bytes) > config.max_answer_bytes as usize {
+            return false;
+        }
+        self.bytes += bytes;
+        let most = (config.max_bytes / RECORDING_SHARE).max(config.max_answer_bytes) as usize;
+        self.cache.recorded_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= most
+    }
+
+    fn record(&mut self, step: impl FnOnce(&mut Recording) -> Result<(), Unfit>) {
+        if self.recording.take_if(|recording| step(recording).is_err()).is_some() {
+            self.wake();
+        }
+    }
+
+    fn wake(&mut self) {
+        for waiter in self.end() {
+            // The search may have stopped waiting.
+            let _ = waiter.send(());
+        }
+    }
+
+    fn end(&mut self) -> Vec<oneshot::Sender<()>> {
+        if self.bytes > 0 {
+            self.cache.recorded_bytes.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
+        }
+        self.flight.take().map(|flight| self.cache.store.lock().land(self.question.key, flight)).unwrap_or_default()
+    }
+}
+
+impl Drop for Fetch {
+    fn drop(&mut self) {
+        self.end();
+    }
+}

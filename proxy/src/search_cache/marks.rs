@@ -1,0 +1,69 @@
+//! The times of the last changes. A change only moves a mark, so it costs the same however many answers it removes, and
+//! it also covers answers that are still on their way.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::news::{Bucket, Question, Reach};
+use crate::clock::Tick;
+use crate::config::SearchCache;
+use crate::metrics::labels::SearchRemoval;
+
+/// A write whose answer the proxy will not see counts as going on for this long.
+pub const DOUBT: Duration = Duration::from_secs(10);
+
+pub(super) struct Marks {
+    rules: [Tick; SearchCache::MOST_RULES],
+    any_write: Tick,
+    names: BTreeMap<Bucket, Tick>,
+    flushed: Tick,
+    /// No mark is later.
+    latest: Tick,
+}
+
+impl Marks {
+    /// Returns marks that cover every request up to `until`.
+    pub(super) fn new(until: Tick) -> Self {
+        Self { rules: [until; _], any_write: until, names: BTreeMap::new(), flushed: Tick(0), latest: until }
+    }
+
+    pub(super) fn latest(&self) -> Tick {
+        self.latest
+    }
+
+    pub(super) fn set(&mut self, reach: Reach, until: Tick) {
+        let raise = |mark: &mut Tick| *mark = until.max(*mark);
+        raise(&mut self.latest);
+        match reach {
+            Reach::Written(rules) => {
+                raise(&mut self.any_write);
+                let marks = self.rules.iter_mut().enumerate();
+                marks.filter(|(position, _)| rules >> position & 1 == 1).for_each(|(_, mark)| raise(mark));
+            }
+            Reach::FlushedName(name) => raise(self.names.entry(name).or_default()),
+            Reach::FlushedAll => raise(&mut self.flushed),
+        }
+    }
+
+    /// Returns the kind of change that covers a request which began at `began`.
+    pub(super) fn covering(&self, question: &Question, began: Tick) -> Option<SearchRemoval> {
+        if began > self.latest {
+            return None;
+        }
+        let Question { terms: _, key: _, rule, depends_on_everything, identity, base } = question;
+        let of_rule = self.rules.get(usize::from(*rule)).filter(|_| !depends_on_everything);
+        let mut flushes = [identity, base].into_iter().filter_map(|name| self.names.get(name)).chain([&self.flushed]);
+        if flushes.any(|&flushed| began <= flushed) {
+            Some(SearchRemoval::Flushed)
+        } else {
+            (began <= *of_rule.unwrap_or(&self.any_write)).then_some(SearchRemoval::Written)
+        }
+    }
+
+    /// Takes back marks that a wrong clock has set far ahead. They would switch the cache off until then.
+    pub(super) fn limit(&mut self, now: Tick) {
+        if now.until(self.latest) > 2 * DOUBT {
+            *self = Self::new(now.after(DOUBT));
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! The answers that are still right, and the searches that are on their way. All times are those of the cluster.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::marks::Marks;
+use super::news::{Answer, Change, Key, Question, Reach, TermsId};
+use super::shelf::Shelf;
+use crate::clock::Tick;
+use crate::config::SearchCache;
+use crate::metrics::labels::SearchRemoval;
+
+/// Time limit for waiting for an equal search. Its client may not read, and then its answer never arrives.
+pub const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
+/// Numbers of removed answers, by rule and reason.
+pub(super) type Removed = [[u64; SearchRemoval::ALL.len()]; SearchCache::MOST_RULES];
+
+pub(super) struct Store<Waiter> {
+    terms: TermsId,
+    shelf: Shelf,
+    marks: Marks,
+    /// At most one for each outstanding search of a session.
+    flights: HashMap<Key, Flight<Waiter>>,
+    last_flight: FlightId,
+    removed: Removed,
+}
+
+struct Flight<Waiter> {
+    id: FlightId,
+    began: Tick,
+    waiters: Vec<Waiter>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct FlightId(u64);
+
+pub(super) enum Decision<'a, Waiter> {
+    Hit(Arc<Answer>),
+    /// Ask the directory, then call [`Store::land`].
+    Lead(FlightId),
+    /// An equal search is on its way. To wait for it, join these.
+    Follow(&'a mut Vec<Waiter>),
+    /// An answer could not be kept.
+    Bypass,
+}
+
+impl<Waiter> Store<Waiter> {
+    pub(super) fn new() -> Self {
+        Self {
+            terms: TermsId::default(),
+            shelf: Shelf::new(0),
+            marks: Marks::new(Tick(0)),
+            flights: HashMap::new(),
+            last_flight: FlightId(0),
+            removed: [[0; _]; _],
+        }
+    }
+
+    /// Begins anew under other terms. Returns the old answers, so that they can be freed outside a lock.
+    pub(super) fn reset(&mut self, terms: TermsId, max_bytes: usize) -> Shelf {
+        self.terms = terms;
+        // The rules may have other positions now, and a write may still be in doubt.
+        self.marks = Marks::new(self.marks.latest());
+        std::mem::replace(&mut self.shelf, Shelf::new(max_bytes))
+    }
+
+    pub(super) fn decide(&mut self, question: &Question, now: Tick) -> Decision<'_, Waiter> {
+        if question.terms != self.terms || self.marks.covering(question, now).is_some() {
+            return Decision::Bypass;
+        }
+        if let Some(slot) = self.shelf.find(question.key)
+            && let Some(answer) = self.checked(slot, now).cloned()
+        {
+            self.shelf.touch(slot);
+            return Decision::Hit(answer);
+        }
+        let is_of_use = |began| now.since(began) < LONGEST_WAIT && self.marks.covering(question, began).is_none();
+        match self.flights.entry(question.key) {
+            Entry::Occupied(flight) if is_of_use(flight.get().began) => {
+                Decision::Follow(&mut flight.into_mut().waiters)
+            }
+            entry => {
+                self.last_flight.0 += 1;
+                entry.insert_entry(Flight { id: self.last_flight, began: now, waiters: Vec::new() });
+                Decision::Lead(self.last_flight)
+            }
+        }
+    }
+
+    /// Ends a flight, and returns the searches that wait for it.
+    pub(super) fn land(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
+        match self.flights.entry(key) {
+            Entry::Occupied(flight) if flight.get().id == id => flight.remove().waiters,
+            Entry::Occupied(_) | Entry::Vacant(_) => Vec::new(),
+        }
+    }
+
+    /// Keeps an answer, unless it is outdated or there is one already. Returns whether it did.
+    pub(super) fn insert(&mut self, answer: &Arc<Answer>, now: Tick) -> bool {
+        // An answer from the future would outlive the changes until then.
+        let is_right = answer.question.terms == self.terms && answer.began <= now && self.end_of(answer, now).is_none();
+        if !is_right || self.shelf.find(answer.question.key).is_some_and(|slot| self.checked(slot, now).is_some()) {
+            return false;
+        }
+        self.shelf.insert(answer.clone(), |evicted| count(&mut self.removed, evicted, SearchRemoval::Evicted))
+    }
+
+    pub(super) fn apply(&mut self, Change { terms, reach, until }: Change, now: Tick) {
+        let reach = match reach {
+            _ if terms == self.terms => reach,
+            Reach::Written(_) => Reach::WRITTEN_ANYWHERE,
+            Reach::FlushedName(_) | Reach::FlushedAll => Reach::FlushedAll,
+        };
+        // All that this member has asked so far is covered, however far the clock of the other one is behind.
+        self.marks.set(reach, until.max(now));
+    }
+
+    /// Frees the outdated answers in these slots.
+    pub(super) fn sweep(&mut self, slots: Range<u32>, now: Tick) {
+        self.marks.limit(now);
+        for slot in slots {
+            self.checked(slot, now);
+        }
+    }
+
+    pub(super) fn shelf(&self) -> &Shelf {
+        &self.shelf
+    }
+
+    /// Returns what was removed since the last call.
+    pub(super) fn take_removed(&mut self) -> Removed {
+        std::mem::replace(&mut self.removed, [[0; _]; _])
+    }
+
+    /// Returns the answer in a slot if it is still right, and otherwise removes it.
+    fn checked(&mut self, slot: u32, now: Tick) -> Option<&Arc<Answer>> {
+        if let Some(reason) = self.end_of(self.shelf.get(slot)?, now) {
+            count(&mut self.removed, &*self.shelf.remove(slot)?, reason);
+        }
+        self.shelf.get(slot)
+    }
+
+    fn end_of(&self, answer: &Answer, now: Tick) -> Option<SearchRemoval> {
+        self.marks
+            .covering(&answer.question, answer.began)
+            .or((now >= answer.expires).then_some(SearchRemoval::Expired))
+    }
+}
+
+fn count(removed: &mut Removed, answer: &Answer, reason: SearchRemoval) {
+    if let Some(of_rule) = removed.get_mut(usize::from(answer.question.rule)) {
+        of_rule[reason as usize] += 1;
+    }
+}

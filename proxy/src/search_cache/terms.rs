@@ -1,0 +1,124 @@
+//! The rules and the hashing key of one configuration. They turn a search into a question, and a write into its reach.
+
+use std::hash::{DefaultHasher, Hasher as _};
+
+use zeroize::Zeroizing;
+
+use super::news::{Bucket, Key, Question, Reach, TermsId};
+use super::rule::{Asked, Identity, Rule};
+use crate::bind::Keys;
+use crate::codec::attribute::{may_be_computed, may_be_secret};
+use crate::codec::dn::Dn;
+use crate::codec::search_request::SearchRequest;
+use crate::codec::{oid, shape};
+use crate::config;
+
+/// Change it when a release computes questions differently, so that members do not mix them during an update.
+const KEY_CONTEXT: &str = "bindproxy 2026 search cache: keys of answers";
+
+/// Limit for a request that is compared with the rules.
+pub const MAX_REQUEST_BYTES: usize = 16 * 1024;
+
+/// Input up to this length is hashed in one call, without blake3's incremental state of 2 KB.
+const INLINE_BYTES: usize = 384;
+
+pub struct Terms {
+    pub(super) id: TermsId,
+    pub(super) config: config::SearchCache,
+    pub(super) rules: Vec<Rule>,
+    key: Zeroizing<[u8; 32]>,
+}
+
+impl Terms {
+    /// Returns `None` if there is no rule.
+    #[must_use]
+    pub fn new(config: &config::SearchCache, keys: &Keys) -> Option<Self> {
+        let rules = config.rules.iter().take(config::SearchCache::MOST_RULES).map(Rule::new);
+        let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
+        let key = keys.derived(KEY_CONTEXT).into_iter().next()?;
+        let mut terms = Self { id: TermsId::default(), config: config.clone(), rules, key };
+        // Another compiler may hash names differently, and its members then have other terms.
+        let described = serde_json::to_vec(&(&config.rules, terms.name_hash(KEY_CONTEXT.as_bytes()))).ok()?;
+        terms.id = TermsId(u64::from_le_bytes(*blake3::keyed_hash(&terms.key, &described).as_bytes().first_chunk()?));
+        Some(terms)
+    }
+
+    /// Returns the position of the first rule that takes the search.
+    pub(super) fn rule_for(&self, asked: &Asked<'_>) -> Option<u8> {
+        u8::try_from(self.rules.iter().position(|rule| rule.mismatch(asked).is_none())?).ok()
+    }
+
+    /// Returns `None` if the answer must not be kept, although `rule` takes the search.
+    pub(super) fn question(&self, rule: u8, asked: &Asked<'_>) -> Option<Question> {
+        if !may_be_kept(asked.request) {
+            return None;
+        }
+        let is_narrow = self.rules[usize::from(rule)].config.depends_on.is_some();
+        Some(Question {
+            terms: self.id,
+            key: self.key_of(asked.identity, asked.request.octets)?,
+            rule,
+            depends_on_everything: !is_narrow || depends_on_everything(asked.request),
+            identity: self.bucket(asked.name().unwrap_or_default()),
+            base: self.bucket(asked.base()?.folded().as_bytes()),
+        })
+    }
+
+    fn key_of(&self, identity: Identity<'_>, request: &[u8]) -> Option<Key> {
+        let (prefix, name) = match identity {
+            Identity::Uncertain => return None,
+            Identity::Anonymous => (0, &[][..]),
+            Identity::Bound(name) => (u32::try_from(name.len() + 1).ok()?, name),
+        };
+        let parts = [&prefix.to_le_bytes(), name, request];
+        let hash = match [0; INLINE_BYTES].get_mut(..parts.iter().map(|part| part.len()).sum()) {
+            Some(input) => {
+                let mut rest = &mut *input;
+                for part in parts {
+                    rest.split_off_mut(..part.len())?.copy_from_slice(part);
+                }
+                blake3::keyed_hash(&self.key, input)
+            }
+            None => blake3::keyed_hash(&self.key, &parts.concat()),
+        };
+        Some(Key(u128::from_le_bytes(*hash.as_bytes().first_chunk()?)))
+    }
+
+    pub(super) fn bucket(&self, folded_name: &[u8]) -> Bucket {
+        Bucket(self.name_hash(folded_name) as u16)
+    }
+
+    fn name_hash(&self, name: &[u8]) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&self.key[..8]);
+        hasher.write(name);
+        hasher.finish()
+    }
+
+    /// Returns what adding or modifying `entry` may change.
+    pub(super) fn reach_of(&self, entry: &Dn) -> Reach {
+        let concerned = self.rules.iter().enumerate().filter(|(_, rule)| rule.depends_on(entry));
+        Reach::Written(concerned.fold(0, |bits, (position, _)| bits | 1 << position))
+    }
+}
+
+/// Returns false for a search whose controls tie it to a connection or are unknown, and for one that tests a password.
+#[must_use]
+pub fn may_be_kept(request: &SearchRequest<'_>) -> bool {
+    request
+        .controls
+        .iter()
+        .all(|control| control.oid == oid::PAGED_RESULTS || oid::WITHOUT_TRACES.contains(&control.oid))
+        && !request.has_cookie
+        && !shape::may_test(request.filter, may_be_secret)
+}
+
+/// Returns true if a write outside `dependsOn` may change the answer: joining a group changes the user's `memberOf`.
+#[must_use]
+pub fn depends_on_everything(request: &SearchRequest<'_>) -> bool {
+    /// Paging and ManageDsaIT. Other controls may carry a filter, or lead to other entries.
+    const PLAIN: [&[u8]; 2] = [oid::PAGED_RESULTS, b"2.16.840.1.113730.3.4.2"];
+    request.attributes().any(may_be_computed)
+        || shape::may_test(request.filter, may_be_computed)
+        || request.controls.iter().any(|control| !PLAIN.contains(&control.oid))
+}

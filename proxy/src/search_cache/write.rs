@@ -1,0 +1,80 @@
+//! A request that may change the directory, from the moment at which it is forwarded to its answer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cache::SearchCache;
+use super::marks::DOUBT;
+use super::news::{Reach, TermsId};
+use crate::codec::dn::Dn;
+use crate::codec::frame::Peek;
+use crate::codec::{code, element, extended, oid, op};
+
+/// A write on its way. If it is dropped without an answer, the directory may still carry it out, so it counts as going on
+/// for [`DOUBT`].
+pub struct Write {
+    cache: Arc<SearchCache>,
+    terms: TermsId,
+    reach: Reach,
+    outcome: Outcome,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Refused,
+    /// It is over, and may have changed something.
+    Ended,
+    Unknown,
+}
+
+impl Write {
+    /// Returns `None` for a request that only reads.
+    #[must_use]
+    pub fn of(cache: &Arc<SearchCache>, request: &[u8], peek: &Peek) -> Option<Self> {
+        let entry = match peek.op {
+            op::ADD_REQUEST | op::MODIFY_REQUEST => entry_of(request, peek),
+            // Directories also take the old name out of groups, wherever those are.
+            op::DELETE_REQUEST | op::MODIFY_DN_REQUEST => None,
+            op::EXTENDED_REQUEST => match extended::parse_request(request, peek).map(|read| (read.oid, read.value)) {
+                Ok((oid::WHO_AM_I | oid::CANCEL, _)) => return None,
+                Ok((oid::PASSWORD_MODIFY, value)) => extended::password_modify_user(value),
+                // For example the end of a transaction (RFC 5805), which carries out writes that were answered before.
+                Ok(_) | Err(_) => None,
+            },
+            _ => return None,
+        };
+        let (terms, reach) = match (&*cache.active.load(), entry.and_then(Dn::parse)) {
+            (Some(active), Some(entry)) => (active.terms.id, active.terms.reach_of(&entry)),
+            (None, _) | (_, None) => (TermsId::default(), Reach::WRITTEN_ANYWHERE),
+        };
+        Some(Self { cache: cache.clone(), terms, reach, outcome: Outcome::Unknown })
+    }
+
+    /// Removes what the write may have changed. Returns true if the writer's answer must wait for the other members.
+    pub fn finish(mut self, result: Option<u32>) -> bool {
+        self.outcome = match result {
+            // Problems with the protocol, attributes, names, rights and the update itself (RFC 4511 appendix A.2).
+            Some(2 | 7 | 8 | 12 | 13 | 16..=21 | 32..=34 | 48..=50 | 53 | 64..=69) => Outcome::Refused,
+            // Something between here and the directory may have stopped waiting. After a referral (10), the client
+            // writes elsewhere.
+            Some(3 | 10 | code::BUSY | code::UNAVAILABLE) | None => Outcome::Unknown,
+            Some(_) => Outcome::Ended,
+        };
+        self.outcome != Outcome::Refused && self.cache.has_rules()
+    }
+}
+
+impl Drop for Write {
+    fn drop(&mut self) {
+        match self.outcome {
+            Outcome::Refused => {}
+            Outcome::Ended => self.cache.change(self.terms, self.reach, Duration::ZERO),
+            Outcome::Unknown => self.cache.change(self.terms, self.reach, DOUBT),
+        }
+    }
+}
+
+fn entry_of<'a>(request: &'a [u8], peek: &Peek) -> Option<&'a [u8]> {
+    let mut body = element::take(&mut request.get(peek.op_offset..)?).ok()?.body;
+    Some(element::expect(&mut body, element::OCTET_STRING).ok()?.body)
+}

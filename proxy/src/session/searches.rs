@@ -1,0 +1,158 @@
+//! Answers searches from the search cache, and shows it the answers and the writes that pass through the session.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Poll, ready};
+
+use tokio::sync::oneshot;
+
+use super::requests::Handled;
+use super::state::{Login, OnSuccess, Watched};
+use super::{Flow, Session, Step};
+use crate::clock::Tick;
+use crate::codec::frame::Peek;
+use crate::codec::{op, result};
+use crate::config::RequestPasswordPolicy;
+use crate::metrics::labels::SearchLookup;
+use crate::metrics::{CloseReason, Operation, RequestResult};
+use crate::search_cache::{DOUBT, Identity, LONGEST_WAIT, Lookup, Patience, Wanted, Write};
+use crate::upstream::attachment::Attachment;
+
+/// What a session remembers for the search cache.
+#[derive(Default)]
+pub(super) struct Searches {
+    /// Set once the next search has waited for an equal one.
+    waits_until: Option<Tick>,
+    /// True after an unknown extended operation. After Active Directory's fast bind, a login has no rights.
+    pub(super) is_unusual: bool,
+    /// True if the proxy did not ask at the last login whether the password must be changed. A reload does not tell.
+    login_is_unchecked: bool,
+}
+
+impl Session {
+    pub(super) fn take_search(
+        &mut self,
+        request: &[u8],
+        peek: &Peek,
+        now: Tick,
+        to_client: &mut Vec<u8>,
+        to_upstream: &mut Vec<u8>,
+    ) -> Handled {
+        let shared = &self.worker.shared;
+        let Some(wanted) = Wanted::by(&shared.searches, self.identity(), request, peek) else {
+            return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
+        };
+        let has_time = self.searches.waits_until.is_none_or(|until| now < until);
+        let patience = if has_time { Patience::Waits } else { Patience::Exhausted };
+        let lookup = if self.may_use_cache(peek.message_id) {
+            wanted.look_up(&shared.searches, patience, shared.gate.time.of(now))
+        } else {
+            Lookup::Bypass
+        };
+        let (result, fetch) = match lookup {
+            Lookup::Hit(answer) => {
+                let code = answer.replay(peek.message_id, to_client);
+                shared.metrics.request(Operation::Search, code.map_or(RequestResult::Other, RequestResult::from_code));
+                wanted.count(SearchLookup::Hit);
+                self.searches.waits_until = None;
+                return Handled::Done;
+            }
+            Lookup::Wait(ended) => return Handled::Needs(Step::AwaitEqualSearch(ended)),
+            Lookup::Miss(fetch) => (SearchLookup::Miss, Some(fetch)),
+            Lookup::Bypass => (SearchLookup::Bypass, None),
+        };
+        let outstanding = self.operations.len();
+        let handled = self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
+        // Otherwise the search comes here again when the session has a connection.
+        if self.operations.len() > outstanding {
+            wanted.count(result);
+            self.searches.waits_until = None;
+            if let Some(fetch) = fetch {
+                self.operations.watch_last(Watched::Search(fetch));
+            }
+        }
+        handled
+    }
+
+    /// Call it before a simple bind is sent.
+    pub(super) fn note_bind_for_searches(&mut self) {
+        let asks = self.worker.with_settings(|settings| settings.config.cache.request_password_policy);
+        self.searches.login_is_unchecked = asks == RequestPasswordPolicy::Never;
+    }
+
+    fn identity(&self) -> Identity<'_> {
+        match &self.login {
+            // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
+            Login::Anonymous if self.attached.as_ref().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
+            Login::Bound(name) if !self.searches.login_is_unchecked => Identity::Bound(name),
+            Login::Anonymous
+            | Login::Bound(_)
+            | Login::Restricted(_)
+            | Login::Unattached(_)
+            | Login::SaslUnderWay
+            | Login::Opaque
+            | Login::OpaqueMaybeWrapped => Identity::Uncertain,
+        }
+    }
+
+    fn may_use_cache(&self, message_id: u32) -> bool {
+        !self.searches.is_unusual
+            && !self.is_mid_message()
+            && !self.operations.has_write()
+            && !self.operations.is_ambiguous(message_id)
+    }
+
+    /// Waits until an equal search has ended. Answers keep passing meanwhile, because others may wait for those.
+    pub(super) async fn await_equal_search(&mut self, mut ended: oneshot::Receiver<()>) -> Flow {
+        let worker = self.worker.clone();
+        let now = worker.now();
+        let until = *self.searches.waits_until.get_or_insert(now.after(LONGEST_WAIT));
+        let waiting = poll_fn(|cx| {
+            loop {
+                if let Poll::Ready(answered) = Pin::new(&mut ended).poll(cx) {
+                    return Poll::Ready(Ok(answered));
+                }
+                if let Some(step) = ready!(self.poll_answers_only(cx, &mut worker.scratch.borrow_mut())) {
+                    return Poll::Ready(Err(step));
+                }
+            }
+        });
+        match tokio::time::timeout(now.until(until), waiting).await {
+            // If the answer was not kept, the next one will not be kept either, so all ask at once.
+            Ok(Ok(Ok(()))) | Err(_) => self.searches.waits_until = Some(now),
+            // The other client has left. One of those that waited asks for all.
+            Ok(Ok(Err(_))) => {}
+            Ok(Err(Step::UpstreamLost(detail))) => return self.lose_upstream(&detail),
+            Ok(Err(_)) => return Flow::End(CloseReason::Client),
+        }
+        Flow::Continue
+    }
+
+    /// Follows the request that was just forwarded, if it may change the directory.
+    pub(super) fn watch_write(&mut self, request: &[u8], peek: &Peek) {
+        if let Some(write) = Write::of(&self.worker.shared.searches, request, peek) {
+            self.operations.watch_last(Watched::Write(write));
+        }
+    }
+
+    /// Takes the final answer to an operation with the tag `request`, before the client gets it.
+    pub(super) fn finish_watched(&mut self, watched: Watched, request: u8, answer: &[u8], peek: &Peek, now: Tick) {
+        match watched {
+            Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time.of(now)),
+            Watched::Write(write) => {
+                if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {
+                    self.hold_answers();
+                }
+            }
+        }
+    }
+
+    /// Tells the cache that octets under a SASL security layer are about to pass, at most once a second.
+    pub(super) fn announce_sealed(&mut self, announced: &mut Tick) {
+        let now = self.worker.now();
+        if now.since(*announced) >= DOUBT / 10 && self.worker.shared.searches.sealed_traffic() {
+            *announced = now;
+            self.hold_answers();
+        }
+    }
+}
