@@ -13,6 +13,7 @@ pub mod cluster;
 mod directory;
 mod oracle;
 mod pod;
+pub mod searches;
 
 use std::fmt;
 

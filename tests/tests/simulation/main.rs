@@ -8,6 +8,7 @@
 mod accounts;
 mod cluster;
 mod pod;
+mod searches;
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,0 +1,103 @@
+//! One member: the product's search cache and node, with a virtual clock.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bindproxy::bind::{Guard, HashKey, Keys, Policy, Servers, VerdictRules};
+use bindproxy::clock::Tick;
+use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
+use bindproxy::cluster::node::{Node, NodeSettings};
+use bindproxy::cluster::waiter::Waiter;
+use bindproxy::config::Verdicts;
+use bindproxy::metrics::SearchCacheMetrics;
+use bindproxy::search_cache::news::News;
+use bindproxy::search_cache::{SearchCache, Surroundings, Terms};
+use bindproxy::worker::settings::CLOCKS_APART;
+use parking_lot::Mutex;
+use serde_json::json;
+
+/// Parts of the directory. Each has a rule that depends on it alone.
+pub(super) const AREAS: [&str; 2] = ["ou=groups,dc=org", "ou=people,dc=org"];
+pub(super) const TTL_MS: u64 = 1_000;
+
+/// The number of writes to each area.
+pub(super) type Versions = [usize; AREAS.len()];
+
+#[derive(Clone, Default)]
+pub(super) struct Outside {
+    pub(super) clock: Arc<AtomicU64>,
+    pub(super) untold: Arc<Mutex<Vec<News>>>,
+}
+
+impl Surroundings for Outside {
+    fn now(&self) -> Tick {
+        Tick(self.clock.load(Ordering::Relaxed))
+    }
+
+    fn clocks_apart(&self) -> Duration {
+        CLOCKS_APART
+    }
+
+    fn tell(&self, news: News) {
+        self.untold.lock().push(news);
+    }
+}
+
+pub(super) struct Member {
+    pub(super) cache: Arc<SearchCache>,
+    pub(super) node: Node,
+    pub(super) guard: Guard<Waiter<()>>,
+    pub(super) outside: Outside,
+    /// What the writes through this member have made.
+    pub(super) written: Versions,
+    /// This member must not answer with anything older.
+    pub(super) promised: Versions,
+}
+
+impl Member {
+    pub(super) fn new(number: usize, clock: u64, metrics: SearchCacheMetrics) -> Self {
+        let outside = Outside { clock: Arc::new(clock.into()), ..Outside::default() };
+        let life = Duration::from_secs(60);
+        let policy = Policy {
+            ttl: life,
+            max_ttl: life,
+            first_ttl: life,
+            servers: Servers::One,
+            forgiveness: CLOCKS_APART,
+            rules: VerdictRules::new(&Verdicts::default()),
+            keys: keys(0),
+        };
+        let member = Self {
+            cache: SearchCache::new(Box::new(outside.clone()), metrics),
+            node: Node::new(NodeSettings {
+                cluster: "simulated".to_owned(),
+                node: NodeId(number as u64),
+                name: number.to_string(),
+                port: 1,
+                keys: KeyIds { current: KeyId(1), previous: None },
+                lease_life: life,
+            }),
+            guard: Guard::new(1, policy),
+            outside,
+            written: Versions::default(),
+            promised: Versions::default(),
+        };
+        member.reload(&AREAS, 0);
+        member
+    }
+
+    pub(super) fn reload(&self, areas: &[&str], key: u8) {
+        let rule = |area| json!({"name": area, "base": area, "dependsOn": [area], "ttlSeconds": TTL_MS / 1_000});
+        let config = serde_json::from_value(json!({"rules": areas.iter().map(rule).collect::<Vec<_>>()}));
+        self.cache.configure(Terms::new(&config.expect("rules"), &keys(key)));
+    }
+
+    pub(super) fn promise(&mut self, versions: Versions) {
+        self.promised = std::array::from_fn(|area| self.promised[area].max(versions[area]));
+    }
+}
+
+fn keys(key: u8) -> Keys {
+    Keys::new(&HashKey::from_bytes([key; 32]), None, true)
+}
