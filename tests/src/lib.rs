@@ -19,6 +19,7 @@ pub mod conversation;
 pub mod crowd;
 pub mod differential;
 pub mod directory_server_389;
+pub mod group;
 #[cfg(feature = "kubernetes")]
 pub mod kubernetes;
 pub mod lab;

@@ -27,6 +27,8 @@ use crate::proxy::Configuration;
 use crate::wait::Stopwatch;
 
 const ROUNDS: usize = 30;
+/// Covers the suffixes of all directories.
+const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=test}, {name: c, base: dc=example}]";
 /// How long a script that fails is made shorter.
 const SHORTENING: Duration = Duration::from_secs(120);
 
@@ -42,26 +44,28 @@ pub fn compare(directory: &dyn Directory) {
         directory.kind().usual_steps()
     });
     let watch = Stopwatch::start();
-    let mut played = 0;
+    let (mut played, mut hits) = (0, 0.0);
     let mut seed = first.unwrap_or(1);
     while played < wanted {
         // Shown when the test fails, and all that is known when a server does not survive a script.
         println!("seed {seed}");
         let script = script(directory.kind(), seed);
-        if let Err(failure) = play(directory, &script) {
+        hits += play(directory, &script).unwrap_or_else(|failure| {
             println!("{}", failure.difference);
-            report(directory, seed, &script, failure);
-        }
+            report(directory, seed, &script, failure)
+        });
         played += script.steps() as u64;
         seed += 1;
     }
-    watch.report(&format!("{played} steps compared"));
+    watch.report(&format!("{played} steps compared, {hits} searches answered from memory"));
+    assert!(first.is_some() || hits > 0.0, "the search cache was not compared");
 }
 
 fn script(kind: Kind, seed: u64) -> Script {
     let config = Config { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..Config::default() };
     let drawn = step::script(kind, ROUNDS).new_tree(&mut TestRunner::new(config));
-    drawn.expect("nothing is rejected").current()
+    let script = drawn.expect("nothing is rejected").current();
+    if seed.is_multiple_of(2) { script.with_cache() } else { script }
 }
 
 /// The first difference that is not allowed.
@@ -82,7 +86,7 @@ fn report(directory: &dyn Directory, seed: u64, script: &Script, mut failure: Fa
         while start < shortest.steps() && watch.elapsed() < SHORTENING {
             let mut shorter = shortest.without(&(start..start + size));
             match play(directory, &shorter) {
-                Ok(()) => start += size,
+                Ok(_) => start += size,
                 Err(still) => {
                     shorter.rounds.truncate(still.round + 1);
                     (shortest, failure) = (shorter, still);
@@ -100,8 +104,8 @@ fn report(directory: &dyn Directory, seed: u64, script: &Script, mut failure: Fa
 }
 
 /// Plays a script on both sides, with accounts and a proxy of its own, up to the first difference
-/// that is not allowed.
-fn play(directory: &dyn Directory, script: &Script) -> Result<(), Failure> {
+/// that is not allowed. Returns the number of searches that were answered from memory.
+fn play(directory: &dyn Directory, script: &Script) -> Result<f64, Failure> {
     static RUNS: AtomicU32 = AtomicU32::new(0);
     let run = RUNS.fetch_add(1, Ordering::Relaxed);
     let [direct, proxied] = ["d", "p"].map(|side| format!("{side}{run:06}"));
@@ -113,8 +117,11 @@ fn play(directory: &dyn Directory, script: &Script) -> Result<(), Failure> {
     // One worker: the clients share every connection to the directory.
     let sharing =
         if script.shares { "sharing: {connections: 1, afterMilliseconds: 0}" } else { "sharing: {mode: Off}" };
-    let proxy =
-        Configuration::in_front_of(&upstream).section("upstreamPolicy", sharing).argument("--workers=1").start();
+    let configuration =
+        Configuration::in_front_of(&upstream).section("upstreamPolicy", sharing).argument("--workers=1");
+    let proxy = if script.caches { configuration.section("searchCache", EVERY_SEARCH) } else { configuration }.start();
+    let hits =
+        || if script.caches { proxy.metric("bindproxy_search_cache_lookups_total", &[("result", "hit")]) } else { 0.0 };
     let front = if script.secure { proxy.ldaps() } else { proxy.endpoint() };
     let kind = directory.kind();
     let accounts: [Accounts; 2] =
@@ -142,14 +149,14 @@ fn play(directory: &dyn Directory, script: &Script) -> Result<(), Failure> {
             }
             if !found.is_empty() && step.changes_password() {
                 // The accounts of the two sides may have different passwords now.
-                return Ok(());
+                return Ok(hits());
             }
             if !found.is_empty() {
                 sides.iter_mut().for_each(|side| side[client].start_over());
             }
         }
     }
-    Ok(())
+    Ok(hits())
 }
 
 /// All clients of both sides at the same time.

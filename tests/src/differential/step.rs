@@ -178,12 +178,26 @@ pub struct Script {
     pub secure: bool,
     /// Whether clients share connections to the directory.
     pub shares: bool,
+    /// Whether the answers to searches are cached.
+    pub caches: bool,
     pub rounds: Vec<Round>,
 }
 
 impl Script {
     pub fn steps(&self) -> usize {
         self.rounds.iter().flatten().filter(|step| **step != Step::Idle).count()
+    }
+
+    /// The script with the search cache, and with a search for an entry after the requests of each [`Step::Ask`].
+    pub fn with_cache(mut self) -> Self {
+        for step in self.rounds.iter_mut().flatten() {
+            if let Step::Ask(requests) = step
+                && !requests.iter().any(|request| request.is_sasl())
+            {
+                requests.push(Request::Entry(0));
+            }
+        }
+        Self { caches: true, ..self }
     }
 
     /// The script without some of its steps, counted from the first.
@@ -203,7 +217,8 @@ impl Script {
 impl fmt::Display for Script {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sharing = if self.shares { ", with shared connections" } else { "" };
-        writeln!(f, "{}{sharing}", if self.secure { "over LDAPS" } else { "in clear text" })?;
+        let caching = if self.caches { ", with the search cache" } else { "" };
+        writeln!(f, "{}{sharing}{caching}", if self.secure { "over LDAPS" } else { "in clear text" })?;
         for (number, round) in self.rounds.iter().enumerate() {
             for (client, step) in round.iter().enumerate().filter(|(_, step)| **step != Step::Idle) {
                 writeln!(f, "  round {number}, client {client}: {step:?}")?;
@@ -224,6 +239,7 @@ pub fn script(kind: Kind, rounds: usize) -> impl Strategy<Value = Script> {
     (any::<bool>(), collection::vec(round, rounds), any::<bool>()).prop_map(|(secure, rounds, shares)| Script {
         secure,
         shares,
+        caches: false,
         rounds,
     })
 }

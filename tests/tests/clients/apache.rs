@@ -13,7 +13,7 @@ use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::CONNECTIONS;
 use bindproxy_tests::{packages, ports};
 
-use crate::page::{Page, SERVICE_PASSWORD, find_device};
+use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 const REQUESTS: usize = 16;
 
@@ -24,7 +24,7 @@ struct Apache {
 }
 
 impl Apache {
-    fn start(page: &Page, front: &Endpoint) -> Self {
+    fn start(page: &Page, front: &Endpoint, more: &str) -> Self {
         let scratch = Scratch::new("apache");
         std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
         scratch.write("htdocs/index.html", "welcome\n");
@@ -41,7 +41,7 @@ impl Apache {
             format!(
                 "ServerRoot {directory}\nListen 127.0.0.1:{port}\nPidFile {directory}/pid\nMutex pthread default\n\
                  DefaultRuntimeDir {directory}\nErrorLog /dev/stderr\nServerName localhost\n\
-                 User www-data\nGroup www-data\n{modules}DocumentRoot {directory}/htdocs\n{login}\n"
+                 User www-data\nGroup www-data\n{modules}DocumentRoot {directory}/htdocs\n{login}\n{more}\n"
             ),
         );
         let mut process = Process::start(
@@ -67,7 +67,7 @@ impl Apache {
 }
 
 #[test]
-fn a_stale_password_counts_once() {
+fn a_stale_password_counts_once_and_searches_can_be_cached() {
     if !packages::installed(&["/usr/sbin/apache2", "/usr/lib/apache2/modules/mod_authnz_ldap.so", "/usr/bin/curl"]) {
         return;
     }
@@ -75,7 +75,7 @@ fn a_stale_password_counts_once() {
     let page = Page::read("apache.md");
     slapd.add_user("apache", SERVICE_PASSWORD);
     let proxy = page.proxy(slapd);
-    let apache = Apache::start(&page, &proxy.ldaps());
+    let apache = Apache::start(&page, &proxy.ldaps(), "");
     let dn = slapd.add_user("webuser", "right");
     thread::scope(|scope| {
         let browsers: Vec<_> = (0..CONNECTIONS)
@@ -95,4 +95,10 @@ fn a_stale_password_counts_once() {
     assert!(!slapd.locked(&dn));
     let found = find_device(&proxy, "webuser", &apache.scratch.join("log"));
     assert!(found.contains("[client 127.0.0.1:"), "{found}");
+
+    let proxy = caching_proxy("### Apache", slapd);
+    let apache = Apache::start(&page, &proxy.ldaps(), "LDAPCacheEntries 0");
+    let dn = slapd.add_user("webreader", "right");
+    assert_eq!([(); 3].map(|()| apache.get("webreader", "right")), ["200"; 3]);
+    assert_eq!((slapd.logged("(uid=webreader)"), slapd.binds(&dn)), (1, 3));
 }

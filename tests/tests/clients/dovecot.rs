@@ -13,7 +13,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::{packages, ports};
 
-use crate::page::{Page, SERVICE_PASSWORD, find_device};
+use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 const PHONE: &str = "10.1.2.3";
 
@@ -76,7 +76,7 @@ impl Dovecot {
 }
 
 #[test]
-fn a_stale_password_counts_once() {
+fn a_stale_password_counts_once_and_searches_can_be_cached() {
     if !packages::installed(&[
         "/usr/sbin/dovecot",
         "/usr/bin/doveadm",
@@ -107,4 +107,10 @@ fn a_stale_password_counts_once() {
     assert!(!slapd.locked(&dn));
     let found = find_device(&proxy, "mailuser", &dovecot.scratch.join("log"));
     assert!(found.contains(PHONE), "{found}");
+
+    let proxy = caching_proxy("### Dovecot", slapd);
+    let dovecot = Dovecot::start(&page, &proxy.ldaps());
+    let dn = slapd.add_user("mailreader", "right");
+    assert!((0..3).all(|_| dovecot.login("mailreader", "right")));
+    assert_eq!((slapd.logged("(uid=mailreader)"), slapd.binds(&dn)), (1, 3));
 }

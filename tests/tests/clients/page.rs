@@ -55,6 +55,13 @@ impl Page {
     }
 }
 
+/// Starts a proxy with the rules that the page about the search cache shows under this heading.
+pub fn caching_proxy(heading: &str, slapd: &Slapd) -> Proxy {
+    let block: Value = serde_saphyr::from_str(Page::read("../search-cache.md").block(heading)).expect("YAML");
+    let rules = format!("rules: {}", block["searchCache"]["rules"]);
+    Configuration::in_front_of(&slapd.ldaps()).section("searchCache", &rules).start()
+}
+
 /// Runs the command with which the proxy says that the device of this login can be found, and returns its output. It
 /// reads this log, and not that of the page.
 pub fn find_device(proxy: &Proxy, login: &str, log: &Path) -> String {

@@ -8,6 +8,7 @@ use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 use std::time::Duration;
 
+use bindproxy_tests::group::{GROUPS, Group};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::request::Change;
@@ -15,7 +16,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::{packages, wait};
 
-use crate::page::{Page, SERVICE_PASSWORD, find_device};
+use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 /// The machine that the user comes from.
 const DESK: &str = "10.1.2.3";
@@ -46,9 +47,9 @@ struct Sssd {
 }
 
 impl Sssd {
-    fn start(page: &Page, front: &Endpoint) -> Self {
+    fn start(page: &Page, front: &Endpoint, more: &str) -> Self {
         let scratch = Scratch::new("sssd");
-        let settings = scratch.write("etc/sssd.conf", page.settings("`/etc/sssd/sssd.conf`", front));
+        let settings = scratch.write("etc/sssd.conf", page.settings("`/etc/sssd/sssd.conf`", front) + "\n" + more);
         std::fs::set_permissions(settings, PermissionsExt::from_mode(0o600)).expect("hide the password");
         scratch.write("pam.d/login", "auth required pam_sss.so\n");
         std::fs::create_dir(scratch.join("dev")).expect("make a directory");
@@ -84,7 +85,7 @@ impl Sssd {
 }
 
 #[test]
-fn a_stale_password_counts_once() {
+fn a_stale_password_counts_once_and_searches_can_be_cached() {
     if !packages::installed(&["/usr/sbin/sssd", "/usr/share/doc/sssd-ldap", "/usr/bin/pamtester"]) {
         return;
     }
@@ -102,7 +103,7 @@ fn a_stale_password_counts_once() {
         ],
     );
     let proxy = page.proxy(slapd);
-    let sssd = Sssd::start(&page, &proxy.ldaps());
+    let sssd = Sssd::start(&page, &proxy.ldaps(), "");
     wait::until_true("the first login", Duration::from_secs(30), || sssd.login("unixuser", "right"));
     let before = slapd.binds(&dn);
     for _ in 0..6 {
@@ -113,4 +114,15 @@ fn a_stale_password_counts_once() {
     assert_eq!(slapd.binds(&dn) - before, 2);
     let found = find_device(&proxy, "unixuser", &sssd.scratch.join("auth.log"));
     assert!(found.contains(&format!("rhost={DESK}")), "{found}");
+
+    let group = Group::add(slapd, "unixgroup");
+    assert_eq!(slapd.admin().ask(&group.joining("unixuser")).code(), 0);
+    let proxy = caching_proxy("### sssd", slapd);
+    let [first, second] = [(); 2].map(|()| {
+        let before = slapd.logged("=unixuser)");
+        let machine = Sssd::start(&page, &proxy.ldaps(), &format!("ldap_group_search_base = {GROUPS}"));
+        wait::until_true("a login", Duration::from_secs(30), || machine.login("unixuser", "right"));
+        slapd.logged("=unixuser)") - before
+    });
+    assert!(first >= 2 && second == 0, "searches for the user and the groups: {first}, then {second}");
 }

@@ -18,6 +18,7 @@ mod reading_account;
 mod rolling;
 mod rotation;
 mod scale;
+mod search_cache;
 mod secrecy;
 mod sharing;
 mod silent_strangers;

@@ -17,6 +17,8 @@ mod outage;
 mod password_changes;
 mod password_checker;
 mod replicas;
+mod search_cache;
+mod search_cache_memory;
 mod session_identity;
 mod shadow;
 mod sharing;

@@ -1,0 +1,134 @@
+//! The search cache when answers are late, come in pieces, or never come.
+
+use std::time::Duration;
+
+use bindproxy::codec::op;
+use bindproxy_directory::{Behaviour, Match, RunningDirectory};
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::wait;
+
+use crate::stage::{ALICE, BOB, PEOPLE, QUICK, stage_with};
+
+const SILENCE: Behaviour = Behaviour::Silence { evaluated: false };
+
+/// The proxy makes no searches of its own. The first request of the kind `operation` meets `behaviour`.
+fn stage(operation: u8, behaviour: Behaviour) -> (RunningDirectory, Proxy) {
+    let rules = format!("rules: [{{name: people, base: '{PEOPLE}'}}]");
+    let (directory, proxy) = stage_with(|c| {
+        c.section("upstreamPolicy", QUICK)
+            .section("cache", "requestPasswordPolicy: Always")
+            .section("searchCache", &rules)
+    });
+    directory.script(|script| {
+        script.times(1, Match::operation(operation), behaviour);
+    });
+    (directory, proxy)
+}
+
+fn search(dn: &str) -> Vec<u8> {
+    request::search(dn, Scope::Base, &request::present("objectClass"), &["uid"], 0)
+}
+
+fn searches(directory: &RunningDirectory) -> u64 {
+    directory.log(|log| log.requests(op::SEARCH_REQUEST))
+}
+
+/// Returns a client whose request with the message ID 1 has reached the directory.
+fn waiting_for(operation: &[u8], directory: &RunningDirectory, proxy: &Proxy) -> Connection {
+    let mut client = proxy.endpoint().connect();
+    let id = client.next_id();
+    client.send(&request::message(id, operation));
+    wait::until_true("the request", wait::PATIENCE, || directory.log(|log| log.requests(operation[0])) == 1);
+    client
+}
+
+fn is_hit(client: &mut Connection, directory: &RunningDirectory) -> bool {
+    let before = searches(directory);
+    assert_eq!(client.values(ALICE, "uid"), [b"alice"]);
+    searches(directory) == before
+}
+
+#[test]
+fn nothing_is_kept_while_the_directory_may_still_carry_out_a_write() {
+    let endings: [fn(&mut Connection); 3] = [
+        |writer| writer.send(&request::message(9, &request::abandon(1))),
+        |writer| writer.half_close(),
+        |writer| assert_eq!(writer.bind("", ""), 0),
+    ];
+    for end in endings {
+        let (directory, proxy) = stage(op::DELETE_REQUEST, SILENCE);
+        let mut writer = waiting_for(&request::delete(BOB), &directory, &proxy);
+        let mut reader = proxy.endpoint().connect();
+        assert!(!is_hit(&mut reader, &directory) && is_hit(&mut reader, &directory));
+        assert!(!is_hit(&mut writer, &directory), "its own write is in flight");
+        end(&mut writer);
+        wait::until_true("the answer to be removed", wait::PATIENCE, || !is_hit(&mut reader, &directory));
+        assert!((0..50).all(|_| !is_hit(&mut reader, &directory)));
+    }
+}
+
+#[test]
+fn a_write_whose_connection_is_lost_may_have_happened() {
+    let (directory, proxy) = stage(op::DELETE_REQUEST, Behaviour::Close { evaluated: false });
+    let mut client = proxy.endpoint().connect();
+    assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
+    assert_eq!(client.ask(&request::delete(BOB)).code(), 52);
+    assert!((0..50).all(|_| !is_hit(&mut client, &directory)));
+}
+
+#[test]
+fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
+    for leaves in [true, false] {
+        let (directory, proxy) = stage(op::SEARCH_REQUEST, SILENCE);
+        let mut others: Vec<Connection> = (0..8).map(|_| proxy.endpoint().connect()).collect();
+        let first = waiting_for(&search(ALICE), &directory, &proxy);
+        others.iter_mut().for_each(|other| other.send(&request::message(5, &search(ALICE))));
+        if leaves {
+            first.half_close();
+        }
+        for other in &mut others {
+            assert_eq!((other.frame().values("uid").len(), other.frame().code()), (1, 0));
+        }
+        assert!(!leaves || searches(&directory) == 2, "{} searches", searches(&directory));
+        assert!(is_hit(&mut others[0], &directory));
+    }
+}
+
+#[test]
+fn a_late_answer_to_an_abandoned_search_is_not_kept_for_another() {
+    let (directory, proxy) = stage(op::SEARCH_REQUEST, SILENCE);
+    let [mut first, mut second] = [(); 2].map(|()| proxy.endpoint().connect());
+    assert_eq!([first.bind(BOB, "bobpw"), second.bind(BOB, "bobpw")], [0, 0]);
+    directory.script(|script| {
+        script.times(1, Match::search(), Behaviour::Operations(vec![vec![0x65, 7, 10, 1, 0, 4, 0, 4, 0]]));
+    });
+    first.send(
+        &[(7, search(BOB)), (8, request::abandon(7)), (7, search(ALICE))]
+            .map(|(id, what)| request::message(id, &what))
+            .concat(),
+    );
+    assert_eq!(first.frame().code(), 0);
+    assert!(!is_hit(&mut second, &directory));
+}
+
+#[test]
+fn an_answer_in_pieces_is_kept_and_no_hit_lands_inside_another() {
+    let trickle = || Behaviour::Trickle(Duration::from_millis(2));
+    let (directory, proxy) = stage(op::SEARCH_REQUEST, trickle());
+    let mut client = proxy.endpoint().connect();
+    assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
+    directory.script(|script| {
+        script.times(1, Match::search(), trickle());
+    });
+    client.send(&request::message(100_000, &search(BOB)));
+    let of_bob = loop {
+        let id = client.next_id();
+        client.send(&request::message(id, &search(ALICE)));
+        if let Some(frame) = [client.frame(), client.frame()].into_iter().find(|frame| frame.message_id() != id) {
+            break frame;
+        }
+    };
+    assert_eq!(of_bob.values("uid"), [b"bob"]);
+}
