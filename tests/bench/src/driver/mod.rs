@@ -9,6 +9,7 @@ pub mod figure;
 mod relay;
 pub mod rounds;
 pub mod running;
+mod search_cache;
 mod sharing;
 pub mod systems;
 pub mod works;
@@ -46,6 +47,8 @@ pub enum Work {
     Spray,
     /// The store by itself.
     Store,
+    /// A search that is remembered, and one that is not.
+    SearchCache,
     /// Several proxies as one.
     Cluster,
     /// Octets that are passed on without being read.
@@ -126,6 +129,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),
             Work::Store => bench.store(),
+            Work::SearchCache => bench.search_cache(),
             Work::Cluster => bench.cluster(),
             Work::Relay => bench.relay(),
         };

@@ -262,6 +262,15 @@ pub const USERS: usize = 10_000;
 
 /// OpenLDAP with [`USERS`] users and no overlay; clients reach it by `scheme`, which is `ldap` or `ldaps`.
 pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
+    start_slapd(yard, scheme, "")
+}
+
+/// The same in clear text, and without passwords in its answers.
+pub fn slapd_for_searches(yard: &Yard) -> Result<Running> {
+    start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n")
+}
+
+fn start_slapd(yard: &Yard, scheme: &str, access: &str) -> Result<Running> {
     let address = free_address();
     let database = yard.file(&format!("slapd-db-{}", address.port()));
     fs::create_dir_all(&database)?;
@@ -274,7 +283,7 @@ pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
              TLSCACertificateFile {authority}\nTLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}\n\
              TLSVerifyClient never\n\
              database mdb\nmaxsize 1073741824\nsuffix dc=example,dc=org\nrootdn cn=admin,dc=example,dc=org\n\
-             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\naccess to * by * read\n",
+             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\n{access}access to * by * read\n",
             pid = yard.file("slapd.pid").display(),
             authority = yard.authority().display(),
             certificate = yard.certificate().display(),

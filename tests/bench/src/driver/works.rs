@@ -48,7 +48,7 @@ pub(super) fn p50(outcome: &Outcome) -> f64 {
     outcome.p50_micros as f64
 }
 
-fn cores() -> usize {
+pub(super) fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 

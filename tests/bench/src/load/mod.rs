@@ -85,7 +85,7 @@ pub struct Plan {
     /// The wrong password.
     #[arg(long, default_value = "wrong-passwordX")]
     pub badpw: String,
-    /// Every failing bind another name and another password.
+    /// Every failing bind another name and another password; every search another filter.
     #[arg(long)]
     pub rotate: bool,
     /// Spread the connections over so many source addresses of 127.0.1.0/24 (0 = do not choose).

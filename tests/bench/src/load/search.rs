@@ -21,11 +21,12 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
         }
     }
 
+    // With `--rotate`, a number takes the place of the last four octets.
+    let value = format!("{}-{worker}-0000", std::process::id());
+    let filter =
+        if shared.plan.rotate { request::equals("objectClass", &value) } else { request::present("objectClass") };
     // One request is prepared; each one sent is a copy with its own message ID.
-    let request = wire::message(
-        wire::FIRST_ID,
-        &request::search(&shared.name(user), Scope::Base, &request::present("objectClass"), &[], 0),
-    );
+    let request = wire::message(wire::FIRST_ID, &request::search(&shared.name(user), Scope::Base, &filter, &[], 0));
     let id_at = wire::header_length(&request) + 2;
     // At most `depth` are in flight, so that many slots tell them apart by the low bits of the ID.
     let mut sent = vec![Instant::now(); depth.next_power_of_two()];
@@ -45,6 +46,11 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
                 let start = out.len() + id_at;
                 out.extend_from_slice(&request);
                 out[start..start + 4].copy_from_slice(&next.to_be_bytes());
+                if shared.plan.rotate {
+                    // The empty list of attributes follows the filter.
+                    let end = out.len() - 2;
+                    out[end - 4..end].copy_from_slice(&next.to_be_bytes());
+                }
                 sent[next as usize & mask] = now;
                 next += 1;
             }

@@ -1,0 +1,81 @@
+//! Searches that the proxy answers from memory, and what the cache costs those that it does not answer.
+
+use std::process::Command;
+
+use anyhow::Result;
+use bindproxy_testkit::ports::free_address;
+
+use super::figure::{Figure, Target, Unit};
+use super::rounds::{FRONT, Subject};
+use super::running::Running;
+use super::systems::{self, Behind};
+use super::works::{Bench, cores, cpu_of, rate};
+use crate::canned::BindAnswer;
+
+const CACHING: &str = "caching";
+const PEOPLE: &str =
+    "searchCache: {rules: [{name: a, base: 'ou=people,dc=example,dc=org', filter: '(objectClass=*)'}]}";
+const GROUPS: &str = "searchCache: {rules: [{name: a, base: 'ou=groups,dc=example,dc=org', filter: '(memberUid=*)'}]}";
+const DEFAULT_MAX_KB: f64 = 65_536.0;
+const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
+
+impl Bench {
+    pub fn search_cache(&mut self) -> Result<()> {
+        self.hits()?;
+        self.misses()
+    }
+
+    fn hits(&mut self) -> Result<()> {
+        const WORK: &str = "search hit";
+        let slapd = systems::slapd_for_searches(&self.yard)?;
+        let caching = self.proxy_with(CACHING, &slapd, PEOPLE)?;
+        let haproxy = systems::haproxy(&self.yard, false, Behind { address: slapd.address, tls: false })?;
+        let canned = systems::canned(&self.yard, "canned", cores(), false, BindAnswer::Accept)?;
+        let subjects = [(&canned, None), (&caching, Some(&slapd)), (&haproxy, Some(&slapd)), (&slapd, None)];
+        let subjects = subjects.map(|(front, behind)| Subject { front, behind });
+        let seen = self.run(WORK, &["--mode", "search", "--conns", "32"], &subjects)?;
+        for (other, most) in [("canned", 1.3), ("haproxy", 0.5)] {
+            self.ratio(WORK, CPU, Target::AtMost(most), &seen, [CACHING, other], cpu_of(FRONT));
+        }
+        for other in ["haproxy", "slapd"] {
+            self.ratio(WORK, ("ops/s", Unit::Rate), Target::AtLeast(3.0), &seen, [CACHING, other], rate);
+        }
+        self.asked_nobody_of(CACHING, WORK, &seen);
+        Ok(())
+    }
+
+    /// Every search is a new one, so the cache fills, and then each answer pushes another one out.
+    fn misses(&mut self) -> Result<()> {
+        const WORK: &str = "search miss";
+        let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
+        let caching = self.proxy_with(CACHING, &directory, PEOPLE)?;
+        let plain = self.proxy_with("no cache", &directory, "")?;
+        let unwanted = self.proxy_with("other rule", &directory, GROUPS)?;
+        let subjects = [&caching, &plain, &unwanted].map(|front| Subject { front, behind: Some(&directory) });
+        let seen = self.run(WORK, &["--mode", "search", "--conns", "32", "--rotate"], &subjects)?;
+        for (ours, most) in [(caching.name, 1.05), (unwanted.name, 1.01)] {
+            self.ratio(WORK, CPU, Target::AtMost(most), &seen, [ours, plain.name], cpu_of(FRONT));
+        }
+        let filters: u64 = seen.iter().filter_map(|round| Some(round.get(CACHING)?.operations)).sum();
+        let grown = (caching.resident_kb() as f64 - plain.resident_kb() as f64) / DEFAULT_MAX_KB;
+        let seen = format!("after more than {filters} different filters");
+        self.figures.push(Figure::single(WORK, "RSS of the cache / maxBytes", Target::AtMost(1.1), grown, seen));
+        Ok(())
+    }
+
+    fn proxy_with(&self, name: &'static str, directory: &Running, section: &str) -> Result<Running> {
+        let (address, admin) = (free_address(), free_address());
+        let (host, port) = (directory.address.ip(), directory.address.port());
+        let config = self.yard.write(
+            &format!("{name}.yaml"),
+            &format!(
+                "listeners: [{{name: bench, address: \"{address}\"}}]\n\
+                 upstreams: [{{name: directory, host: \"{host}\", port: {port}}}]\n\
+                 upstreamPolicy: {{sharing: {{mode: \"Off\"}}}}\n\
+                 admin: {{address: \"{admin}\"}}\nlogging: {{level: warn}}\n{section}\n"
+            ),
+        )?;
+        let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| self.yard.program("bindproxy"), Into::into);
+        Running::start(&self.yard, name, address, Command::new(program).arg("run").arg("--config").arg(config))
+    }
+}
