@@ -57,6 +57,16 @@ impl Wanted {
         Some(Self { question: terms.question(rule, &asked), rule: rule.into(), active })
     }
 
+    /// Shares answers only with logins from the same period of one TTL. Active Directory fixes the rights of a connection
+    /// at its login, so an old one would supply new logins with what the account may no longer see, for as long as it
+    /// lives. `login` is a time of the cluster.
+    pub fn keep_among_logins_near(&mut self, login: Tick) {
+        if let (Some(active), Some(question)) = (&*self.active, &mut self.question) {
+            let ttl = active.terms.config.rules[self.rule].ttl_seconds.duration();
+            question.key.0 ^= 1 + u128::from(login.0) / ttl.as_millis();
+        }
+    }
+
     /// Looks for the answer. `now` is the time of the cluster.
     #[must_use]
     pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Patience, now: Tick) -> Lookup {

@@ -177,7 +177,7 @@ impl Session {
             attached.taint();
         }
         match attached {
-            Attachment::Own(own, _) => self.worker.pool.give_back(own),
+            Attachment::Own(own, _) => self.worker.pool.give_back(*own),
             Attachment::Shared(port) => drop(port),
         }
     }

@@ -27,6 +27,8 @@ pub(super) struct Searches {
     pub(super) is_unusual: bool,
     /// True if the proxy did not ask at the last login whether the password must be changed. A reload does not tell.
     login_is_unchecked: bool,
+    /// The time of the cluster before the last bind.
+    logged_in: Tick,
 }
 
 impl Session {
@@ -39,9 +41,14 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let shared = &self.worker.shared;
-        let Some(wanted) = Wanted::by(&shared.searches, self.identity(), request, peek) else {
+        let Some(mut wanted) = Wanted::by(&shared.searches, self.identity(), request, peek) else {
             return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
+        let has_fixed_rights =
+            |attached: &Attachment| !attached.is_anonymous() && attached.target().state.may_be_active_directory();
+        if self.attached.as_ref().is_some_and(has_fixed_rights) {
+            wanted.keep_among_logins_near(self.searches.logged_in);
+        }
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
         let patience = if has_time { Patience::Waits } else { Patience::Exhausted };
         let lookup = if self.may_use_cache(peek.message_id) {
@@ -78,6 +85,7 @@ impl Session {
     pub(super) fn note_bind_for_searches(&mut self) {
         let asks = self.worker.with_settings(|settings| settings.config.cache.request_password_policy);
         self.searches.login_is_unchecked = asks == RequestPasswordPolicy::Never;
+        self.searches.logged_in = self.worker.shared.gate.time.now();
     }
 
     fn identity(&self) -> Identity<'_> {

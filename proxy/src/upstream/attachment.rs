@@ -15,8 +15,9 @@ use crate::net::stream::Liveness;
 const ABANDON_MESSAGE_ID: u32 = i32::MAX as u32;
 
 pub enum Attachment {
-    /// A connection that no other session uses. As a member of a group, the session may share it later.
-    Own(OwnConnection, Option<Member>),
+    /// A connection that no other session uses. As a member of a group, the session may share it later. Boxed,
+    /// so that the many sessions without one stay small.
+    Own(Box<OwnConnection>, Option<Member>),
     /// The connections of all sessions with the same identity.
     Shared(Port),
 }

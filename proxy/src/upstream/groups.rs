@@ -65,7 +65,7 @@ impl Groups {
     ///
     /// # Errors
     /// The connection was given back, because the next bind may need it.
-    pub async fn keep(&self, mut own: OwnConnection, member: Option<Member>) -> Result<Attachment, HeldByClients> {
+    pub async fn keep(&self, mut own: Box<OwnConnection>, member: Option<Member>) -> Result<Attachment, HeldByClients> {
         let pool = &self.resources.pool;
         let member = member.filter(|_| own.is_reusable());
         let keeper = if member.as_ref().is_some_and(Member::is_one_of_many) { Keeper::Stranger } else { Keeper::Login };
@@ -79,11 +79,11 @@ impl Groups {
                 return Ok(Attachment::Shared(Port::in_exchange_for(own.connection, member)));
             }
             if let Some(line) = member.group.newer_line(member.login, own.target()) {
-                pool.give_back(own);
+                pool.give_back(*own);
                 return Ok(Attachment::Shared(Port::open(member, line)));
             }
         }
-        Err(pool.take_away(own))
+        Err(pool.take_away(*own))
     }
 
     /// Returns a connection for an anonymous session whose next request can be shared.

@@ -24,8 +24,8 @@ pub struct OwnConnection {
 
 impl OwnConnection {
     #[must_use]
-    pub fn new(connection: UpstreamConnection) -> Self {
-        Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false }
+    pub fn new(connection: UpstreamConnection) -> Box<Self> {
+        Box::new(Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false })
     }
 
     /// Returns the connection if another session may use it.

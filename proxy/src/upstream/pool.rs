@@ -1,6 +1,6 @@
 //! Lends upstream connections to the sessions of one worker.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl Need {
 /// How long idle anonymous sessions may take to give their connections back.
 const RETURN_GRACE: Duration = Duration::from_millis(20);
 /// How long a connection that sharing has made unnecessary waits for the next login.
-const SURPLUS_IDLE: Duration = Duration::from_secs(1);
+const SURPLUS_IDLE: Duration = Duration::from_millis(800);
 /// The time to connect is divided among at most this many servers. A 64th of it would be too short for any of them.
 const MOST_SHARES: u32 = 4;
 
@@ -100,6 +100,7 @@ pub struct Pool {
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
+    closes_surplus: Cell<bool>,
 }
 
 impl Pool {
@@ -120,6 +121,7 @@ impl Pool {
             plead,
             idle: RefCell::default(),
             set_aside: RefCell::default(),
+            closes_surplus: Cell::new(false),
         }
     }
 
@@ -157,7 +159,7 @@ impl Pool {
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. A bind whose name has a server of its own waits for that one, because
     /// another server would count a failure separately.
-    pub async fn checkout(&self, need: Need) -> Result<OwnConnection, CheckoutError> {
+    pub async fn checkout(&self, need: Need) -> Result<Box<OwnConnection>, CheckoutError> {
         self.find(need).await.map(OwnConnection::new)
     }
 
@@ -237,17 +239,25 @@ impl Pool {
     pub(super) fn take_back_surplus(self: &Rc<Self>, mut connection: UpstreamConnection, spare: usize) {
         connection.is_surplus = true;
         self.take_back(connection);
-        let pool = self.clone();
-        tokio::task::spawn_local(async move {
-            tokio::time::sleep(SURPLUS_IDLE).await;
-            let now = pool.now();
+        if !self.closes_surplus.replace(true) {
+            tokio::task::spawn_local(self.clone().close_surplus(spare));
+        }
+    }
+
+    async fn close_surplus(self: Rc<Self>, spare: usize) {
+        let has_surplus =
+            |idle: &Vec<UpstreamConnection>| idle.len() > spare && idle.iter().any(|idle| idle.is_surplus);
+        while self.idle.borrow().values().any(has_surplus) {
+            tokio::time::sleep(SURPLUS_IDLE / 10).await;
+            let now = self.now();
             let is_due = |idle: &mut UpstreamConnection| idle.is_surplus && idle.idle_for(now) >= SURPLUS_IDLE;
             let mut closing = Vec::new();
-            for idle in pool.idle.borrow_mut().values_mut() {
+            for idle in self.idle.borrow_mut().values_mut() {
                 let excess = idle.len().saturating_sub(spare);
                 closing.extend(idle.extract_if(.., is_due).take(excess));
             }
-        });
+        }
+        self.closes_surplus.set(false);
     }
 
     /// Takes a connection back, and closes it if it cannot be lent again.

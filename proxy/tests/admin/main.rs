@@ -61,6 +61,8 @@ impl AdminApi for Guard {
                 up: false,
                 idle: 1,
                 busy: 2,
+                shared: 3,
+                shared_sessions: 40,
                 last_error: Some("connection refused".into()),
             }],
             relays: Vec::new(),

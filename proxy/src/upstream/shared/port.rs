@@ -116,7 +116,7 @@ impl Port {
     }
 
     /// Takes a connection out of the group, if the other sessions can do without it.
-    pub async fn claim(&self) -> Option<OwnConnection> {
+    pub async fn claim(&self) -> Option<Box<OwnConnection>> {
         self.member.group.claim(&self.seat).await.map(OwnConnection::new)
     }
 

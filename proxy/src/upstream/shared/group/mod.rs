@@ -259,7 +259,7 @@ impl Group {
             tracing::debug!(upstream = %line.target.name, %error, "shared connection lost");
             drop(line.end());
             self.tidy();
-            self.dismiss_stranded().await;
+            Box::pin(self.dismiss_stranded()).await;
         }
     }
 
