@@ -1,6 +1,7 @@
 //! Active Directory fixes the rights of a connection at its bind.
 
 use bindproxy_tests::crowd::{self, eager_proxy};
+use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::Samba;
 
@@ -22,4 +23,19 @@ fn a_new_login_never_has_the_rights_of_an_earlier_one() {
         (1..120).for_each(|_| drop(clients[0].frame()));
         clients.push(newest);
     }
+}
+
+#[test]
+fn cached_answers_of_an_old_login_do_not_reach_a_new_one() {
+    let Some(samba) = Samba::shared() else { return };
+    let dn = samba.add_user("long-lived", "right");
+    let rules = format!("rules: [{{name: all, base: '{dn}', ttlSeconds: 2}}]");
+    let proxy = Configuration::in_front_of(&samba.endpoint()).section("searchCache", &rules).start();
+    let mut old = crowd::log_in(&proxy.endpoint(), &dn, "right");
+    std::thread::sleep(std::time::Duration::from_millis(2_010));
+    let mut new = crowd::log_in(&proxy.endpoint(), &dn, "right");
+    assert!(old.values(&dn, "title").is_empty());
+    samba.modify(&dn, &[(Change::Replace, "title", &[b"changed"])]);
+    assert!(old.values(&dn, "title").is_empty(), "from the cache");
+    assert_eq!(new.values(&dn, "title"), [b"changed"]);
 }

@@ -1,9 +1,6 @@
 //! Searches that the proxy answers from memory, and what the cache costs those that it does not answer.
 
-use std::process::Command;
-
 use anyhow::Result;
-use bindproxy_testkit::ports::free_address;
 
 use super::figure::{Figure, Target, Unit};
 use super::rounds::{FRONT, Subject};
@@ -64,18 +61,7 @@ impl Bench {
     }
 
     fn proxy_with(&self, name: &'static str, directory: &Running, section: &str) -> Result<Running> {
-        let (address, admin) = (free_address(), free_address());
-        let (host, port) = (directory.address.ip(), directory.address.port());
-        let config = self.yard.write(
-            &format!("{name}.yaml"),
-            &format!(
-                "listeners: [{{name: bench, address: \"{address}\"}}]\n\
-                 upstreams: [{{name: directory, host: \"{host}\", port: {port}}}]\n\
-                 upstreamPolicy: {{sharing: {{mode: \"Off\"}}}}\n\
-                 admin: {{address: \"{admin}\"}}\nlogging: {{level: warn}}\n{section}\n"
-            ),
-        )?;
-        let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| self.yard.program("bindproxy"), Into::into);
-        Running::start(&self.yard, name, address, Command::new(program).arg("run").arg("--config").arg(config))
+        let sections = format!("upstreamPolicy: {{sharing: {{mode: Off}}}}\n{section}");
+        systems::bindproxy_with(&self.yard, name, false, Behind { address: directory.address, tls: false }, &sections)
     }
 }

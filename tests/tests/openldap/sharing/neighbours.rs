@@ -36,12 +36,15 @@ fn a_client_asks_for_50_megabytes_and_does_not_read() {
     let memory = proxy.process().resident_bytes();
     // Other tests use the machine too, so one undisturbed round is enough.
     let is_undisturbed = |(round, mut slow): (usize, Connection)| {
-        let (usual, waits) = (p99(&mut other, &dn), slapd.logged("awaiting write"));
+        let usual = p99(&mut other, &dn);
         slow.send(&request::message(9, &everything));
         let beside = p99(&mut other, &dn);
         proxy.wait_for_metric("bindproxy_shared_backlog_closed_total", &[], round as f64 + 1.0);
         let grown = proxy.process().resident_bytes().saturating_sub(memory);
         assert!(grown < 32 << 20, "{grown} bytes");
+        // slapd may outrun the proxy for a moment, but it never waits for the client, which has still not read.
+        let waits = slapd.logged("awaiting write");
+        (0..100).for_each(|_| assert_eq!(crowd::search(&mut other, &dn), 0));
         let notice = slow.frames_to_end().pop().unwrap();
         assert_eq!((notice.message_id(), notice.code()), (0, 51));
         let waits = slapd.logged("awaiting write") - waits;
