@@ -625,7 +625,10 @@ fn the_commands_show_what_the_api_says() {
     let (outcome, status) = run(Verb::Status, &options).expect("answered");
     assert_eq!(outcome, Outcome::Done);
     assert!(status.contains("ready, up 3m12s") && status.contains("5 of 1000 entries (0.5 %), 2 names"), "{status}");
-    assert!(status.contains("dc1       dc1.example:636  no     1     2  connection refused\n"), "{status}");
+    assert!(
+        status.contains("dc1       dc1.example:636  no     1     2       3          40  connection refused\n"),
+        "{status}"
+    );
     let (_, offenders) = run(Verb::Offenders { limit: 2 }, &options).expect("answered");
     assert_eq!(offenders.lines().count(), 3, "{offenders}");
     assert!(offenders.lines().nth(1).is_some_and(|line| line.contains("2h05m")), "{offenders}");
