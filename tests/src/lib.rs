@@ -36,4 +36,4 @@ pub mod stale_device;
 pub mod test_directory;
 pub mod two_directories;
 
-pub use bindproxy_testkit::{ber, certificates, ldap, ports, reaper, request, scrape, scratch, wait};
+pub use bindproxy_testkit::{ber, certificates, ldap, ports, reaper, request, scrape, scratch, socket, wait};

@@ -208,7 +208,7 @@ mod tests {
             was_slow |= exchange.client_is_slow();
             assert!(exchange.to_client.outbox.waiting.len() <= buffer.len());
             let mut some = [0; 10_000];
-            if let Ok(more) = reader.read(&mut some) {
+            if let Ok(more) = bindproxy_testkit::socket::read(&mut reader, &mut some) {
                 arrived.extend_from_slice(&some[..more]);
             }
             tokio::task::yield_now().await;

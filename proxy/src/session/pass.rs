@@ -351,7 +351,7 @@ mod tests {
                 most_at_once = most_at_once.max(total - answered);
                 answered = total;
                 let mut answers = [0; READ_BYTES];
-                while client.read(&mut answers).map_err(|error| error.kind()) != Err(ErrorKind::WouldBlock) {}
+                while bindproxy_testkit::socket::read(&mut client, &mut answers).map_err(|error| error.kind()) != Err(ErrorKind::WouldBlock) {}
                 if answered as usize == sent { Poll::Ready(()) } else { Poll::Pending }
             })
             .await;

@@ -27,6 +27,7 @@ use bindproxy::cluster::peers::Awaited;
 use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
+use bindproxy_testkit::socket;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
@@ -489,7 +490,7 @@ fn clients_that_hold_connections_keep_no_health_check_out() {
     let asked = Instant::now();
     silent[0].set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout");
     let waits = |stream: &mut TcpStream| {
-        let read = stream.read(&mut [0]);
+        let read = socket::read(stream, &mut [0]);
         assert!(!matches!(read, Ok(1..)), "an answer to half a request");
         read.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
     };
@@ -725,7 +726,7 @@ fn the_commands_recognise_what_is_no_bindproxy() {
         for answer in answers {
             let (mut stream, _) = listener.accept().expect("a client");
             let mut head = [0; 1024];
-            let _ = stream.read(&mut head);
+            let _ = socket::read(&mut stream, &mut head);
             let _ = stream.write_all(answer.as_bytes());
         }
     });

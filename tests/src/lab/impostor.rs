@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use crate::certificates;
+use crate::socket;
 
 /// How long the other end may be silent before it is taken to have said everything.
 const SILENCE: Duration = Duration::from_millis(700);
@@ -230,7 +231,7 @@ fn listen<S: Read + Write>(
             heard.messages.push(message);
         }
         let mut chunk = [0; 16 << 10];
-        match stream.read(&mut chunk) {
+        match socket::read(stream, &mut chunk) {
             Ok(0) => {
                 heard.end = Some("closed".to_owned());
                 return;
@@ -258,7 +259,7 @@ pub fn replay(address: SocketAddr, octets: &[u8]) -> Vec<u8> {
     let _closed_in_the_middle = stream.write_all(octets);
     let mut answer = Vec::new();
     let mut chunk = [0; 16 << 10];
-    while let Ok(length @ 1..) = stream.read(&mut chunk) {
+    while let Ok(length @ 1..) = socket::read(&mut stream, &mut chunk) {
         answer.extend_from_slice(&chunk[..length]);
     }
     answer
@@ -284,7 +285,7 @@ impl Recorder {
             });
             let mut recorded = Vec::new();
             let mut chunk = [0; 16 << 10];
-            while let Ok(length @ 1..) = near.read(&mut chunk) {
+            while let Ok(length @ 1..) = socket::read(&mut near, &mut chunk) {
                 recorded.extend_from_slice(&chunk[..length]);
                 if far.write_all(&chunk[..length]).is_err() {
                     break;

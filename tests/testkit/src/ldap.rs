@@ -14,6 +14,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use crate::certificates::Identity;
 use crate::request::{self, Scope};
+use crate::socket;
 
 /// How long an answer is waited for. Far above what a busy machine needs; only a failing test
 /// waits so long.
@@ -191,8 +192,8 @@ impl Socket {
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
-            Self::Tcp(stream) => stream.read(buffer),
-            Self::Unix(stream) => stream.read(buffer),
+            Self::Tcp(stream) => socket::read(stream, buffer),
+            Self::Unix(stream) => socket::read(stream, buffer),
         }
     }
 }
@@ -307,14 +308,13 @@ impl Connection {
             }
             let mut chunk = [0; 64 << 10];
             let read = match &mut self.stream {
-                Stream::Clear(socket) => socket.read(&mut chunk),
-                Stream::Tls(stream) => stream.read(&mut chunk),
+                Stream::Clear(stream) => socket::read(stream, &mut chunk),
+                Stream::Tls(stream) => socket::read(stream, &mut chunk),
             };
             match read {
                 Ok(0) if self.pending.is_empty() => return Ok(None),
                 Ok(0) => return Err(io::Error::other("the connection ended inside a message")),
                 Ok(length) => self.pending.extend_from_slice(&chunk[..length]),
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 // A peer that closes TCP without close_notify has closed all the same.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && self.pending.is_empty() => {
                     return Ok(None);

@@ -15,4 +15,5 @@ pub mod reaper;
 pub mod request;
 pub mod scrape;
 pub mod scratch;
+pub mod socket;
 pub mod wait;

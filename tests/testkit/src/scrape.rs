@@ -1,10 +1,12 @@
 //! The admin port of a proxy, asked in plain HTTP.
 
-use std::io::{Read, Write};
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use serde_json::Value;
+
+use crate::socket;
 
 /// How long a connection to the admin port may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
@@ -58,21 +60,27 @@ pub fn ask(address: SocketAddr, method: &str, path: &str, body: &Value) -> Optio
 }
 
 fn exchange(address: SocketAddr, request: &str) -> Option<(u16, String)> {
-    let mut stream = TcpStream::connect_timeout(&address, CONNECT_PATIENCE).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
-    stream.write_all(request.as_bytes()).ok()?;
+    // The harness shows this only if the test fails.
+    let answer = answer_to(address, request).inspect_err(|error| println!("no HTTP answer from {address}: {error}"));
+    let answer = String::from_utf8_lossy(&answer.ok()?).into_owned();
+    let (head, body) = answer.split_once("\r\n\r\n")?;
+    let status = head.split(' ').nth(1)?.parse().ok()?;
+    Some((status, body.to_owned()))
+}
+
+fn answer_to(address: SocketAddr, request: &str) -> io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect_timeout(&address, CONNECT_PATIENCE)?;
+    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.write_all(request.as_bytes())?;
     let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
     // Some servers leave the connection open.
     while !is_whole(&answer) {
-        match stream.read(&mut buffer).ok()? {
+        match socket::read(&mut stream, &mut buffer)? {
             0 => break,
             read => answer.extend_from_slice(&buffer[..read]),
         }
     }
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some((status, body.to_owned()))
+    Ok(answer)
 }
 
 /// Whether an answer has as many octets as its head says.

@@ -1,6 +1,6 @@
 //! Strangers hold connections to the cluster port and say nothing, while a new member wants to join.
 
-use std::io::{ErrorKind, Read as _};
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,6 +10,7 @@ use std::time::Duration;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
 use bindproxy_tests::lab::plan::Discovery;
+use bindproxy_tests::socket;
 use bindproxy_tests::wait;
 use socket2::{Domain, Socket, Type};
 
@@ -44,7 +45,8 @@ impl Siege {
             while !told.load(Ordering::Relaxed) {
                 for (number, connection) in connections.iter_mut().enumerate() {
                     let waits = |error: std::io::Error| error.kind() == ErrorKind::WouldBlock;
-                    let is_open = connection.as_mut().is_some_and(|open| open.read(&mut [0]).is_err_and(waits));
+                    let is_open =
+                        connection.as_mut().is_some_and(|open| socket::read(open, &mut [0]).is_err_and(waits));
                     if !is_open {
                         *connection = connect(from[number % from.len()], port);
                     }

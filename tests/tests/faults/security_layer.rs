@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
+use bindproxy_tests::socket;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::Stopwatch;
 
@@ -42,7 +43,7 @@ fn wrapped_octets_are_carried_until_nothing_comes_for_too_long() {
         echo(&mut client);
     }
     let watch = Stopwatch::start();
-    assert_eq!(client.read(&mut [0]).unwrap(), 0, "closed by the proxy");
+    assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0, "closed by the proxy");
     assert!(watch.elapsed() < Duration::from_secs(10), "{:?}", watch.elapsed());
 }
 
@@ -54,7 +55,7 @@ fn a_wrapped_session_does_not_hold_up_a_shutdown() {
     proxy.terminate();
     assert_eq!(proxy.wait(Duration::from_secs(30)).code(), Some(0));
     assert!(watch.elapsed() < Duration::from_secs(10), "{:?}", watch.elapsed());
-    assert_eq!(client.read(&mut [0]).unwrap(), 0);
+    assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0);
 }
 
 /// `X-TWO-STEP` could have a security layer and agrees on none.

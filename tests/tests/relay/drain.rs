@@ -1,10 +1,10 @@
 //! The end of the process: nothing is cut before its time.
 
-use std::io::Read as _;
 use std::net::TcpStream;
 use std::time::Duration;
 
 use bindproxy_tests::ports;
+use bindproxy_tests::socket;
 use bindproxy_tests::wait::{self, Stopwatch};
 use rustix::process::Signal;
 
@@ -33,7 +33,7 @@ fn the_time_to_finish_ends() {
     let (mut guest, _) = Guest::enter(front).unwrap();
     let watch = Stopwatch::start();
     proxy.process.signal(Signal::TERM);
-    assert!(guest.stream.read(&mut [0]).is_err(), "a connection that is cut does not look finished");
+    assert!(socket::read(&mut guest.stream, &mut [0]).is_err(), "a connection that is cut does not look finished");
     assert!(watch.elapsed() >= Duration::from_secs(2), "{:?}", watch.elapsed());
     assert_eq!(proxy.process.wait(Duration::from_secs(5)).code(), Some(0));
 }

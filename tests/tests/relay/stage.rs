@@ -13,6 +13,7 @@ use bindproxy::proxy_protocol;
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::process::{Process, run};
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::socket;
 use bindproxy_tests::{ports, proxy, scrape, wait};
 use rustix::process::Signal;
 
@@ -162,7 +163,7 @@ fn greet(mut stream: TcpStream, peer: SocketAddr, name: &str, reads_header: bool
     stream.write_all(format!("{name} {}\n", client.ip()).as_bytes())?;
     let mut buffer = vec![0; 16 * 1024];
     loop {
-        let read = stream.read(&mut buffer)?;
+        let read = socket::read(&mut stream, &mut buffer)?;
         if read == 0 {
             return stream.shutdown(Shutdown::Write);
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bindproxy::proxy_protocol::{Ends, header};
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::ports;
+use bindproxy_tests::socket;
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::stage::{Greeter, Guest, PATIENCE, Relaying, one_relay, read_all, visit};
@@ -47,7 +48,7 @@ fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
         guest.echo("still here").unwrap();
     }
     let watch = Stopwatch::start();
-    assert_eq!(guest.stream.read(&mut [0]).unwrap(), 0, "closed by the proxy");
+    assert_eq!(socket::read(&mut guest.stream, &mut [0]).unwrap(), 0, "closed by the proxy");
     assert!((1..10).contains(&watch.elapsed().as_secs()), "{:?}", watch.elapsed());
 }
 
