@@ -35,6 +35,8 @@ pub struct Settings {
     pub entries: String,
     /// Access rules in place of those that let everybody read everything.
     pub access: Vec<String>,
+    /// Lines of `slapd.conf` that do not belong to the database.
+    pub global: &'static str,
     /// The provider side of syncrepl (RFC 4533).
     pub provides_sync: bool,
     /// Copies the accounts of this provider every few seconds.
@@ -230,6 +232,7 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     } else {
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
+    let global = settings.global;
     let version_2 = if settings.allows_version_2 { "allow bind_v2" } else { "" };
     format!(
         "modulepath /usr/lib/ldap
@@ -248,6 +251,7 @@ TLSVerifyClient {certificates}
 sasl-secprops none
 sizelimit unlimited
 {version_2}
+{global}
 authz-regexp uid=([^,]*),cn=[^,]*,cn=auth uid=$1,{PEOPLE}
 database mdb
 suffix {SUFFIX}

@@ -50,7 +50,7 @@ impl CheckError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RootDse {
     Read {
-        /// Set if the rootDSE lists the password policy control.
+        /// Set if the rootDSE lists the password policy control, or no control at all.
         password_policy: bool,
         active_directory: bool,
     },
@@ -104,7 +104,9 @@ async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Durat
         let ended = tokio::time::timeout(limit, connection.next_message()).await;
         ended.map_err(|_| ExchangeError::Timeout(limit))??;
         let root = Entry::parse(&first).unwrap_or_default();
-        let lists = |control: &[u8]| root.has_value("supportedControl", control);
+        // Access rules may hide only the attribute.
+        let is_hidden = root.values("supportedControl").is_empty();
+        let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
         RootDse::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
     } else {
         match result::code_of(&first, &peek) {

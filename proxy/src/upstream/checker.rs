@@ -45,7 +45,8 @@ pub async fn check(dialer: Arc<Dialer>, targets: Arc<Targets>, target: Arc<Targe
     if let Ok(read) = checked {
         let (password_policy, active_directory) = match read {
             RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
-            RootDse::Hidden => (false, true),
+            // The safe guesses. Without the control, a user who must change the password would get cached answers.
+            RootDse::Hidden => (true, true),
         };
         target.state.set_supports_password_policy(password_policy);
         target.state.set_may_be_active_directory(active_directory);

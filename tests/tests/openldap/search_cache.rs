@@ -56,6 +56,22 @@ fn sasl_sessions_and_users_who_must_change_their_password_are_not_served() {
 }
 
 #[test]
+fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
+    for global in [
+        "access to dn.base=\"\" by users read",
+        "access to attrs=supportedControl by users read\naccess to * by * read",
+    ] {
+        let Some(slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+        let (group, proxy) = (Group::add(&slapd, "cache-hidden"), caching(&slapd, &rules("")));
+        wait::until_true("a health check", wait::PATIENCE, || slapd.logged(" SRCH attr=supportedControl") > 0);
+        group.until_cached(&mut group.client(&proxy.endpoint()), &slapd);
+        slapd.modify(&group.reader, &[(Change::Replace, "pwdReset", &[b"TRUE"])]);
+        let answers = group.client(&proxy.endpoint()).call(&group.lookup());
+        assert_eq!(answers.last().unwrap().code(), 50, "{global}");
+    }
+}
+
+#[test]
 fn a_failover_keeps_answers_but_not_beyond_their_time() {
     const TTL: Duration = Duration::from_secs(3);
     let (Some(mut first), Some(second)) = (Slapd::start(&Settings::default()), Slapd::shared()) else { return };
