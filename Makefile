@@ -72,6 +72,7 @@ generate: ## refreshes what is made of the BindProxy types: the CRD in both char
 	@cp target/generate/reference.md docs/
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
+# With --workspace the dependencies have the same features as in `make test`, and are not built again.
 e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; ARGS)
 	@rm -f target/ci/$@.phases; mkdir -p target/ci; \
 	down=; \
@@ -80,8 +81,8 @@ e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that
 	$(TIMED) "Debian packages" .ci/packages tests/packages.txt tests/cluster/packages.txt; \
 	$(TIMED) "build tools" tests/cluster/build.sh $${KUBECONFIG:+kubectl helm helm3 definitions}; \
 	$(TIMED) "images" deploy/images.sh; \
-	$(TIMED) "build the plugin" cargo build --locked --package kubectl-bindproxy; \
-	$(TIMED) "build tests" cargo test --locked --package bindproxy-tests --features kubernetes --test charts --test kubernetes --no-run; \
+	$(TIMED) "build the plugin and the tests" \
+	  cargo build --locked --workspace --features kubernetes --bin kubectl-bindproxy --test charts --test kubernetes; \
 	if [ -z "$${KUBECONFIG:-}" ]; then \
 	  tests/cluster/up.sh --is-up || down=$(if $(KEEP),,yes); \
 	  $(TIMED) "cluster up" tests/cluster/up.sh --nodes 2; \
