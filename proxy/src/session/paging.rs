@@ -9,8 +9,12 @@ use crate::codec::paged;
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;
 
+/// Boxed, because most sessions never page.
 #[derive(Debug, Default)]
-pub(super) struct Paging {
+pub(super) struct Paging(Option<Box<Searches>>);
+
+#[derive(Debug, Default)]
+struct Searches {
     /// The message IDs of the pages that are on their way.
     requested: Vec<u32>,
     /// Hashes of the cookies that the client may use. `None` stands for one that the proxy could not read.
@@ -19,11 +23,11 @@ pub(super) struct Paging {
 
 impl Paging {
     pub(super) fn is_open(&self) -> bool {
-        !self.requested.is_empty() || !self.cookies.is_empty()
+        self.0.as_ref().is_some_and(|searches| !searches.requested.is_empty() || !searches.cookies.is_empty())
     }
 
     pub(super) fn awaits(&self, message_id: u32) -> bool {
-        self.requested.contains(&message_id)
+        self.0.as_ref().is_some_and(|searches| searches.requested.contains(&message_id))
     }
 
     /// Returns whether a request begins a search, or continues one of this client. The cookies of 389 DS are 0, 1, 2...,
@@ -33,35 +37,43 @@ impl Paging {
     }
 
     pub(super) fn request(&mut self, request: &[u8], peek: &Peek) {
-        self.requested.push(peek.message_id);
+        self.searches().requested.push(peek.message_id);
         if let Ok(cookie @ [_, ..]) = paged::cookie(request, peek)
             && let Some(place) = self.place_of(cookie)
         {
-            self.cookies.remove(place);
+            self.searches().cookies.remove(place);
         }
     }
 
     /// Records the result of a page.
     pub(super) fn answer(&mut self, result: &[u8], peek: &Peek) {
         self.forget(peek.message_id);
+        let cookies = &mut self.searches().cookies;
         match paged::cookie(result, peek) {
             Ok([]) => {}
-            cookie => self.cookies.push(cookie.ok().map(hash)),
+            cookie => cookies.push(cookie.ok().map(hash)),
         }
-        if self.cookies.len() > MAX_COOKIES {
-            self.cookies.remove(0);
+        if cookies.len() > MAX_COOKIES {
+            cookies.remove(0);
         }
     }
 
     /// Stops waiting for a page.
     pub(super) fn forget(&mut self, message_id: u32) {
-        if let Some(place) = self.requested.iter().position(|&requested| requested == message_id) {
-            self.requested.remove(place);
+        if let Some(searches) = &mut self.0
+            && let Some(place) = searches.requested.iter().position(|&requested| requested == message_id)
+        {
+            searches.requested.remove(place);
         }
     }
 
+    fn searches(&mut self) -> &mut Searches {
+        self.0.get_or_insert_default()
+    }
+
     fn place_of(&self, cookie: &[u8]) -> Option<usize> {
-        [Some(hash(cookie)), None].iter().find_map(|wanted| self.cookies.iter().position(|known| known == wanted))
+        let cookies = &self.0.as_ref()?.cookies;
+        [Some(hash(cookie)), None].iter().find_map(|wanted| cookies.iter().position(|known| known == wanted))
     }
 }
 

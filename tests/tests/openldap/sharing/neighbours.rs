@@ -7,7 +7,7 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::process::Process;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 fn p99(client: &mut Connection, dn: &str) -> Duration {
@@ -87,4 +87,20 @@ fn the_last_connection_of_a_group_is_not_given_away() {
     assert_eq!(refused.frames_to_end().len(), 1, "a notice of disconnection");
     assert_eq!(unusual(&mut crowd::log_in(&proxy.endpoint(), &dn, "right")).code(), 0);
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
+}
+
+#[test]
+fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let dn = slapd.add_user("forgets-pages", "right");
+    let proxy = eager_proxy(&slapd.endpoint(), 1);
+    let mut clients = crowd::sharing(&proxy, &dn, "right", 2);
+    let watch = Stopwatch::start();
+    let (_, forgotten) = crowd::page(&mut clients[0], SUFFIX, b"");
+    // A client of these tests does not wait for an answer as long as the place is taken.
+    std::thread::sleep(Duration::from_secs(26));
+    let (_, cookie) = crowd::page(&mut clients[1], SUFFIX, b"");
+    assert!(watch.elapsed() >= Duration::from_millis(29_900) && !cookie.is_empty(), "{:?}", watch.elapsed());
+    assert_eq!(crowd::page(&mut clients[0], SUFFIX, &forgotten).0.code(), 53);
+    assert_eq!(crowd::page(&mut clients[1], SUFFIX, &cookie).0.code(), 0);
 }
