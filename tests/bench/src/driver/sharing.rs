@@ -15,6 +15,8 @@ use crate::canned::BindAnswer;
 use crate::load::Outcome;
 
 const SHARED: &str = "shared";
+/// Like the prototype from which the targets come.
+const ONE_WORKER: &str = "one worker";
 const EXCLUSIVE: &str = "exclusive";
 const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 const RATE: (&str, Unit) = ("ops/s", Unit::Rate);
@@ -30,13 +32,17 @@ impl Bench {
         let behind = Behind { address: directory.address, tls: false };
         let shared = self.sharing_proxy(SHARED, false, behind, "")?;
         let haproxy = systems::haproxy(&self.yard, false, behind)?;
+        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind)?;
+        let subjects = [&shared, &haproxy, &single].map(|front| Subject { front, behind: Some(&directory) });
         let beside = |other| [&shared, other].map(|front| Subject { front, behind: Some(&directory) });
         for (name, who) in [("one account", "--users=1"), ("anonymous", "--anonymous")] {
             for (conns, depth, most) in [("32", "1", 0.65), ("8", "16", 0.9)] {
                 let work = format!("{name} c{conns} d{depth}");
-                let seen = self.run(&work, &searches(conns, depth, who), &beside(&haproxy))?;
-                self.ratio(&work, CPU, Target::AtMost(most), &seen, [SHARED, "haproxy"], cpu_of(FRONT));
-                self.ratio(&work, RATE, Target::Shown, &seen, [SHARED, "haproxy"], rate);
+                let seen = self.run(&work, &searches(conns, depth, who), &subjects)?;
+                for ours in [SHARED, ONE_WORKER] {
+                    self.ratio(&work, CPU, Target::AtMost(most), &seen, [ours, "haproxy"], cpu_of(FRONT));
+                    self.ratio(&work, RATE, Target::Shown, &seen, [ours, "haproxy"], rate);
+                }
             }
         }
 
@@ -62,10 +68,13 @@ impl Bench {
     fn sharing_at_slapd(&mut self) -> Result<()> {
         const WORK: &str = "one account slapd";
         let slapd = systems::slapd(&self.yard, "ldap")?;
-        let shared = self.sharing_proxy(SHARED, false, Behind { address: slapd.address, tls: false }, "")?;
+        let behind = Behind { address: slapd.address, tls: false };
+        let shared = self.sharing_proxy(SHARED, false, behind, "")?;
+        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind)?;
         let lloadd = self.lloadd(&slapd)?;
         let mut subjects = vec![Subject { front: &slapd, behind: None }];
-        subjects.extend([&shared].into_iter().chain(&lloadd).map(|front| Subject { front, behind: Some(&slapd) }));
+        subjects
+            .extend([&shared, &single].into_iter().chain(&lloadd).map(|front| Subject { front, behind: Some(&slapd) }));
         let seen = self.run(WORK, &searches("32", "1", "--users=1"), &subjects)?;
         let slapd_cpu =
             |outcome: &Outcome| cpu_of(if outcome.watched.contains_key(BEHIND) { BEHIND } else { FRONT })(outcome);
@@ -74,8 +83,10 @@ impl Bench {
             |system| seen.iter().filter_map(|round| round.get(system)).map(|outcome| outcome.errors).sum::<u64>();
         self.figures.push(Figure::single(WORK, "errors", Target::AtMost(0.0), errors(SHARED) as f64, String::new()));
         if lloadd.is_some() {
-            self.ratio(WORK, CPU, Target::AtMost(0.2), &seen, [SHARED, "lloadd"], cpu_of(FRONT));
-            self.ratio(WORK, RATE, Target::AtLeast(1.8), &seen, [SHARED, "lloadd"], rate);
+            for ours in [SHARED, ONE_WORKER] {
+                self.ratio(WORK, CPU, Target::AtMost(0.2), &seen, [ours, "lloadd"], cpu_of(FRONT));
+                self.ratio(WORK, RATE, Target::AtLeast(1.8), &seen, [ours, "lloadd"], rate);
+            }
         } else {
             self.notes.push("lloadd was not compared: set LLOADD to the program (docs/bench.md)".to_owned());
         }

@@ -53,6 +53,22 @@ pub fn bindproxy(yard: &Yard, front: Front, stand_in: bool) -> Result<Running> {
 
 /// The proxy with further sections in its configuration.
 pub fn bindproxy_with(yard: &Yard, name: &'static str, tls: bool, behind: Behind, sections: &str) -> Result<Running> {
+    start_bindproxy(yard, name, tls, behind, sections, &[])
+}
+
+/// The proxy in clear text, with default settings and one thread for all clients.
+pub fn bindproxy_with_one_worker(yard: &Yard, name: &'static str, behind: Behind) -> Result<Running> {
+    start_bindproxy(yard, name, false, behind, "", &["--workers=1"])
+}
+
+fn start_bindproxy(
+    yard: &Yard,
+    name: &'static str,
+    tls: bool,
+    behind: Behind,
+    sections: &str,
+    arguments: &[&str],
+) -> Result<Running> {
     let address = free_address();
     let (listener, server) = if tls {
         (
@@ -80,7 +96,7 @@ pub fn bindproxy_with(yard: &Yard, name: &'static str, tls: bool, behind: Behind
         ),
     )?;
     let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| yard.program("bindproxy"), Into::into);
-    Running::start(yard, name, address, Command::new(program).arg("run").arg("--config").arg(config))
+    Running::start(yard, name, address, Command::new(program).arg("run").arg("--config").arg(config).args(arguments))
 }
 
 /// The proxy as a relay.
