@@ -77,14 +77,13 @@ pub fn assemble_into<'a>(
 /// Appends the start of a message, up to its operation. `rest` is the length of the operation and the controls.
 #[inline]
 pub fn put_message_header(out: &mut Vec<u8>, message_id: u32, rest: usize) {
-    let id = message_id.to_be_bytes();
     // The shortest encoding that stays positive: the top bit of the first octet is the sign.
-    let octets = (u32::BITS - message_id.leading_zeros()) as usize / 8 + 1;
-    let id = &id[id.len().saturating_sub(octets)..];
-    element::put_header(out, element::SEQUENCE, 2 + id.len() + rest);
-    // At most four octets, so the length takes one octet.
-    out.extend_from_slice(&[element::INTEGER, id.len() as u8]);
-    out.extend_from_slice(id);
+    let octets = ((u32::BITS - message_id.leading_zeros()) as usize / 8 + 1).min(4);
+    element::put_header(out, element::SEQUENCE, 2 + octets + rest);
+    // A copy of a fixed length needs no call, and this runs three times for each search on a shared connection.
+    let [a, b, c, d] = (message_id << (8 * (4 - octets))).to_be_bytes();
+    out.extend_from_slice(&[element::INTEGER, octets as u8, a, b, c, d]);
+    out.truncate(out.len() - (4 - octets));
 }
 
 /// Returns the encoded operation and the controls of a message.

@@ -144,11 +144,16 @@ pub fn put_header(out: &mut Vec<u8>, tag: u8, length: usize) {
 /// Appends the shortest length field.
 #[inline]
 pub fn put_length(out: &mut Vec<u8>, length: usize) {
-    let octets = length.to_be_bytes();
-    if length < 0x80 {
-        out.push(octets[octets.len() - 1]);
-        return;
+    match length {
+        ..0x80 => out.push(length as u8),
+        0x80..0x100 => out.extend_from_slice(&[0x81, length as u8]),
+        0x100..0x1_0000 => out.extend_from_slice(&[0x82, (length >> 8) as u8, length as u8]),
+        _ => put_long_length(out, length),
     }
+}
+
+fn put_long_length(out: &mut Vec<u8>, length: usize) {
+    let octets = length.to_be_bytes();
     let skip = octets.iter().take_while(|&&octet| octet == 0).count();
     let significant = &octets[skip..];
     // At most eight octets, so the count fits into seven bits.

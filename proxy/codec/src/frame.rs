@@ -72,8 +72,7 @@ fn peek_usual(window: &[u8; PEEK_MAX_OCTETS]) -> Option<Peek> {
     }
     let op_offset = start + 2 + id_length;
     let total = start + length;
-    let id = &window[start + 2..op_offset];
-    let message_id = id.iter().fold(0_u32, |value, &octet| value << 8 | u32::from(octet));
+    let message_id = u32::from_be_bytes(*window[start + 2..].first_chunk()?) >> (8 * (4 - id_length));
     (op_offset < total).then(|| Peek { total, message_id, op: window[op_offset], op_offset })
 }
 

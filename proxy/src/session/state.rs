@@ -149,8 +149,10 @@ impl Operations {
 
     /// Removes the oldest outstanding operation with this message ID: it has its final answer.
     pub fn finish(&mut self, message_id: u32) -> Option<Outstanding> {
-        let index = self.list.iter().position(|operation| operation.message_id == message_id)?;
-        self.list.remove(index)
+        match self.list.iter().position(|operation| operation.message_id == message_id)? {
+            0 => self.list.pop_front(),
+            index => self.list.remove(index),
+        }
     }
 
     /// Gives up the oldest outstanding operation with this message ID. Returns whether there was one. `by` is the
