@@ -57,16 +57,6 @@ impl Wanted {
         Some(Self { question: terms.question(rule, &asked), rule: rule.into(), active })
     }
 
-    /// Shares answers only with logins from the same period of one TTL. Active Directory fixes the rights of a connection
-    /// at its login, so an old one would supply new logins with what the account may no longer see, for as long as it
-    /// lives. `login` is a time of the cluster.
-    pub fn keep_among_logins_near(&mut self, login: Tick) {
-        if let (Some(active), Some(question)) = (&*self.active, &mut self.question) {
-            let ttl = active.terms.config.rules[self.rule].ttl_seconds.duration();
-            question.key.0 ^= 1 + u128::from(login.0) / ttl.as_millis();
-        }
-    }
-
     /// Looks for the answer. `now` is the time of the cluster.
     #[must_use]
     pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Patience, now: Tick) -> Lookup {
@@ -123,18 +113,23 @@ impl Fetch {
     pub fn finish(mut self, last: &[u8], peek: &Peek, now: Tick) {
         let (config, rule) = (&self.active.terms.config, usize::from(self.question.rule));
         let recording = self.recording.take().filter(|_| self.bytes + peek.total <= config.max_answer_bytes as usize);
-        if let Some((octets, life)) = recording.and_then(|recording| recording.finish(last, peek, &config.rules[rule]))
-        {
-            let (question, began) = (self.question, self.began);
-            let answer = Arc::new(Answer { question, began, expires: began.after(life), octets });
-            if self.cache.store.lock().insert(&answer, now) {
-                self.active.metrics[rule].inserted(Origin::Local);
-                if config.share && answer.octets.len() <= MAX_SHARED_BYTES {
-                    self.cache.surroundings.tell(News::Answered(answer));
-                }
+        let Some((octets, life)) = recording.and_then(|recording| recording.finish(last, peek, &config.rules[rule]))
+        else {
+            return self.wake();
+        };
+        let (question, began) = (self.question, self.began);
+        let answer = Arc::new(Answer { question, began, expires: began.after(life), octets });
+        let (is_kept, waiters) = {
+            let mut store = self.cache.store.lock();
+            (store.insert(&answer, now), self.flight.take().map(|flight| store.land(question.key, flight)))
+        };
+        wake_all(waiters.unwrap_or_default());
+        if is_kept {
+            self.active.metrics[rule].inserted(Origin::Local);
+            if config.share && answer.octets.len() <= MAX_SHARED_BYTES {
+                self.cache.surroundings.tell(News::Answered(answer));
             }
         }
-        self.wake();
     }
 
     fn reserve(&mut self, bytes: usize) -> bool {
@@ -154,10 +149,7 @@ impl Fetch {
     }
 
     fn wake(&mut self) {
-        for waiter in self.end() {
-            // The search may have stopped waiting.
-            let _ = waiter.send(());
-        }
+        wake_all(self.end());
     }
 
     fn end(&mut self) -> Vec<oneshot::Sender<()>> {
@@ -165,6 +157,13 @@ impl Fetch {
             self.cache.recorded_bytes.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
         }
         self.flight.take().map(|flight| self.cache.store.lock().land(self.question.key, flight)).unwrap_or_default()
+    }
+}
+
+fn wake_all(waiters: Vec<oneshot::Sender<()>>) {
+    for waiter in waiters {
+        // The search may have stopped waiting.
+        let _ = waiter.send(());
     }
 }
 

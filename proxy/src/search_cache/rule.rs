@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 
+use crate::clock::Tick;
 use crate::codec::dn::Dn;
 use crate::codec::name::FoldedName;
 use crate::codec::search_request::SearchRequest;
@@ -14,6 +15,10 @@ pub enum Identity<'a> {
     Anonymous,
     /// The name of a successful bind, as the client sent it.
     Bound(&'a [u8]),
+    /// The same with the cluster's time of the bind, for Active Directory, which fixes the rights of a connection then.
+    /// Answers stay among the logins of one TTL period. Otherwise an old login would supply new ones with what the
+    /// account may no longer see, for as long as it lives.
+    BoundAt(&'a [u8], Tick),
     /// Only the directory knows what the client may see. Its searches are counted, but never cached.
     Uncertain,
 }
@@ -49,7 +54,9 @@ impl<'a> Asked<'a> {
         match self.identity {
             Identity::Anonymous => None,
             Identity::Uncertain => Some(&[]),
-            Identity::Bound(name) => Some(self.name.get_or_init(|| FoldedName::new(name)).as_bytes()),
+            Identity::Bound(name) | Identity::BoundAt(name, _) => {
+                Some(self.name.get_or_init(|| FoldedName::new(name)).as_bytes())
+            }
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The answers that are still right, and the searches that are on their way. All times are those of the cluster.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
 
 use super::marks::Marks;
 use super::news::{Answer, Change, Key, Question, Reach, TermsId};
@@ -24,12 +25,13 @@ pub(super) struct Store<Waiter> {
     shelf: Shelf,
     marks: Marks,
     /// At most one for each outstanding search of a session.
-    flights: HashMap<Key, Flight<Waiter>>,
+    flights: HashTable<Flight<Waiter>>,
     last_flight: FlightId,
     removed: Removed,
 }
 
 struct Flight<Waiter> {
+    key: Key,
     id: FlightId,
     began: Tick,
     waiters: Vec<Waiter>,
@@ -54,7 +56,7 @@ impl<Waiter> Store<Waiter> {
             terms: TermsId::default(),
             shelf: Shelf::new(0),
             marks: Marks::new(Tick(0)),
-            flights: HashMap::new(),
+            flights: HashTable::new(),
             last_flight: FlightId(0),
             removed: [[0; _]; _],
         }
@@ -79,13 +81,14 @@ impl<Waiter> Store<Waiter> {
             return Decision::Hit(answer);
         }
         let is_of_use = |began| now.since(began) < LONGEST_WAIT && self.marks.covering(question, began).is_none();
-        match self.flights.entry(question.key) {
+        let key = question.key;
+        match self.flights.entry(key.0 as u64, |flight| flight.key == key, |flight| flight.key.0 as u64) {
             Entry::Occupied(flight) if is_of_use(flight.get().began) => {
                 Decision::Follow(&mut flight.into_mut().waiters)
             }
             entry => {
                 self.last_flight.0 += 1;
-                entry.insert_entry(Flight { id: self.last_flight, began: now, waiters: Vec::new() });
+                entry.insert(Flight { key, id: self.last_flight, began: now, waiters: Vec::new() });
                 Decision::Lead(self.last_flight)
             }
         }
@@ -93,10 +96,8 @@ impl<Waiter> Store<Waiter> {
 
     /// Ends a flight, and returns the searches that wait for it.
     pub(super) fn land(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
-        match self.flights.entry(key) {
-            Entry::Occupied(flight) if flight.get().id == id => flight.remove().waiters,
-            Entry::Occupied(_) | Entry::Vacant(_) => Vec::new(),
-        }
+        let flight = self.flights.find_entry(key.0 as u64, |flight| flight.id == id);
+        flight.map(|flight| flight.remove().0.waiters).unwrap_or_default()
     }
 
     /// Keeps an answer, unless it is outdated or there is one already. Returns whether it did.

@@ -1,6 +1,7 @@
 //! The rules and the hashing key of one configuration. They turn a search into a question, and a write into its reach.
 
 use std::hash::{DefaultHasher, Hasher as _};
+use std::time::Duration;
 
 use zeroize::Zeroizing;
 
@@ -53,24 +54,25 @@ impl Terms {
         if !may_be_kept(asked.request) {
             return None;
         }
-        let is_narrow = self.rules[usize::from(rule)].config.depends_on.is_some();
+        let config = &self.rules[usize::from(rule)].config;
         Some(Question {
             terms: self.id,
-            key: self.key_of(asked.identity, asked.request.octets)?,
+            key: self.key_of(asked.identity, asked.request.octets, config.ttl_seconds.duration())?,
             rule,
-            depends_on_everything: !is_narrow || depends_on_everything(asked.request),
+            depends_on_everything: config.depends_on.is_none() || depends_on_everything(asked.request),
             identity: self.bucket(asked.name().unwrap_or_default()),
             base: self.bucket(asked.base()?.folded().as_bytes()),
         })
     }
 
-    fn key_of(&self, identity: Identity<'_>, request: &[u8]) -> Option<Key> {
-        let (prefix, name) = match identity {
+    fn key_of(&self, identity: Identity<'_>, request: &[u8], ttl: Duration) -> Option<Key> {
+        let (kind, name) = match identity {
             Identity::Uncertain => return None,
-            Identity::Anonymous => (0, &[][..]),
-            Identity::Bound(name) => (u32::try_from(name.len() + 1).ok()?, name),
+            Identity::Anonymous => (0_u32, &[][..]),
+            Identity::Bound(name) => (1, name),
+            Identity::BoundAt(name, login) => (u32::try_from(2 + u128::from(login.0) / ttl.as_millis()).ok()?, name),
         };
-        let parts = [&prefix.to_le_bytes(), name, request];
+        let parts = [&kind.to_le_bytes(), &u32::try_from(name.len()).ok()?.to_le_bytes(), name, request];
         let hash = match [0; INLINE_BYTES].get_mut(..parts.iter().map(|part| part.len()).sum()) {
             Some(input) => {
                 let mut rest = &mut *input;

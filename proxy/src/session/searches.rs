@@ -41,14 +41,10 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let shared = &self.worker.shared;
-        let Some(mut wanted) = Wanted::by(&shared.searches, self.identity(), request, peek) else {
+        let has_cache = self.worker.with_settings(|settings| settings.config.search_cache.is_some());
+        let Some(Some(wanted)) = has_cache.then(|| Wanted::by(&shared.searches, self.identity(), request, peek)) else {
             return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
-        let has_fixed_rights =
-            |attached: &Attachment| !attached.is_anonymous() && attached.target().state.may_be_active_directory();
-        if self.attached.as_ref().is_some_and(has_fixed_rights) {
-            wanted.keep_among_logins_near(self.searches.logged_in);
-        }
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
         let patience = if has_time { Patience::Waits } else { Patience::Exhausted };
         let lookup = if self.may_use_cache(peek.message_id) {
@@ -92,7 +88,14 @@ impl Session {
         match &self.login {
             // After a failed bind or one of LDAPv2, the connection may answer unlike other anonymous ones.
             Login::Anonymous if self.attached.as_ref().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
-            Login::Bound(name) if !self.searches.login_is_unchecked => Identity::Bound(name),
+            Login::Bound(name) if !self.searches.login_is_unchecked => {
+                let fixes_rights = |attached: &Attachment| attached.target().state.may_be_active_directory();
+                if self.attached.as_ref().is_none_or(fixes_rights) {
+                    Identity::BoundAt(name, self.searches.logged_in)
+                } else {
+                    Identity::Bound(name)
+                }
+            }
             Login::Anonymous
             | Login::Bound(_)
             | Login::Restricted(_)
