@@ -1,5 +1,6 @@
 //! The `bindproxy` program: parses the command line and runs the command.
 
+use std::alloc::System;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
@@ -13,6 +14,11 @@ use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
 use bindproxy::server::run::{self, RunError};
 use clap::Parser as _;
+use zeroizing_alloc::ZeroAlloc;
+
+/// Wipes memory when it is freed. Passwords and their hashes pass through many buffers, also those of the TLS library.
+#[global_allocator]
+static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
 fn main() -> ExitCode {
     let cli = match Cli::try_parse() {

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use rustix::net::RecvFlags;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -144,8 +144,26 @@ macro_rules! delegate {
 }
 
 impl AsyncRead for Transport {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        delegate!(self, stream => stream.poll_read(cx, buffer))
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let this = self.as_mut();
+        let read = ready!(delegate!(this, stream => stream.poll_read(cx, buffer)));
+        match &mut *self {
+            Self::ServerTls(stream) => drop(stream.get_mut().1.read_tls(&mut Wiper)),
+            Self::ClientTls(stream) => drop(stream.get_mut().1.read_tls(&mut Wiper)),
+            Self::Tcp(_) | Self::Unix(_) | Self::Taken => {}
+        }
+        Poll::Ready(read)
+    }
+}
+
+/// rustls decrypts in its receive buffer, where a password would stay as long as the connection is idle. The only access
+/// to the free part of that buffer is to be asked to fill it.
+struct Wiper;
+
+impl io::Read for Wiper {
+    fn read(&mut self, free: &mut [u8]) -> io::Result<usize> {
+        free.fill(0);
+        Err(io::ErrorKind::WouldBlock.into())
     }
 }
 

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use zeroize::Zeroize as _;
-
 use super::news::Answer;
 use crate::codec::attribute::may_be_secret;
 use crate::codec::frame::Peek;
@@ -32,7 +30,6 @@ impl Recording {
         if self.unfinished.replace(*peek).is_some() {
             return Err(Unfit);
         }
-        // Growing in the middle of an entry could leave a copy of a secret behind.
         self.octets.reserve(peek.total + RESULT_BYTES);
         self.add_rest(start)
     }
@@ -60,15 +57,7 @@ impl Recording {
         }
         let life = if self.octets.is_empty() { rule.effective_negative_ttl() } else { rule.ttl_seconds };
         self.octets.extend_from_slice(last);
-        Some((std::mem::take(&mut self.octets).into(), life.duration()))
-    }
-}
-
-impl Drop for Recording {
-    fn drop(&mut self) {
-        if let Some(unchecked) = self.octets.get_mut(self.checked..) {
-            unchecked.zeroize();
-        }
+        Some((self.octets.into(), life.duration()))
     }
 }
 

@@ -222,7 +222,7 @@ impl Session {
         let answer = build::fault_response(request.message_id, request.op, code, text);
         self.answer_between_messages(&answer.unwrap_or_default());
         self.worker.shared.metrics.request(Operation::from_tag(request.op), RequestResult::Error);
-        self.client.unread.drain(..request.total.min(self.client.unread.len()));
+        self.client.unread = self.client.unread.get(request.total..).unwrap_or_default().to_vec();
     }
 }
 

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, ready};
 
 use tokio::task::yield_now;
-use zeroize::{Zeroize as _, Zeroizing};
+use zeroize::Zeroize as _;
 
 use super::requests::Taken;
 use super::responses::PassedOn;
@@ -183,8 +183,7 @@ impl Session {
             }
             Poll::Ready(self.send_both(cx, taken, to_client, to_upstream).map(|()| received))
         } else {
-            // The request may be a bind, and growing a vector would leave a copy of its password behind.
-            let begun = Zeroizing::new(std::mem::take(&mut self.client.unread));
+            let begun = std::mem::take(&mut self.client.unread);
             let unread = [&begun[..], &read[..received]].concat();
             read[..received].fill(0);
             Poll::Ready(self.take_and_send(cx, unread, to_client, to_upstream).map(|()| received))
@@ -298,7 +297,7 @@ impl Session {
 #[cfg(test)]
 mod tests {
     use std::future::poll_fn;
-    use std::io::{ErrorKind, Read as _, Write as _};
+    use std::io::{ErrorKind, Write as _};
     use std::os::unix::net::UnixStream;
     use std::sync::Arc;
 
@@ -351,7 +350,9 @@ mod tests {
                 most_at_once = most_at_once.max(total - answered);
                 answered = total;
                 let mut answers = [0; READ_BYTES];
-                while bindproxy_testkit::socket::read(&mut client, &mut answers).map_err(|error| error.kind()) != Err(ErrorKind::WouldBlock) {}
+                while bindproxy_testkit::socket::read(&mut client, &mut answers).map_err(|error| error.kind())
+                    != Err(ErrorKind::WouldBlock)
+                {}
                 if answered as usize == sent { Poll::Ready(()) } else { Poll::Pending }
             })
             .await;

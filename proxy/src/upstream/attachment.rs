@@ -208,8 +208,7 @@ impl Attachment {
                 "the directory closed the connection",
             )));
         }
-        held.copy_from_slice(self.held());
-        self.held().clear();
+        held.copy_from_slice(&std::mem::take(self.held()));
         Poll::Ready(Ok(held.len() + received))
     }
 

@@ -11,6 +11,7 @@ use super::attachment::Attachment;
 use super::holds::{HeldByClients, Keeper};
 use super::own::OwnConnection;
 use super::pool::{CheckoutError, Need, Pool};
+use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::member::Member;
 use super::shared::port::Port;
@@ -93,8 +94,8 @@ impl Groups {
             return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous).await?, Some(member)));
         }
         Ok(match self.anonymous.anonymous_line().await? {
-            Ok(line) => Attachment::Shared(Port::open(member, line)),
-            Err(connection) => Attachment::Own(OwnConnection::new(connection), Some(member)),
+            Found::Line(line) => Attachment::Shared(Port::open(member, line)),
+            Found::Fallback(own) => Attachment::Own(own, Some(member)),
         })
     }
 
@@ -106,6 +107,7 @@ impl Groups {
     /// Follows changes of the configuration and of the servers. Called every second, and after a reload.
     pub fn sweep(&self) {
         self.resources.limits.set(Limits::of(&self.resources.pool.targets(), self.workers));
+        self.resources.wipe();
         self.anonymous.sweep();
         self.logged_in.borrow_mut().retain(|_, group| group.upgrade().inspect(|group| group.sweep()).is_some());
     }

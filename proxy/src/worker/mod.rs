@@ -164,6 +164,15 @@ pub struct Scratch {
     pub to_upstream: Vec<u8>,
 }
 
+impl Scratch {
+    /// Removes what has passed from memory. Answers may hold password hashes, and writes new passwords.
+    fn wipe(&mut self) {
+        let Self { read, to_client, to_upstream } = self;
+        read.fill(0);
+        (*to_client, *to_upstream) = Default::default();
+    }
+}
+
 impl Worker {
     #[must_use]
     pub fn new(id: usize, shared: Arc<Shared>, settings: Arc<Settings>, load: Arc<AtomicU32>) -> Rc<Self> {
@@ -260,6 +269,7 @@ impl Worker {
     fn sweep(&self) {
         let now = self.now();
         self.heartbeat.beat(now);
+        self.scratch.borrow_mut().wipe();
         self.pool.sweep();
         self.groups.sweep();
         self.sessions.sweep(now, &self.with_settings(|settings| settings.time_limits(self.is_draining())));

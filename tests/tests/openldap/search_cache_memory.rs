@@ -3,13 +3,15 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::process::Command;
+use std::time::Duration;
 
+use bindproxy_tests::crowd::log_in;
 use bindproxy_tests::group::{GROUPS, Group};
-use bindproxy_tests::process;
-use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::{process, wait};
 
 use crate::search_cache::{EVERYTHING, caching};
 
@@ -49,28 +51,44 @@ fn heap_bytes(proxy: &Proxy) -> u64 {
     status.split_once("RssAnon:").unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap() * 1024
 }
 
-/// As without the cache, the last answers stay in the buffers of the connections until others follow.
+/// Nothing follows the hashes that could overwrite them, and all connections stay open.
 #[test]
-fn no_password_hash_stays_in_memory() {
+fn no_password_and_no_hash_stays_in_memory() {
     const HASH: &str = "{SSHA}a-hash-that-must-not-stay";
-    const NOTE: &str = "a-note-that-stays-in-the-cache-.";
+    const PASSWORD: &str = "a-password-that-must-not-stay";
+    const NOTE: &str = "a-note-that-stays-in-the-cache";
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
-    let proxy = caching(&slapd, EVERYTHING);
     let add = |number| slapd.add_user_with(&format!("hashed-{number}"), HASH, &[("description", NOTE)]);
-    let users: Vec<String> = (10..60).map(add).collect();
-    let mut client = proxy.endpoint().connect();
-    assert_eq!(client.bind(ADMIN, ADMIN_PASSWORD), 0);
-    for (attribute, value, searches) in [("userPassword", HASH, 100), ("description", NOTE, 50)] {
-        for user in users.iter().chain(&users) {
-            assert_eq!(client.values(user, attribute), [value.as_bytes()]);
+    let users: Vec<String> = (0..20).map(add).collect();
+    let person = slapd.add_user("person", PASSWORD);
+    for (tls, shares) in [(false, false), (false, true), (true, false), (true, true)] {
+        let proxy = Configuration::in_front_of(&if tls { slapd.ldaps() } else { slapd.endpoint() })
+            .section("searchCache", EVERYTHING)
+            .section("upstreamPolicy", "sharing: {connections: 1, afterMilliseconds: 0}")
+            .argument("--workers=1")
+            .start();
+        let endpoint = if tls { proxy.ldaps() } else { proxy.endpoint() };
+        let mut client = log_in(&endpoint, ADMIN, ADMIN_PASSWORD);
+        let _other = shares.then(|| log_in(&endpoint, ADMIN, ADMIN_PASSWORD));
+        proxy.wait_for_metric("bindproxy_shared_sessions", &[], if shares { 2.0 } else { 0.0 });
+        let _idle = log_in(&endpoint, &person, PASSWORD);
+        let before = slapd.logged(" SRCH attr=userPassword");
+        for (attribute, value) in [("description", NOTE), ("userPassword", HASH)] {
+            for user in users.iter().chain(&users) {
+                assert_eq!(client.values(user, attribute), [value.as_bytes()]);
+            }
         }
-        assert_eq!(slapd.logged(&format!(" SRCH attr={attribute}")), searches);
+        assert_eq!(slapd.logged(" SRCH attr=userPassword") - before, 2 * users.len());
+        let scratch = Scratch::new("core");
+        wait::until_true(&format!("wiped buffers; TLS: {tls}, shared: {shares}"), Duration::from_secs(5), || {
+            let core = scratch.write("core", writable_memory(&proxy));
+            let found = |text| process::outcome(Command::new("grep").args(["-aoF", text]).arg(&core)).1.lines().count();
+            let [notes, hashes, passwords] = [NOTE, HASH, PASSWORD].map(found);
+            println!("{hashes} hashes, {passwords} passwords");
+            assert!(notes >= users.len(), "the search finds what is there");
+            hashes + passwords == 0
+        });
     }
-    let scratch = Scratch::new("core");
-    let core = scratch.write("core", writable_memory(&proxy));
-    let found = |text: &str| process::outcome(Command::new("grep").args(["-aoF", text]).arg(&core)).1.lines().count();
-    assert!(found(NOTE) >= 50, "the search finds what is there");
-    assert_eq!(found(HASH), 0);
 }
 
 /// Returns what a core dump would hold.

@@ -1,5 +1,4 @@
-//! One shared connection. It writes the requests of all sessions together, once in each turn of the event loop, and never
-//! waits for a client.
+//! One shared connection. It writes the requests of all sessions together, and never waits for a client.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -22,6 +21,8 @@ use crate::upstream::target::Target;
 
 /// After this many octets of answers, the sessions get their turn.
 pub const TURN_BYTES: usize = 64 * 1024;
+/// A write is put off for at most this many turns of the event loop.
+const GATHERING_TURNS: u8 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -63,6 +64,8 @@ struct Open {
     max_in_flight: usize,
     /// Requests for the next write.
     requests: Vec<u8>,
+    /// The number of turns for which the next write was put off, and the length of `requests` at the last of them.
+    gathered: (u8, usize),
     /// The sessions whose requests wait for room, in the order of their turns.
     queue: VecDeque<Rc<Seat>>,
     /// `None` if something was written since the last sweep.
@@ -86,6 +89,7 @@ impl Line {
                 multiplexer: Multiplexer::default(),
                 max_in_flight,
                 requests: Vec::new(),
+                gathered: (0, 0),
                 queue: VecDeque::new(),
                 idle_since: None,
                 task: None,
@@ -99,6 +103,11 @@ impl Line {
 
     pub fn is_serving(&self) -> bool {
         self.role.get() == Role::Serving
+    }
+
+    /// Returns whether the server is up and should get requests.
+    pub fn has_good_server(&self) -> bool {
+        self.is_wanted.get() && self.target.state.is_up()
     }
 
     /// Returns whether the line leads to this server. A reload may replace the target of a server, but not its state.
@@ -179,6 +188,8 @@ impl Line {
     pub fn sweep(&self, now: Tick, max_in_flight: usize, max_idle: Duration) {
         self.if_open(|open| {
             open.max_in_flight = max_in_flight;
+            // Requests that were sent may hold new passwords, and memory is wiped when it is freed.
+            open.requests.shrink_to_fit();
             // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
             let idle = now.since(*open.idle_since.get_or_insert(now)) + Duration::from_secs(2);
             if idle >= self.target.state.keep_idle(max_idle) && open.multiplexer.outstanding() == 0 {
@@ -212,6 +223,11 @@ impl Line {
                 break;
             }
         }
+        if open.gathers_more() {
+            // A task that yields is polled again after the sessions whose sockets have become readable.
+            let _ = pin!(tokio::task::yield_now()).poll(cx);
+            return Poll::Pending;
+        }
         open.write(cx)?;
         self.load.set(open.load());
         open.task.get_or_insert_with(|| cx.waker().clone());
@@ -226,6 +242,17 @@ impl Open {
 
     fn load(&self) -> usize {
         self.multiplexer.outstanding() + self.queue.len()
+    }
+
+    /// Returns whether to put off the write for a turn, because the last one brought requests. Several requests in one
+    /// write cost hardly more than one. The event loop does not sleep in such a turn.
+    fn gathers_more(&mut self) -> bool {
+        let (turns, octets) = std::mem::take(&mut self.gathered);
+        let gathers = turns < GATHERING_TURNS && self.requests.len() > octets && self.has_room();
+        if gathers {
+            self.gathered = (turns + 1, self.requests.len());
+        }
+        gathers
     }
 
     fn wake(&mut self) {
@@ -275,7 +302,6 @@ impl Open {
             self.outbox.send(cx, &mut self.connection.transport, &self.requests)?;
             self.idle_since = None;
             self.requests.clear();
-            self.requests.shrink_to(TURN_BYTES / 4);
         }
         Ok(())
     }

@@ -9,6 +9,10 @@ use std::task::{Context, Poll, Waker};
 use crate::codec::multiplex::{Piece, WHOLE_ANSWER_BYTES};
 use crate::upstream::target::Target;
 
+/// Room for an entry and its result.
+const USUAL_BYTES: usize = 1024;
+const SPARE_BUFFERS: usize = 32;
+
 /// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Serial(pub u64);
@@ -46,6 +50,8 @@ pub struct Backlog {
     octets: Cell<usize>,
     /// The seats that may have more than [`WHOLE_ANSWER_BYTES`].
     long: RefCell<Vec<Weak<Seat>>>,
+    /// Empty buffers for the next answers.
+    spare: RefCell<Vec<Vec<u8>>>,
 }
 
 impl PartialEq for Seat {
@@ -96,8 +102,7 @@ impl Seat {
         let mut answers = self.answers.borrow_mut();
         let before = answers.len();
         if before == 0 {
-            // Room for an entry and its result.
-            answers.reserve(1024);
+            *answers = self.backlog.spare.borrow_mut().pop().unwrap_or_else(|| Vec::with_capacity(USUAL_BYTES));
             self.wake();
         }
         piece.append_to(&mut answers);
@@ -124,7 +129,8 @@ impl Seat {
         self.read.set(end);
         if end * 2 >= answers.len() {
             // A new vector, so that an idle session owns no buffer.
-            *answers = answers[self.read.take()..].to_vec();
+            let rest = answers[self.read.take()..].to_vec();
+            self.backlog.keep_spare(std::mem::replace(&mut answers, rest));
         }
         Poll::Ready(Ok(taken))
     }
@@ -153,6 +159,18 @@ impl Drop for Seat {
 }
 
 impl Backlog {
+    fn keep_spare(&self, mut buffer: Vec<u8>) {
+        let mut spare = self.spare.borrow_mut();
+        if spare.len() < SPARE_BUFFERS && buffer.capacity() <= WHOLE_ANSWER_BYTES {
+            buffer.clear();
+            spare.push(buffer);
+        }
+    }
+
+    pub fn free_spare_buffers(&self) {
+        self.spare.take();
+    }
+
     /// Cuts off the slowest clients until none has more than `limit` unread octets, and all together have at most twice
     /// as many. Returns their number.
     pub fn enforce(&self, limit: usize) -> u64 {

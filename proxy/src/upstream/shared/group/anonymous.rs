@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::{Group, Kind};
-use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::own::OwnConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::line::Line;
 
@@ -21,6 +21,12 @@ pub struct Opening {
     is_growing: Cell<bool>,
 }
 
+pub enum Found {
+    Line(Rc<Line>),
+    /// A connection to a server that only helps out. It serves one session.
+    Fallback(Box<OwnConnection>),
+}
+
 impl Group {
     pub fn most_anonymous_lines(&self) -> usize {
         let targets = self.resources.pool.targets();
@@ -28,10 +34,9 @@ impl Group {
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
     }
 
-    /// Returns a line, and opens one if there is none. The inner error is a connection to a server that only helps out:
-    /// it serves one session.
-    pub async fn anonymous_line(self: &Rc<Self>) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
-        let is_good = |line: &&Rc<Line>| line.is_serving() && line.is_wanted.get() && line.target.state.is_up();
+    /// Returns a line, and opens one if there is none.
+    pub async fn anonymous_line(self: &Rc<Self>) -> Result<Found, CheckoutError> {
+        let is_good = |line: &&Rc<Line>| line.is_serving() && line.has_good_server();
         let good = || self.lines.borrow().iter().find(is_good).cloned();
         let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
         if good().is_none()
@@ -42,17 +47,21 @@ impl Group {
             return Err(error.clone());
         }
         if let Some(line) = good() {
-            return Ok(Ok(line));
+            return Ok(Found::Line(line));
         }
         let (failed, waiting) = watch::channel(None);
         self.opening.first.replace(Some(waiting));
         self.open().await.inspect_err(|error| drop(failed.send_replace(Some(error.clone()))))
     }
 
-    async fn open(self: &Rc<Self>) -> Result<Result<Rc<Line>, UpstreamConnection>, CheckoutError> {
+    async fn open(self: &Rc<Self>) -> Result<Found, CheckoutError> {
         let connection = self.resources.pool.find(Need::Anonymous).await?;
         let is_wanted = self.wants(&connection.target);
-        Ok(if is_wanted { Ok(self.add_line(self.resources.next_serial(), connection)) } else { Err(connection) })
+        Ok(if is_wanted {
+            Found::Line(self.add_line(self.resources.next_serial(), connection))
+        } else {
+            Found::Fallback(OwnConnection::new(connection))
+        })
     }
 
     /// Opens a further connection in the background if even the best line has requests in flight.
@@ -64,7 +73,7 @@ impl Group {
         let may_grow = self.lines.borrow().len() < most && best.target.state.holds.has_room();
         let group = self.clone();
         tokio::task::spawn_local(async move {
-            if !(may_grow && matches!(group.open().await, Ok(Ok(_)))) {
+            if !(may_grow && matches!(group.open().await, Ok(Found::Line(_)))) {
                 tokio::time::sleep(RETRY).await;
             }
             group.opening.is_growing.set(false);

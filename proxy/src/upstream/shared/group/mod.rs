@@ -3,7 +3,7 @@
 //! Invariant: a logged-in session uses only connections that were bound no earlier than itself. Active Directory fixes
 //! the rights of a connection at its bind, so an older one could have rights that the account has lost.
 
-mod anonymous;
+pub mod anonymous;
 mod claim;
 pub mod paging;
 
@@ -63,6 +63,12 @@ impl Resources {
     pub fn new(pool: Rc<Pool>, limits: Limits) -> Rc<Self> {
         let buffer = RefCell::new(vec![0; TURN_BYTES].into_boxed_slice());
         Rc::new(Self { pool, limits: Cell::new(limits), last_serial: Cell::new(0), backlog: Rc::default(), buffer })
+    }
+
+    /// Removes the answers that have passed from memory.
+    pub fn wipe(&self) {
+        self.buffer.borrow_mut().fill(0);
+        self.backlog.free_spare_buffers();
     }
 
     pub fn next_serial(&self) -> Serial {
@@ -158,7 +164,7 @@ impl Group {
     ///
     /// A logged-in session stays with its server as long as it can, because a replica may not have its writes yet.
     fn rank(&self, line: &Line, seat: &Seat) -> Option<(bool, bool)> {
-        let is_good = line.is_wanted.get() && line.target.state.is_up();
+        let is_good = line.has_good_server();
         match self.kind {
             _ if !line.is_serving() => None,
             Kind::Anonymous => is_good.then_some((false, false)),
