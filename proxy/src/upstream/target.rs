@@ -95,7 +95,7 @@ pub struct TargetState {
     pub(super) waiting: AtomicU32,
     health: Mutex<Health>,
     up: AtomicBool,
-    /// Set if the rootDSE lists the password policy control, and until it was read. A server that does not know the
+    /// Set if the rootDSE lists the password policy control, or while that is unknown. A server that does not know the
     /// control ignores it, but a bind without it may hide that the account is locked or its password expired.
     password_policy: AtomicBool,
     /// Set while the rootDSE may be that of Active Directory or Samba, and until it was read.
@@ -153,7 +153,7 @@ impl TargetState {
         self.up.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the rootDSE lists the password policy control; `true` until it was read.
+    /// Returns whether the rootDSE lists the password policy control; `true` while its controls are unknown.
     #[must_use]
     pub fn supports_password_policy(&self) -> bool {
         self.password_policy.load(Ordering::Relaxed)
