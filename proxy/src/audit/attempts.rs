@@ -70,8 +70,8 @@ impl Attempts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bind::offenders::{Device, Failed, Passwords, merge};
-    use crate::bind::{HashKey, Keys, Offenders};
+    use crate::bind::offenders::{Device, Failed, merge};
+    use crate::bind::{HashKey, Keys, Offenders, Passwords};
 
     const MINUTE: Duration = Duration::from_secs(60);
 

@@ -20,6 +20,7 @@ pub mod lockouts;
 mod memo;
 mod memory;
 pub(crate) mod offenders;
+mod passwords;
 pub(crate) mod rules;
 mod shard;
 mod slab;
@@ -39,7 +40,8 @@ pub use key::{
 };
 pub use life::{Past, Servers};
 pub use memo::NameMemo;
-pub use offenders::{Device, Failed, Offender, Offenders, Passwords};
+pub use offenders::{Device, Failed, Offender, Offenders};
+pub use passwords::Passwords;
 pub use rules::{Class, VerdictRules};
 pub use source::Source;
 pub use tree::Tree;

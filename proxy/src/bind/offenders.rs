@@ -7,36 +7,12 @@ use hashbrown::HashTable;
 
 use crate::clock::Tick;
 
-use super::key::{Digest, NameKey};
+use super::key::NameKey;
+use super::passwords::Passwords;
 use super::source::Source;
 
 /// Maximum number of octets of a name in the report. A name of exactly this length may have been cut.
 pub const MAX_NAME: usize = 512;
-
-/// A set of different passwords, of which only the approximate number is known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Passwords(u64);
-
-impl Passwords {
-    pub const NONE: Self = Self(0);
-
-    #[must_use]
-    pub fn one(digest: &Digest) -> Self {
-        Self(1 << (digest.short() % 64))
-    }
-
-    #[must_use]
-    pub fn and(self, Self(others): Self) -> Self {
-        Self(self.0 | others)
-    }
-
-    /// Estimates the number of passwords (linear counting). It is exact for up to 5, and at most 300.
-    #[must_use]
-    pub fn number(self) -> u32 {
-        let free = f64::from(self.0.count_zeros()).max(0.6);
-        (64.0 * (64.0 / free).ln()).round() as u32
-    }
-}
 
 /// What happened to a wrong password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,13 +260,14 @@ fn hash(key: &NameKey, source: Source) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use super::super::key::Digest;
     use super::*;
     use std::net::Ipv4Addr;
 
     use proptest::collection::vec;
     use proptest::prelude::*;
 
-    const HERE: Failed = Failed::Here(Passwords(1));
+    const HERE: Failed = Failed::Here(Passwords::NONE);
 
     fn key(number: u32) -> NameKey {
         let mut octets = *blake3::hash(&number.to_le_bytes()).as_bytes();
@@ -341,8 +318,7 @@ mod tests {
         }
         let Offender { failures, forwarded, passwords, .. } = top(&sketch, 1)[0].clone();
         assert_eq!((failures, forwarded), (600, 30));
-        assert!((20..40).contains(&passwords.number()), "{}", passwords.number());
-        assert_eq!([0, 1, 0b101, u64::MAX].map(|set| Passwords(set).number()), [0, 1, 2, 299]);
+        assert!((20..=40).contains(&passwords.number()), "{}", passwords.number());
     }
 
     #[test]

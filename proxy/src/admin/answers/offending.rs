@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::api::{Offender, Offenders};
-use crate::bind::offenders::{MAX_NAME, Passwords, Ranking};
-use crate::bind::{NameKey, ShortHash};
+use crate::bind::offenders::{MAX_NAME, Ranking};
+use crate::bind::{NameKey, Passwords, ShortHash};
 use crate::clock::Tick;
 use crate::logging::Escaped;
 
@@ -40,7 +40,8 @@ struct Pair {
     suppressed: u64,
     #[serde(default)]
     forwarded: u64,
-    #[serde(default)]
+    /// Earlier versions send `passwords`, in another form.
+    #[serde(default, rename = "passwordBits")]
     passwords: Passwords,
     overcount: u64,
     first_seen_milliseconds_ago: u64,
