@@ -13,24 +13,19 @@ use crate::stage::{plan, slapd};
 #[test]
 fn reaches_the_directory_once() {
     let lab = Lab::start(&plan(5));
-    let dn = slapd().add_user("storm-lease", "right");
-    let answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49);
-    println!("480 binds over three pods: the slowest took {:?}", answers.slowest);
-    assert_eq!(
-        slapd().failures(&dn),
-        1,
-        "slapd's own counter after 480 binds over three pods; leases: {}",
-        lab.leases()
-    );
-    assert_eq!(slapd().binds(&dn), 1);
-    let asked = |result| {
-        lab.pods().iter().map(|pod| pod.metric("bindproxy_cluster_leases_total", &[("result", result)])).sum::<f64>()
+    let asked = || -> f64 {
+        let results = lab.pods().iter().flat_map(|pod| ["granted", "verdict"].map(|result| (pod, result)));
+        results.map(|(pod, result)| pod.metric("bindproxy_cluster_leases_total", &[("result", result)])).sum()
     };
-    assert!(
-        asked("granted") + asked("verdict") >= 2.0,
-        "at least two of three pods ask the owner; leases: {}",
-        lab.leases()
-    );
+    // A pod that is scheduled late has the entry before its first bind, and such a storm does not test the lease.
+    let contended = (1..=5).find_map(|storms| {
+        let (dn, before) = (slapd().add_user(&format!("storm-lease-{storms}"), "right"), asked());
+        let answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49);
+        println!("480 binds over three pods: the slowest took {:?}", answers.slowest);
+        assert_eq!((slapd().failures(&dn), slapd().binds(&dn)), (1, 1), "leases: {}", lab.leases());
+        (asked() - before >= 2.0).then_some((dn, f64::from(storms)))
+    });
+    let (dn, storms) = contended.unwrap_or_else(|| panic!("two pods never asked the owner; leases: {}", lab.leases()));
     let _answers = storm(&lab.some(&[3, 4]), &dn, "stale").expect(49);
     assert_eq!(slapd().failures(&dn), 1, "and after 320 over the other two");
     assert_eq!(slapd().binds(&dn), 1);
@@ -43,7 +38,7 @@ fn reaches_the_directory_once() {
     });
     assert_eq!(slapd().binds(&dn), 6, "one failure and five logins");
     let leases: f64 = lab.pods().iter().map(|pod| pod.metric("bindproxy_lockout_attempts_prevented_total", &[])).sum();
-    assert_eq!(leases, 480.0 + 320.0 + 800.0 - 1.0, "attempts prevented, over all pods");
+    assert_eq!(leases, storms * 479.0 + 320.0 + 800.0, "attempts prevented, over all pods");
 }
 
 /// Its owner changed the password at the directory, and every pod remembers the old one as right: with leases the old one
