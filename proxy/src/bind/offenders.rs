@@ -318,7 +318,7 @@ mod tests {
         }
         let Offender { failures, forwarded, passwords, .. } = top(&sketch, 1)[0].clone();
         assert_eq!((failures, forwarded), (600, 30));
-        assert!((20..=40).contains(&passwords.number()), "{}", passwords.number());
+        assert!((20..40).contains(&passwords.number()), "{}", passwords.number());
     }
 
     #[test]
