@@ -6,10 +6,8 @@ use maud::{Markup, html};
 
 use super::forms::{link_to, query};
 use crate::admin::api::{Offender, Offenders};
+use crate::admin::finding::FEW_PASSWORDS;
 use crate::admin::page::words::{ago, counted, length, number};
-
-/// One person's devices may have two old passwords. More than this are guesses.
-const FEW_PASSWORDS: u32 = 2;
 
 /// Returns the name of the place that the device's binds come from, or its address.
 pub(super) fn place(device: &Offender) -> &str {
