@@ -29,6 +29,7 @@ pub mod pod_targets;
 pub mod process;
 pub mod prometheus;
 pub mod proxy;
+pub mod releases;
 pub mod samba;
 pub mod simulation;
 pub mod slapd;

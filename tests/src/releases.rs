@@ -1,0 +1,98 @@
+//! The earlier releases, which `tests/releases` lists.
+//!
+//! Their files come from the history of git, so a test cannot be made to pass by refreshing them.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const LIST: &str = include_str!("../releases");
+
+/// A released commit that the history of git has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Release {
+    commit: &'static str,
+}
+
+/// Returns all releases, oldest first.
+///
+/// Without their history, as in a source archive, it says that the test is skipped and returns none. It panics instead if
+/// `CI` is set.
+pub fn all() -> Vec<Release> {
+    let lines = LIST.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let listed: Vec<Release> = lines.map(|commit| Release { commit }).collect();
+    let Some(missing) = listed.iter().find(|release| !release.is_in_history()) else { return listed };
+    let why =
+        format!("the history of git does not have the release {missing}: use a full clone (git fetch --unshallow)");
+    assert!(std::env::var_os("CI").is_none_or(|value| value.is_empty()), "{why}");
+    // The test runner hides what `eprintln!` writes in a test that passes.
+    let notice = format!("{}: skipped, because {why}\n", std::thread::current().name().unwrap_or("a test"));
+    std::io::Write::write_all(&mut std::io::stderr(), notice.as_bytes()).expect("write to standard error");
+    Vec::new()
+}
+
+/// Returns the newest release, or `None` if the test is skipped (see [`all`]).
+pub fn previous() -> Option<Release> {
+    all().pop()
+}
+
+/// Returns the release whose commit begins with `commit` and all later ones, or none if the test is skipped (see [`all`]).
+pub fn since(commit: &str) -> Vec<Release> {
+    assert!(LIST.lines().any(|line| line.starts_with(commit)), "{commit} is not in tests/releases");
+    all().into_iter().skip_while(|release| !release.commit.starts_with(commit)).collect()
+}
+
+impl Release {
+    pub fn commit(self) -> &'static str {
+        self.commit
+    }
+
+    /// Returns the text of the file at `path`, relative to the root of the repository.
+    pub fn file(self, path: &str) -> String {
+        String::from_utf8(self.bytes(path)).unwrap_or_else(|_| panic!("{path} of {self} is not text"))
+    }
+
+    pub fn bytes(self, path: &str) -> Vec<u8> {
+        output(git().args(["show", &format!("{}:{path}", self.commit)]))
+    }
+
+    /// Returns the paths of all files in and below `folder`, sorted and relative to the root of the repository.
+    pub fn files_in(self, folder: &str) -> Vec<String> {
+        let listing = output(git().args(["ls-tree", "-r", "-z", "--name-only", self.commit, "--", folder]));
+        String::from_utf8_lossy(&listing).split_terminator('\0').map(str::to_owned).collect()
+    }
+
+    /// Returns the path of the release's proxy, a static program. The first call on a machine builds it, which takes minutes.
+    pub fn binary(self) -> PathBuf {
+        let path = output(Command::new(repository().join("tests/build-release.sh")).arg(self.commit));
+        PathBuf::from(String::from_utf8_lossy(&path).trim_end())
+    }
+
+    fn is_in_history(self) -> bool {
+        let asked = git().args(["cat-file", "-e", &format!("{}^{{commit}}", self.commit)]).output();
+        asked.is_ok_and(|answer| answer.status.success())
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:.7}", self.commit)
+    }
+}
+
+/// Returns the root of the working tree.
+pub fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ is in the repository")
+}
+
+fn git() -> Command {
+    let mut command = Command::new("git");
+    command.arg("-C").arg(repository());
+    command
+}
+
+fn output(command: &mut Command) -> Vec<u8> {
+    let output = command.output().unwrap_or_else(|error| panic!("run {command:?}: {error}"));
+    assert!(output.status.success(), "{command:?}: {}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
+    output.stdout
+}
