@@ -263,7 +263,11 @@ impl Connection {
             }
             Behaviour::Delay(delay) => {
                 let octets = self.evaluate(frame, peek).messages.concat();
-                self.reply_later(id, octets, delay);
+                self.reply_later(id, octets, tokio::time::sleep(delay));
+            }
+            Behaviour::Hold(hold) => {
+                let octets = self.evaluate(frame, peek).messages.concat();
+                self.reply_later(id, octets, hold.enter());
             }
             Behaviour::Trickle(pace) => {
                 let answer = self.evaluate(frame, peek);
@@ -290,7 +294,7 @@ impl Connection {
             Behaviour::Result(result) => {
                 self.note(frame, peek, Some(result.code));
                 if !result.delay.is_zero() {
-                    self.reply_later(id, result.message(id, peek.op), result.delay);
+                    self.reply_later(id, result.message(id, peek.op), tokio::time::sleep(result.delay));
                     return Ok(Flow::Next);
                 }
                 let answer = Answer { messages: vec![result.message(id, peek.op)], then: Then::Nothing };
@@ -310,11 +314,11 @@ impl Connection {
         Ok(Flow::Next)
     }
 
-    /// Sends an answer after `delay`, unless the client abandons the operation before.
-    fn reply_later(&mut self, id: u32, octets: Vec<u8>, delay: Duration) {
+    /// Sends an answer when `due` ends, unless the client abandons the operation before.
+    fn reply_later(&mut self, id: u32, octets: Vec<u8>, due: impl Future<Output = ()> + Send + 'static) {
         let later = self.later.clone();
         let handle = self.tasks.spawn(async move {
-            tokio::time::sleep(delay).await;
+            due.await;
             // An error means that the connection is closed.
             let _ = later.send(Delivery { octets, pace: None }).await;
         });

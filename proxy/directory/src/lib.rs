@@ -13,6 +13,7 @@ pub mod client;
 mod connection;
 pub mod entry;
 mod filter;
+mod hold;
 mod lockout;
 mod log;
 pub mod message;
@@ -26,6 +27,7 @@ mod verdict;
 
 pub use answer::Directory;
 pub use entry::{AccountState, Entry};
+pub use hold::Hold;
 pub use lockout::Policy;
 pub use log::{BindRecord, PasswordKind};
 pub use running::RunningDirectory;

@@ -9,8 +9,9 @@ use tokio::sync::{broadcast, mpsc, oneshot};
 
 use crate::answer::Directory;
 use crate::entry::AccountState;
+use crate::hold::Hold;
 use crate::log::Log;
-use crate::script::Script;
+use crate::script::{Behaviour, Match, Script};
 use crate::shared::{Addresses, Announcement, Command, Shared, StartError};
 
 /// A directory that runs until it is stopped or this handle is dropped.
@@ -38,6 +39,16 @@ impl RunningDirectory {
     pub fn script(&self, change: impl FnOnce(&mut Script)) {
         change(&mut self.shared.script.lock());
         self.shared.script_changed.send_replace(());
+    }
+
+    /// Keeps back the answers to all matching requests until the returned hold is released.
+    #[must_use]
+    pub fn hold(&self, request: Match) -> Hold {
+        let hold = Hold::default();
+        self.script(|script| {
+            script.when(request, Behaviour::Hold(hold.clone()));
+        });
+        hold
     }
 
     /// Returns the locked directory. It answers no requests until the guard is dropped.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::entry::fold_name;
+use crate::hold::Hold;
 use crate::message;
 use bindproxy_codec::bind_request::{self, Authentication};
 use bindproxy_codec::frame::Peek;
@@ -125,6 +126,9 @@ pub enum Behaviour {
     Garbage(Vec<u8>),
     /// Delays the usual answer. Later requests are answered meanwhile.
     Delay(Duration),
+    /// Processes the request at once, and sends the usual answer after [`Hold::release`]. Later requests are answered
+    /// meanwhile.
+    Hold(Hold),
     /// Sends the usual answer byte by byte, with this pause after each.
     Trickle(Duration),
     /// Sends the usual answer after the answer to the next request, so that the two are out of order.

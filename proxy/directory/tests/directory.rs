@@ -14,6 +14,7 @@ use bindproxy_directory::{
     RunningDirectory,
 };
 use bindproxy_testkit::certificates::{Signer, server};
+use bindproxy_testkit::wait::eventually;
 use rasn_ldap::{Filter, LdapMessage, LdapString, ProtocolOp, SearchRequest, SearchRequestScope};
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
@@ -296,6 +297,22 @@ async fn answers_come_late_out_of_order_or_never() {
     assert_eq!((directory.counted(BOB), directory.binds(BOB)), (3, 5));
     let nothing = tokio::time::timeout(Duration::from_millis(50), client.receive()).await;
     assert!(nothing.is_err());
+}
+
+#[tokio::test]
+async fn a_held_answer_waits_for_its_release() {
+    let directory = start().await;
+    let hold = directory.hold(Match::bind().named(BOB));
+    let mut client = Client::connect(directory.addr()).await.unwrap();
+    client.send(&build::simple_bind(1, BOB, b"wrong")).await.unwrap();
+    eventually("the bind to be held", || hold.requests() == 1).await;
+    assert_eq!(directory.counted(BOB), 1);
+    client.send(&build::simple_bind(2, ALICE, b"alicepw")).await.unwrap();
+    assert_eq!(within(client.receive()).await.unwrap().peek.message_id, 2);
+    hold.release();
+    assert_eq!(within(client.receive()).await.unwrap().peek.message_id, 1);
+    assert_eq!(within(bind(&directory, BOB, "bobpw")).await, 0);
+    assert_eq!(hold.requests(), 2);
 }
 
 #[tokio::test]
