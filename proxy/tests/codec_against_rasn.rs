@@ -1,8 +1,6 @@
 //! Two readers of one message: rasn-ldap encodes what a random client or directory would write, and
 //! the codec must read the same fields from it, in short and in long length form.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
-
 use bindproxy::codec::bind_request::{self, Authentication};
 use bindproxy::codec::control::Controls;
 use bindproxy::codec::frame::{self, Peek};

@@ -1,8 +1,6 @@
 //! Replays the committed fuzz corpus: every input that was ever interesting is read again by the
 //! very checks that the fuzzer runs.
 
-#![allow(clippy::unwrap_used, reason = "a check fails by panicking")]
-
 use std::path::Path;
 
 #[path = "../fuzz/src/lib.rs"]

@@ -1,7 +1,5 @@
 //! The story of `bindproxy demo`.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
-
 use std::future::pending;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;

@@ -1,5 +1,4 @@
 //! Who may talk to a member of the cluster, and how it is told that it may not.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests fail the test")]
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! `deploy/project.sh` changes the version and the addresses of the project in every file that contains them.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
-
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};

@@ -1,7 +1,5 @@
 //! Imports run downwards only: in no folder do two files or folders need each other, directly or by way of others.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire;
 
-use crate::samples;
+use super::samples;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/cluster-v1")
@@ -40,7 +40,7 @@ fn every_frame_ever_written_is_still_read() {
     assert!(
         missing.is_empty(),
         "{missing:?}.bin in {} were missing and have been written; look at them, commit them, and run \
-         `cargo test -p bindproxy --test cluster_wire golden` again",
+         `cargo test -p bindproxy --test proxy cluster_wire::golden` again",
         folder().display()
     );
 }

@@ -3,7 +3,7 @@
 use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire::{self, DecodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS};
 
-use crate::samples;
+use super::samples;
 
 fn frames() -> Vec<(&'static str, Vec<u8>)> {
     let frame = |message| {

@@ -6,7 +6,7 @@ use bindproxy::bind::Fact;
 use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire::{self, DecodeError, LENGTH_OCTETS};
 
-use crate::samples;
+use super::samples;
 
 fn frame(message: &Message) -> Vec<u8> {
     let mut out = Vec::new();

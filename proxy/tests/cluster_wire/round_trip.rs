@@ -15,7 +15,7 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 
-use crate::samples;
+use super::samples;
 
 /// What a stamp has room for.
 const LATEST: u64 = (1 << 44) - 1;

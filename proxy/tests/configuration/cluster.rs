@@ -3,7 +3,7 @@
 use bindproxy::config::{Coordination, HostPort, Loaded, Peers};
 use rcgen::{DnType, ExtendedKeyUsagePurpose};
 
-use crate::folder::Folder;
+use super::folder::Folder;
 
 const REST: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n\
                     cache: {keyFile: hash.key}\n";

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use bindproxy::cli::{self, Cli};
 use clap::CommandFactory as _;
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 fn bindproxy(folder: &Folder) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_bindproxy"));

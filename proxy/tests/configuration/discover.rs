@@ -1,6 +1,6 @@
 //! `upstreams[].discover`.
 
-use crate::folder::Folder;
+use super::folder::Folder;
 
 const TLS: &str = "tls: {mode: LDAPS, caFile: ca.crt}";
 

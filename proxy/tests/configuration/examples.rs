@@ -7,7 +7,7 @@ use std::process::Command;
 use bindproxy::config::{self, Config, Drain, Limits, Overrides, Peers};
 use tempfile::TempDir;
 
-use crate::folder::Folder;
+use super::folder::Folder;
 
 fn deploy() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy")
@@ -160,7 +160,7 @@ fn the_schema_is_current() {
         fs::write(&path, current).unwrap();
         panic!(
             "deploy/bindproxy.schema.json was stale and has been rewritten; look at it, commit it, and run \
-             `cargo test -p bindproxy --test configuration the_schema_is_current` again"
+             `cargo test -p bindproxy --test proxy the_schema_is_current` again"
         );
     }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use bindproxy::config::{self, Loaded, Overrides, Problems};
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 const BASE: &str =
     "upstreams: [{name: dc1, host: localhost}]\ncache: {ttlSeconds: 60, firstTTLSeconds: 5, keyFile: hash.key}\n";

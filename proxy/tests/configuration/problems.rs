@@ -1,6 +1,6 @@
 //! A table of bad configurations with the exact problems of each, all at once.
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 /// One listener and one upstream, to which a case adds what is wrong.
 const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";

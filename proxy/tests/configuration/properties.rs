@@ -5,7 +5,7 @@ use bindproxy::config::{self, Config, ConfigHash, Problem, Problems};
 use proptest::prelude::*;
 use serde_json::Value;
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 /// The folder is only read by these tests, so that all cases share one.
 fn folder() -> &'static Folder {

@@ -1,6 +1,6 @@
 //! `relays` and the listeners that name them.
 
-use crate::folder::Folder;
+use super::folder::Folder;
 
 #[track_caller]
 fn expect(text: &str, problems: &[&str], warnings: &[&str]) {

@@ -1,6 +1,6 @@
 //! `searchCache`.
 
-use crate::folder::Folder;
+use super::folder::Folder;
 
 const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
 

@@ -6,7 +6,7 @@ use bindproxy::config::{CertificateExpiry, Loaded, Upstream};
 use bindproxy::tls::ServerNameError;
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, ProtocolVersion, ServerConfig, ServerConnection};
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 /// Listener and upstream of one proxy that dials itself: both ends of a handshake.
 fn text(server: &str, client: &str) -> String {

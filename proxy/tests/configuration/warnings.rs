@@ -1,6 +1,6 @@
 //! What works, and is probably not meant.
 
-use crate::folder::{FULL, Folder};
+use super::folder::{FULL, Folder};
 
 const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
 

@@ -16,7 +16,7 @@ use bindproxy_testkit::scratch::Scratch;
 use bindproxy_testkit::wait::{PATIENCE, until};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::pod::{furnish, program, status};
+use super::fixture::{furnish, program, status};
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 const NOTICE_OF_DISCONNECTION: &[u8] = b"1.3.6.1.4.1.1466.20036";

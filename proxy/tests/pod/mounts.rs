@@ -21,7 +21,7 @@ use bindproxy_testkit::scratch::Scratch;
 use bindproxy_testkit::wait::{PATIENCE, until};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::pod::{program, start, status};
+use super::fixture::{program, start, status};
 
 /// From the swap to what serves.
 const WITHIN: Duration = Duration::from_secs(8);

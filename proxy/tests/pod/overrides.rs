@@ -10,7 +10,7 @@ use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scratch::Scratch;
 use bindproxy_testkit::wait::{PATIENCE, until};
 
-use super::pod::{furnish, program, status};
+use super::fixture::{furnish, program, status};
 
 /// A folder with what a member's configuration names, and the configuration.
 fn furnished(cluster_address: &str, discovery: &str) -> (Scratch, String) {

@@ -8,7 +8,7 @@ use bindproxy_testkit::certificates::Authority;
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scratch::Scratch;
 
-use super::pod::{program, start};
+use super::fixture::{program, start};
 
 /// The exit status, and the one line that was printed where it belongs.
 fn probe(folder: &Scratch, arguments: &[&str]) -> (Option<i32>, String) {

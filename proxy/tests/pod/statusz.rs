@@ -12,7 +12,7 @@ use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;
 use bindproxy_testkit::wait::{PATIENCE, until};
 
-use super::pod::{furnish, start, status};
+use super::fixture::{furnish, start, status};
 
 fn directory(tls: Option<&Pair>) -> RunningDirectory {
     let ldaps = SocketAddr::from(([127, 0, 0, 1], 0));

@@ -6,7 +6,7 @@ use std::process::Output;
 
 use bindproxy_testkit::scratch::Scratch;
 
-use super::pod::program;
+use super::fixture::program;
 
 const BAD: &str = "listeners: []\nupstreams: [{name: a, host: localhost}]\ndrain: {timeout: 3}\n";
 

@@ -1,6 +1,5 @@
 //! The admin address over real connections: every path, who may ask, limits, and the commands.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 #![allow(clippy::disallowed_methods, reason = "limits are measured in real time, over real connections")]
 
 use std::future::ready;

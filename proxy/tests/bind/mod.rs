@@ -1,7 +1,5 @@
 //! The rules of the failed-bind store, through its public face.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
-
 mod bounds;
 mod distrust;
 mod leases;

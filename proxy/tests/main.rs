@@ -1,0 +1,19 @@
+//! The library and the command line, from the user's point of view.
+//!
+//! All tests share one process. A test that needs a limit, a signal, a variable or a log of its own starts the program.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
+
+mod admin;
+mod bind;
+mod cluster;
+mod cluster_wire;
+mod codec_against_rasn;
+mod configuration;
+mod corpus;
+mod demo;
+mod documentation;
+mod peer_tls;
+mod pod;
+mod release;
+mod structure;
