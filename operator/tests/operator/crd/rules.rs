@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use kube_cel::{ErrorKind, ValidationError, Validator};
 use serde_json::Value;
 
-use crate::cases::{Case, cases};
-use crate::schema::{fields, schema};
+use super::cases::{Case, cases};
+use super::schema::{fields, schema};
 
 /// Returns the errors of the CEL rules. Defaults are filled in first, as by an API server.
 fn refusals(validator: &Validator, schema: &Value, case: &Case) -> Vec<ValidationError> {

@@ -1,7 +1,5 @@
 //! docs/troubleshooting.md explains exactly the reasons that conditions can have.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,5 @@
 //! Every BindProxy that the API server accepts gives a configuration that the proxy accepts.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,7 @@
+//! Tests of the operator that need no API server.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
+
+mod crd;
+mod rendering;
+mod troubleshooting;
