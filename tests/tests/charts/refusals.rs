@@ -39,7 +39,7 @@ fn a_value_of_the_wrong_kind() {
     refused(&["crds.keep=yes"], &["/crds/keep", "want boolean"]);
     refused(&["proxyImage.digest=latest"], &["/proxyImage/digest"]);
     refused(&["metrics.port=70000"], &["/metrics/port"]);
-    refused(&["prometheusRule.runbookBaseURL=docs/runbooks"], &["/prometheusRule/runbookBaseURL"]);
+    refused(&["prometheusRule.runbookBaseURL="], &["/prometheusRule/runbookBaseURL"]);
     refused(&["bindProxies.Corp.spec.upstreams[0].name=dc1"], &["/bindProxies", "'Corp'"]);
     refused(&["sidecarInjection.failurePolicy=Warn"], &["/sidecarInjection/failurePolicy", "'Ignore'"]);
 }
