@@ -755,8 +755,8 @@ spec:
                 x-kubernetes-validations:
                 - message: "listeners[].port must be unique, also inside the pod, where 389 is 3389, 636 is 3636 and others below 1024 are 10000 higher: change one of the equal ports"
                   rule: "self.all(l, self.exists_one(m, (m.port == 389 ? 3389 : m.port == 636 ? 3636 : m.port < 1024 ? m.port + 10000 : m.port) == (l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port)))"
-                - message: "listeners[].name must not be admin, peers or status, which are the proxy's own ports: choose another name"
-                  rule: self.all(l, !(l.name in ['admin', 'peers', 'status']))
+                - message: "listeners[].name must not be admin or peers, which are the proxy's own ports: choose another name"
+                  rule: self.all(l, !(l.name in ['admin', 'peers']))
               lockoutPolicy:
                 description: "When the directory locks an account. Default: read from the directory, if directory is given."
                 properties:
@@ -2618,6 +2618,9 @@ spec:
             - fieldPath: .listeners
               message: "listeners[].port is already used inside the pod, by health and metrics (9390), by statusPage (8443) or by cluster.port: choose another port (389 becomes 3389, 636 becomes 3636, others below 1024 become 10000 higher)"
               rule: "self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port]))"
+            - fieldPath: .listeners
+              message: "listeners[].name must not be status with statusPage, whose port has this name: choose another name"
+              rule: "!self.statusPage.enabled || self.listeners.all(l, l.name != 'status')"
             - fieldPath: .upstreams
               message: "upstreams must not be empty unless every listener has relay: write at least one, as in - {name: dc1, host: dc1.corp.example}"
               rule: self.upstreams.size() > 0 || self.listeners.all(l, has(l.relay))

@@ -1,6 +1,6 @@
 # A name of the proxy's own ports.
 # refused: spec.listeners
-# refused: listeners[].name must not be admin, peers or status
+# refused: listeners[].name must not be admin or peers
 # refused: choose another name
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy
