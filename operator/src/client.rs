@@ -36,10 +36,12 @@ mod tests {
 
     use super::*;
 
-    const LIMIT: Duration = Duration::from_secs(1);
+    /// Only catches a hang.
+    const PATIENCE: Duration = Duration::from_secs(60);
 
     /// An API server that accepts one connection, reads a request and then runs `then`.
     async fn config_maps<F: Future<Output = ()> + Send>(
+        limit: Duration,
         then: impl FnOnce(TcpStream) -> F + Send + 'static,
     ) -> Api<ConfigMap> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -52,17 +54,17 @@ mod tests {
             }
             then(stream).await;
         });
-        Api::namespaced(with_limit(Config::new(uri), LIMIT).unwrap(), "mail")
+        Api::namespaced(with_limit(Config::new(uri), limit).unwrap(), "mail")
     }
 
     #[tokio::test]
     async fn a_request_without_an_answer_times_out() {
-        let api = config_maps(async |mut stream| {
+        let api = config_maps(Duration::from_millis(200), async |mut stream| {
             // The client must close the connection, because an answer is still due on it.
             assert_eq!(stream.read(&mut [0]).await.unwrap(), 0);
         })
         .await;
-        let asked = tokio::time::timeout(10 * LIMIT, api.get_opt("corp-config")).await;
+        let asked = tokio::time::timeout(PATIENCE, api.get_opt("corp-config")).await;
         let error = asked.expect("the limit").expect_err("nobody answered");
         let told = crate::reconcile::failure::chain(&error);
         assert!(told.contains("timed out"), "{told}");
@@ -70,15 +72,21 @@ mod tests {
 
     #[tokio::test]
     async fn a_watch_may_be_silent_for_longer() {
-        let api = config_maps(async |mut stream| {
+        let (release, released) = tokio::sync::oneshot::channel();
+        let api = config_maps(PATIENCE, async |mut stream| {
             let event = r#"{"type":"ADDED","object":{"metadata":{"name":"corp-config","namespace":"mail"}}}"#;
             let head = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\nconnection: close\r\n\r\n";
             stream.write_all(head.as_bytes()).await.unwrap();
-            tokio::time::sleep(LIMIT + LIMIT / 2).await;
+            released.await.unwrap();
             stream.write_all(format!("{event}\n").as_bytes()).await.unwrap();
         })
         .await;
         let mut events = Box::pin(api.watch(&WatchParams::default(), "1").await.unwrap());
+        tokio::time::pause();
+        let early = tokio::time::timeout(2 * PATIENCE, events.try_next()).await;
+        assert!(early.is_err(), "{early:?}");
+        tokio::time::resume();
+        release.send(()).unwrap();
         let event = events.try_next().await.unwrap();
         assert!(matches!(event, Some(WatchEvent::Added(_))), "{event:?}");
     }

@@ -306,7 +306,7 @@ mod tests {
     use super::{PAUSES, backoff, without_errors};
 
     /// Two watches keep failing, as after an outage; a third has a new object.
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_watch_that_fails_holds_up_no_other() {
         let pod: Pod =
             serde_json::from_value(serde_json::json!({"metadata": {"name": "corp", "namespace": "mail"}})).unwrap();

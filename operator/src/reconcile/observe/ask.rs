@@ -39,9 +39,13 @@ enum AskError {
 }
 
 pub(super) async fn ask(address: SocketAddr) -> PodAnswer {
+    ask_within(address, LIMIT).await
+}
+
+async fn ask_within(address: SocketAddr, limit: Duration) -> PodAnswer {
     let mut last = AskError::Timeout;
     for _ in 0..ATTEMPTS {
-        match tokio::time::timeout(LIMIT, once(address)).await {
+        match tokio::time::timeout(limit, once(address)).await {
             Ok(Ok(status)) => return PodAnswer::Status(Box::new(status)),
             Ok(Err(error)) => last = error,
             Err(_) => last = AskError::Timeout,
