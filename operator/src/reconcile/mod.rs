@@ -19,6 +19,7 @@ pub mod build;
 pub mod dereference;
 pub(crate) mod events;
 pub(crate) mod failure;
+pub mod keep_pods;
 pub(crate) mod nudge;
 pub(crate) mod observation;
 pub(crate) mod observe;
@@ -221,7 +222,10 @@ async fn build_and_apply(
 ) -> Result<Result<StatefulSet, Refusal>, ReconcileError> {
     let identity = &validated.identity;
     let ours = context.owned.of(identity);
-    let objects = build::build(validated)?;
+    let mut objects = build::build(validated)?;
+    if let Some(existing) = &ours.stateful_set {
+        keep_pods::keep_pods(&validated.spec, &mut objects.stateful_set, existing);
+    }
     let applier = Applier { client: &context.client, identity, ours: &ours, kinds, metrics: &context.metrics };
     let written = async {
         if validated.makes_cluster_secret && may_lack_secret(&ours, validated.spec.replicas) {

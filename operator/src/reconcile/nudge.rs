@@ -21,7 +21,7 @@ pub async fn nudge(client: &Client, validated: &ValidatedBindProxy, ours: &Ours,
     let api: Api<k8s_openapi::api::core::v1::Pod> = Api::namespaced(client.clone(), &validated.identity.namespace);
     for pod in &observation.pods {
         let PodAnswer::Status(told) = &pod.answer else { continue };
-        if told.config_hash == wanted || told.config_error.is_some() || pod.terminating {
+        if validated.configuration.has_hash(&told.config_hash) || told.config_error.is_some() || pod.terminating {
             continue;
         }
         let told_before = ours.pods.iter().any(|known| {

@@ -210,3 +210,15 @@ fn the_search_cache_reaches_the_pods_field_by_field() {
     let config = bindproxy::config::review(&text).unwrap().config;
     assert_eq!(json!(config.search_cache), json!(bind_proxy.spec.search_cache));
 }
+
+#[test]
+fn a_change_that_an_earlier_release_rejects_has_no_hash_of_that_release() {
+    let configuration =
+        |bind_proxy: &BindProxy| judge(bind_proxy, &all_there(bind_proxy)).expect("usable").configuration;
+    let mut bind_proxy = stored(MINIMAL);
+    let before = configuration(&bind_proxy);
+    bind_proxy.spec.limits.message_timeout_seconds = 31;
+    let after = configuration(&bind_proxy);
+    assert!(!before.earlier_hashes.is_empty());
+    assert!(before.earlier_hashes.iter().all(|hash| !after.has_hash(hash.as_str())));
+}

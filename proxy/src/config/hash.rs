@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Config, RelayTlsMode, UpstreamTlsMode};
+use super::{Config, RelayTlsMode, UpstreamTlsMode, brief};
 
 /// A short hash over the effective configuration, in hexadecimal.
 ///
@@ -19,13 +19,34 @@ pub struct ConfigHash(String);
 /// 64 bits are enough to tell configurations apart. The hash does not protect against forgery.
 const SHOWN_BYTES: usize = 8;
 
+/// For each release that hashes differently, the fields that it lacks and that are hashed here even at their default.
+///
+/// A new field needs no entry if it has `skip_serializing_if` for its default.
+const LACKING_IN_RELEASES: [&[&str]; 1] = [
+    // e53b5ad
+    &["/limits/messageTimeoutSeconds"],
+];
+
 impl ConfigHash {
     /// Hashes `config`, whose paths must still be as written in the file.
     #[must_use]
     pub fn of(config: &Config) -> Self {
+        Self::of_fields(&fields(config))
+    }
+
+    /// Returns the other hashes that proxies of earlier releases report when they run the [`brief`] form of `config`.
+    #[must_use]
+    pub fn in_earlier_releases(config: &Config) -> Vec<Self> {
+        let written = brief(config).unwrap_or_default();
+        // A release that lacks a written field rejects the file. Its hash would be that of the file without the field.
+        let accepting =
+            LACKING_IN_RELEASES.iter().filter(|lacking| lacking.iter().all(|field| written.pointer(field).is_none()));
+        accepting.map(|lacking| Self::of_fields(&without(fields(config), lacking))).collect()
+    }
+
+    fn of_fields(fields: &Value) -> Self {
         let mut text = String::new();
-        // Serialising plain data cannot fail. If it did, the hash would be that of an empty value.
-        canonical(&serde_json::to_value(normalised(config)).unwrap_or_default(), &mut text);
+        canonical(fields, &mut text);
         let hash = blake3::hash(text.as_bytes());
         Self(hash.as_bytes().iter().take(SHOWN_BYTES).map(|octet| format!("{octet:02x}")).collect())
     }
@@ -40,6 +61,20 @@ impl fmt::Display for ConfigHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
+}
+
+fn fields(config: &Config) -> Value {
+    // Serialising plain data cannot fail. If it did, the hash would be that of an empty value.
+    serde_json::to_value(normalised(config)).unwrap_or_default()
+}
+
+fn without(mut fields: Value, pointers: &[&str]) -> Value {
+    for (section, name) in pointers.iter().filter_map(|pointer| pointer.rsplit_once('/')) {
+        if let Some(Value::Object(section)) = fields.pointer_mut(section) {
+            section.remove(name);
+        }
+    }
+    fields
 }
 
 /// Fills in the defaults that depend on other fields and are therefore absent in the type.

@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod audit;
+mod brief;
 mod cache;
 pub(crate) mod cidr;
 mod cluster;
@@ -42,6 +43,7 @@ pub(crate) mod watch;
 
 pub use crate::tls::TlsVersion;
 pub use audit::{Audit, AuditFormat, AuditOutput, SyslogServer};
+pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};
 pub use cluster::{Cluster, Coordination, Discovery, Peers};
 pub use directory::{Directory, LockoutPolicy, People, SoftLockout};

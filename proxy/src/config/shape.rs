@@ -202,28 +202,8 @@ impl<'s> Walker<'s> {
         }
     }
 
-    /// Follows references and skips the `null` of optional fields.
-    fn resolve(&self, mut schema: &'s Value) -> &'s Value {
-        loop {
-            if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
-                let Some(target) = reference.strip_prefix('#').and_then(|pointer| self.root.pointer(pointer)) else {
-                    return schema;
-                };
-                schema = target;
-            } else if let Some(some) = schema
-                .get("anyOf")
-                .and_then(Value::as_array)
-                .and_then(|any| any.iter().find(|one| one.get("type").and_then(Value::as_str) != Some("null")))
-            {
-                schema = some;
-            } else {
-                return schema;
-            }
-        }
-    }
-
     fn kind(&self, schema: &'s Value) -> Kind<'s> {
-        let schema = self.resolve(schema);
+        let schema = resolve(schema);
         if let Some(choices) = choices(schema) {
             return Kind::Choice(choices);
         }
@@ -254,7 +234,7 @@ impl<'s> Walker<'s> {
     }
 
     fn required(&self, schema: &'s Value) -> Vec<&'s str> {
-        self.resolve(schema)
+        resolve(schema)
             .get("required")
             .and_then(Value::as_array)
             .map(|names| names.iter().filter_map(Value::as_str).collect())
@@ -295,6 +275,26 @@ impl<'s> Walker<'s> {
                 format!("write `{name}:` and {value} ({})", description.trim_end_matches('.'))
             }
             None => format!("write `{name}:` and {value}"),
+        }
+    }
+}
+
+/// Follows references and skips the `null` of optional fields.
+pub(super) fn resolve(mut part: &Value) -> &Value {
+    loop {
+        if let Some(reference) = part.get("$ref").and_then(Value::as_str) {
+            let Some(target) = reference.strip_prefix('#').and_then(|pointer| schema().pointer(pointer)) else {
+                return part;
+            };
+            part = target;
+        } else if let Some(some) = part
+            .get("anyOf")
+            .and_then(Value::as_array)
+            .and_then(|any| any.iter().find(|one| one.get("type").and_then(Value::as_str) != Some("null")))
+        {
+            part = some;
+        } else {
+            return part;
         }
     }
 }

@@ -149,6 +149,7 @@ pub(super) fn from_yaml(spec: &str) -> ValidatedBindProxy {
         configuration: Configuration {
             text: CONFIGURATION.to_owned(),
             hash: bindproxy::config::review(CONFIGURATION).unwrap().hash,
+            earlier_hashes: Vec::new(),
             restart_hash: "0123456789abcdef".to_owned(),
         },
         makes_cluster_secret: true,

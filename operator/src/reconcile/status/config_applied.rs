@@ -45,7 +45,7 @@ pub fn judge(situation: &Situation<'_>, progress: progressing::Reason) -> Judgem
     if !mounts.is_empty() {
         return Judgement::fails(Reason::MountFailed, mounts.join("; "));
     }
-    if all_have_it(situation, hash) || stays_applied(situation, progress, hash) {
+    if all_have_it(situation) || stays_applied(situation, progress) {
         return Judgement::holds(Reason::Applied, format!("all pods run configuration {hash}"));
     }
     Judgement::fails(Reason::Pending, lacking(situation, hash))
@@ -82,28 +82,28 @@ fn failed_mount(pod: &PodObservation) -> Option<String> {
     }
 }
 
-fn all_have_it(situation: &Situation<'_>, hash: &str) -> bool {
+fn all_have_it(situation: &Situation<'_>) -> bool {
     let wanted = situation.desired_replicas();
     !situation.is_outdated()
         && !situation.is_rolling()
         && situation.observation.pods.len() == wanted
-        && situation.live().filter(|pod| pod.ready && reports(pod, hash) == Some(true)).count() == wanted
+        && situation.live().filter(|pod| pod.ready && has_it(situation, pod) == Some(true)).count() == wanted
 }
 
 /// Returns true if the condition was true before, the requested state has not changed, and no pod reports another hash.
-fn stays_applied(situation: &Situation<'_>, progress: progressing::Reason, hash: &str) -> bool {
+fn stays_applied(situation: &Situation<'_>, progress: progressing::Reason) -> bool {
     let before = situation.previous_condition(ConditionType::ConfigApplied);
     before.is_some_and(|before| before.status == Status::True.as_str() && before.reason == Reason::Applied.as_str())
-        && situation.previous.config_hash.as_deref() == Some(hash)
+        && situation.previous.config_hash.as_deref().is_some_and(|hash| situation.is_desired(hash))
         && !progress.is_under_way()
         && situation.desired_replicas() == situation.applied_replicas()
-        && situation.live().all(|pod| reports(pod, hash) != Some(false))
+        && situation.live().all(|pod| has_it(situation, pod) != Some(false))
 }
 
 /// Returns `None` if the pod did not answer.
-fn reports(pod: &PodObservation, hash: &str) -> Option<bool> {
+fn has_it(situation: &Situation<'_>, pod: &PodObservation) -> Option<bool> {
     match &pod.answer {
-        PodAnswer::Status(status) => Some(status.config_hash == hash && status.config_error.is_none()),
+        PodAnswer::Status(status) => Some(situation.is_desired(&status.config_hash) && status.config_error.is_none()),
         PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
     }
 }
@@ -122,7 +122,7 @@ fn lacking(situation: &Situation<'_>, hash: &str) -> String {
             reasons.push(format!("{name} has an older revision"));
         } else {
             match &pod.answer {
-                PodAnswer::Status(status) if status.config_hash != hash => {
+                PodAnswer::Status(status) if !situation.is_desired(&status.config_hash) => {
                     reasons.push(format!("{name} runs configuration {}", status.config_hash));
                 }
                 PodAnswer::Status(_) if !pod.ready => reasons.push(format!("{name} is not ready")),

@@ -28,7 +28,7 @@ pub use self::judgement::{Judgement, Status};
 pub use self::requeue::requeue_after;
 pub use self::situation::Situation;
 use super::observation::Observation;
-use super::outcome::{ConditionType, Refusal};
+use super::outcome::{ConditionType, Refusal, RefusalReason};
 use super::validated::ValidatedBindProxy;
 use crate::crd::{BindProxySpec, BindProxyStatus};
 use crate::identity::Identity;
@@ -98,6 +98,26 @@ pub fn status(
         peers,
         upstreams,
         conditions: conditions.to_vec(),
+    }
+}
+
+/// Lists the reasons that a condition can have.
+pub fn reasons(condition: ConditionType) -> Vec<&'static str> {
+    match condition {
+        ConditionType::Ready => ready::Reason::ALL.map(ready::Reason::as_str).to_vec(),
+        ConditionType::Accepted => [&["Accepted"][..], &RefusalReason::ALL.map(RefusalReason::as_str)].concat(),
+        ConditionType::Available => available::Reason::ALL.map(available::Reason::as_str).to_vec(),
+        ConditionType::Progressing => progressing::Reason::ALL.map(progressing::Reason::as_str).to_vec(),
+        ConditionType::ConfigApplied => config_applied::Reason::ALL.map(config_applied::Reason::as_str).to_vec(),
+        ConditionType::UpstreamsHealthy => {
+            upstreams_healthy::Reason::ALL.map(upstreams_healthy::Reason::as_str).to_vec()
+        }
+        ConditionType::PeersConnected => peers_connected::Reason::ALL.map(peers_connected::Reason::as_str).to_vec(),
+        ConditionType::RelaysHealthy => relays_healthy::Reason::ALL.map(relays_healthy::Reason::as_str).to_vec(),
+        ConditionType::AccountStateReadable => {
+            account_state_readable::Reason::ALL.map(account_state_readable::Reason::as_str).to_vec()
+        }
+        ConditionType::LockoutSafe => lockout_safe::Reason::ALL.map(lockout_safe::Reason::as_str).to_vec(),
     }
 }
 

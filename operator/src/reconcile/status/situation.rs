@@ -45,10 +45,20 @@ impl<'a> Situation<'a> {
     }
 
     /// The hash that pods should report: that of the spec or, if it is refused, the last applied one.
+    ///
+    /// Releases can hash the same file differently, so the form that the pods use is preferred.
     pub(super) fn desired_hash(&self) -> Option<&'a str> {
+        let previous = self.previous.config_hash.as_deref();
+        let Ok(validated) = self.validation else { return previous };
+        let mut in_use = self.answers().map(|(_, status)| status.config_hash.as_str()).chain(previous);
+        in_use.find(|hash| self.is_desired(hash)).or(Some(validated.configuration.hash.as_str()))
+    }
+
+    /// Returns true if a pod that reports `hash` runs the desired configuration.
+    pub(super) fn is_desired(&self, hash: &str) -> bool {
         match self.validation {
-            Ok(validated) => Some(validated.configuration.hash.as_str()),
-            Err(_) => self.previous.config_hash.as_deref(),
+            Ok(validated) => validated.configuration.has_hash(hash),
+            Err(_) => self.previous.config_hash.as_deref() == Some(hash),
         }
     }
 

@@ -1,9 +1,10 @@
 //! Renders the configuration file of the pods and checks it with the proxy's own rules.
 
+use std::fmt::Display;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::num::TryFromIntError;
 
-use bindproxy::config::{self, Config, RestartOnly, Seconds};
+use bindproxy::config::{self, Config, ConfigHash, RestartOnly, Seconds};
 
 use super::mounts::{Files, Server, directory_credentials};
 use crate::crd::{self, BindProxySpec, Listener, ProxyProtocolMode};
@@ -22,13 +23,19 @@ pub(super) fn render(
 ) -> Result<Configuration, Refusal> {
     let written = configuration(spec, identity, ports, cluster_domain)
         .map_err(|error| invalid(format!("a number is out of range: {error}")))?;
-    let text = serde_saphyr::to_string(&written)
-        .map_err(|error| invalid(format!("cannot write the configuration: {error}")))?;
+    let unwritable = |error: &dyn Display| invalid(format!("cannot write the configuration: {error}"));
+    // The API server fills in defaults also for fields that the proxy of `spec.image` may not know.
+    let brief = config::brief(&written).map_err(|error| unwritable(&error))?;
+    let text = serde_saphyr::to_string(&brief).map_err(|error| unwritable(&error))?;
     let reviewed = config::review(&text).map_err(|problems| invalid(in_terms_of_spec(&problems)))?;
+    if reviewed.config != written {
+        return Err(unwritable(&"it means something else without its defaults"));
+    }
     let restart = serde_json::to_vec(&RestartOnly::of(&reviewed.config))
         .map_err(|error| invalid(format!("cannot hash the configuration: {error}")))?;
     let restart_hash = blake3::hash(&restart).to_hex().chars().take(RESTART_HASH_DIGITS).collect();
-    Ok(Configuration { text, hash: reviewed.hash, restart_hash })
+    let earlier_hashes = ConfigHash::in_earlier_releases(&reviewed.config);
+    Ok(Configuration { text, hash: reviewed.hash, earlier_hashes, restart_hash })
 }
 
 fn invalid(message: String) -> Refusal {

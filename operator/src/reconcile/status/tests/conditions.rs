@@ -170,6 +170,27 @@ fn a_configuration_on_its_way() {
 }
 
 #[test]
+fn pods_of_an_earlier_release_are_held_to_their_own_hash() {
+    let load = |case: Case, pod| {
+        let hash = super::earlier_hash(&case.spec).to_string();
+        case.with_pod(pod, |pod| says(pod, |says| says.config_hash = hash))
+    };
+    check("one is of an earlier release", &load(Case::healthy(), 1), GOOD);
+    let pinned = (0..3).fold(Case::healthy(), load).repeated();
+    check("all are", &pinned, GOOD);
+    assert_eq!(pinned.status().config_hash, Some(super::earlier_hash(&pinned.spec).to_string()));
+    let unanswered = (0..3).fold(pinned.clone(), |case, pod| case.with_pod(pod, silent));
+    assert_eq!(unanswered.status().config_hash, pinned.previous.config_hash);
+    check("a refused spec", &pinned.clone().refused(RefusalReason::InvalidSpec), "ConfigApplied=True/Applied");
+
+    let two = (0..2).fold(pinned.with(|case| case.spec.cache.ttl_seconds = 1000), load).repeated();
+    check("one has not loaded a change", &two, "Ready=False/ConfigPending ConfigApplied=False/Pending");
+    let message = message(&two, ConditionType::ConfigApplied);
+    assert!(message.contains("corp-2 runs configuration") && !message.contains("corp-1"), "{message}");
+    check("all have loaded it", &load(two, 2), GOOD);
+}
+
+#[test]
 fn a_configuration_that_is_refused() {
     let words = "upstreams[0].tls.caFile: no certificate in it";
     let refused = Case::settled().with_pod(1, |pod| says(pod, |says| says.config_error = Some(words.into())));

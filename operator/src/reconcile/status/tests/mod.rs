@@ -164,7 +164,12 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
         image: PodImage { reference: "localhost/bindproxy:dev".into(), pull_policy: None, pull_secrets: Vec::new() },
         ports: Vec::new(),
         mounts: Vec::new(),
-        configuration: Configuration { text: String::new(), hash: hash(spec), restart_hash: String::new() },
+        configuration: Configuration {
+            text: String::new(),
+            hash: hash(spec),
+            earlier_hashes: vec![earlier_hash(spec)],
+            restart_hash: String::new(),
+        },
         makes_cluster_secret: true,
         certificate: None,
         monitoring: MonitoringKinds::default(),
@@ -177,17 +182,27 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
 }
 
 fn hash(spec: &BindProxySpec) -> ConfigHash {
-    static HASHES: LazyLock<[(i32, ConfigHash); 2]> = LazyLock::new(|| [900, 1000].map(|ttl| (ttl, hash_with(ttl))));
-    let (_, hash) = HASHES.iter().find(|(ttl, _)| *ttl == spec.cache.ttl_seconds).unwrap();
-    hash.clone()
+    hashes(spec)[0].clone()
 }
 
-fn hash_with(ttl: i32) -> ConfigHash {
+fn earlier_hash(spec: &BindProxySpec) -> ConfigHash {
+    hashes(spec)[1].clone()
+}
+
+fn hashes(spec: &BindProxySpec) -> &'static [ConfigHash; 2] {
+    static HASHES: LazyLock<[(i32, [ConfigHash; 2]); 2]> =
+        LazyLock::new(|| [900, 1000].map(|ttl| (ttl, hashes_with(ttl))));
+    let (_, hashes) = HASHES.iter().find(|(ttl, _)| *ttl == spec.cache.ttl_seconds).unwrap();
+    hashes
+}
+
+fn hashes_with(ttl: i32) -> [ConfigHash; 2] {
     let text = format!(
         "{{listeners: [{{name: ldap, address: '127.0.0.1:3389'}}], \
          upstreams: [{{name: dc1, host: 127.0.0.1, tls: {{mode: Disabled}}}}], cache: {{ttlSeconds: {ttl}}}}}"
     );
-    bindproxy::config::load_text(&text, std::path::Path::new("/")).unwrap().hash
+    let reviewed = bindproxy::config::review(&text).unwrap();
+    [reviewed.hash, ConfigHash::in_earlier_releases(&reviewed.config).remove(0)]
 }
 
 /// A StatefulSet with `wanted` replicas and `there` updated, ready pods.

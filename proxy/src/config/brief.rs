@@ -1,0 +1,58 @@
+//! The shortest form of a configuration, for a proxy that may be of an earlier release.
+//!
+//! A proxy rejects fields that it does not know. Without the fields that have their default, a file names only the
+//! features that it uses.
+
+use serde_json::Value;
+
+use super::Config;
+use super::shape::{resolve, schema};
+use super::tree::field;
+
+/// Fields whose default differs between releases. Left out, they would mean something else to an earlier proxy.
+const ALWAYS_WRITTEN: [&str; 1] = ["upstreamPolicy.maxConnections"];
+
+/// Returns the fields of `config` without those that have their default.
+pub fn brief(config: &Config) -> Result<Value, serde_json::Error> {
+    let mut value = serde_json::to_value(config)?;
+    remove_defaults("", &mut value, schema());
+    Ok(value)
+}
+
+fn remove_defaults(path: &str, value: &mut Value, schema: &Value) {
+    let schema = resolve(schema);
+    match value {
+        Value::Object(fields) => fields.retain(|name, value| {
+            let (path, schema) = (field(path, name), &schema["properties"][name]);
+            // An optional section has no default, so it stays even if it is empty: its presence turns a feature on.
+            let is_default = schema.get("default") == Some(value) && !ALWAYS_WRITTEN.contains(&path.as_str());
+            remove_defaults(&path, value, schema);
+            !is_default || value.as_object().is_some_and(|rest| !rest.is_empty())
+        }),
+        Value::Array(items) => {
+            let path = format!("{path}[]");
+            items.iter_mut().for_each(|item| remove_defaults(&path, item, &schema["items"]));
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_what_differs_from_the_default_is_written() {
+        let written = json!({
+            "listeners": [{"name": "a", "address": "127.0.0.1:3389"}],
+            "upstreams": [{"name": "b", "host": "localhost", "weight": 0, "tls": {"mode": "LDAPS"}}],
+            "upstreamPolicy": {"maxConnections": 1000, "sharing": {"maxInFlight": 8}},
+            "cache": {"foldNames": false},
+            "directory": {},
+            "softLockout": {},
+        });
+        assert_eq!(brief(&serde_json::from_value(written.clone()).unwrap()).unwrap(), written);
+    }
+}
