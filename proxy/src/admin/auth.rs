@@ -10,6 +10,10 @@ use crate::config::AdminToken;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer(pub(super) SocketAddr);
 
+/// The address of this host to which a request was sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Local(pub(super) SocketAddr);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refused {
     #[error("this needs a bearer token: send `Authorization: Bearer ...` (on the command line: --token-file FILE)")]
@@ -19,7 +23,7 @@ pub(super) enum Refused {
     )]
     WrongToken,
     #[error(
-        "no token is configured, so the API answers only on loopback: set admin.tokenFile in the proxy's configuration, or ask from the same host or pod"
+        "no token is configured, so the API answers only on loopback: set admin.tokenFile in the proxy's configuration, or ask for http://127.0.0.1 from the same host or pod"
     )]
     NotLoopback,
     #[error(
@@ -37,13 +41,20 @@ impl Refused {
     }
 }
 
-pub(super) fn admit(token: Option<&AdminToken>, peer: SocketAddr, headers: &HeaderMap) -> Result<(), Refused> {
+pub(super) fn admit(
+    token: Option<&AdminToken>,
+    Peer(peer): Peer,
+    Local(local): Local,
+    headers: &HeaderMap,
+) -> Result<(), Refused> {
+    let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
     match token {
         Some(token) => {
             let presented = bearer(headers).ok_or(Refused::NoToken)?;
             if token.matches(presented) { Ok(()) } else { Err(Refused::WrongToken) }
         }
-        None if !peer.ip().to_canonical().is_loopback() => Err(Refused::NotLoopback),
+        // The sidecar of a mesh passes the requests of strangers on from a loopback address, but to the pod's address.
+        None if !is_loopback(peer) || !is_loopback(local) => Err(Refused::NotLoopback),
         // Protects against DNS rebinding: a web page in a browser on this machine also reaches loopback, but under its
         // own host name.
         None if !has_local_host(headers) => Err(Refused::ForeignHost),
@@ -86,28 +97,49 @@ mod tests {
         headers
     }
 
-    fn peer(address: &str) -> SocketAddr {
-        address.parse().expect("an address")
+    fn peer(address: &str) -> Peer {
+        Peer(address.parse().expect("an address"))
+    }
+
+    fn loopback() -> Local {
+        Local(([127, 0, 0, 1], 9390).into())
+    }
+
+    #[test]
+    fn without_a_token_not_from_loopback_to_another_address() {
+        for (from, to) in [
+            ("127.0.0.6:1", "10.0.0.1:9390"),
+            ("127.0.0.1:1", "10.0.0.1:9390"),
+            ("[::ffff:127.0.0.6]:1", "[::ffff:10.0.0.1]:9390"),
+            ("[::1]:1", "[2001:db8::1]:9390"),
+        ] {
+            let admitted = admit(None, peer(from), Local(to.parse().unwrap()), &headers("localhost", None));
+            assert_eq!(admitted, Err(Refused::NotLoopback), "from {from} to {to}");
+        }
     }
 
     #[test]
     fn without_a_token_only_loopback() {
         let local = headers("localhost:9390", None);
         for near in ["127.0.0.1:1", "127.9.9.9:1", "[::1]:1", "[::ffff:127.0.0.1]:1"] {
-            assert_eq!(admit(None, peer(near), &local), Ok(()), "{near}");
+            assert_eq!(admit(None, peer(near), loopback(), &local), Ok(()), "{near}");
         }
         for far in ["10.0.0.1:1", "[2001:db8::1]:1", "[::ffff:10.0.0.1]:1", "0.0.0.0:1"] {
-            assert_eq!(admit(None, peer(far), &local), Err(Refused::NotLoopback), "{far}");
+            assert_eq!(admit(None, peer(far), loopback(), &local), Err(Refused::NotLoopback), "{far}");
         }
     }
 
     #[test]
     fn without_a_token_only_local_host_names() {
         for host in ["localhost", "LOCALHOST:1", "127.0.0.1", "127.0.0.1:9390", "[::1]:9390", "[::1]"] {
-            assert_eq!(admit(None, peer("127.0.0.1:1"), &headers(host, None)), Ok(()), "{host}");
+            assert_eq!(admit(None, peer("127.0.0.1:1"), loopback(), &headers(host, None)), Ok(()), "{host}");
         }
         for host in ["evil.example", "localhost.evil.example:9390", "10.0.0.1:9390", "", "127.0.0.1.evil.example"] {
-            assert_eq!(admit(None, peer("127.0.0.1:1"), &headers(host, None)), Err(Refused::ForeignHost), "{host}");
+            assert_eq!(
+                admit(None, peer("127.0.0.1:1"), loopback(), &headers(host, None)),
+                Err(Refused::ForeignHost),
+                "{host}"
+            );
         }
     }
 
@@ -115,7 +147,7 @@ mod tests {
     fn with_a_token_only_its_bearer_wherever_it_is() {
         let token = AdminToken::from_file_contents(b"open-sesame\n").expect("a token");
         let far = peer("10.0.0.1:1");
-        let ask = |authorization| admit(Some(&token), far, &headers("proxy.example", authorization));
+        let ask = |authorization| admit(Some(&token), far, loopback(), &headers("proxy.example", authorization));
         assert_eq!(ask(Some("Bearer open-sesame")), Ok(()));
         assert_eq!(ask(Some("bearer  open-sesame ")), Ok(()));
         for wrong in ["Bearer open-sesam", "Bearer open-sesame2", "Bearer ", "Bearer OPEN-SESAME"] {
@@ -124,7 +156,7 @@ mod tests {
         for missing in [None, Some("open-sesame"), Some("Basic b3Blbg=="), Some("Bear"), Some("")] {
             assert_eq!(ask(missing), Err(Refused::NoToken), "{missing:?}");
         }
-        let near = admit(Some(&token), peer("127.0.0.1:1"), &headers("localhost", None));
+        let near = admit(Some(&token), peer("127.0.0.1:1"), loopback(), &headers("localhost", None));
         assert_eq!(near, Err(Refused::NoToken));
     }
 }

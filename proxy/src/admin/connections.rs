@@ -25,7 +25,7 @@ use tokio::task::{AbortHandle, JoinSet, yield_now};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use super::auth::Peer;
+use super::auth::{Local, Peer};
 use crate::clock::{Clock, Tick};
 use crate::net::descriptors;
 use crate::net::stream::Transport;
@@ -175,6 +175,7 @@ async fn connection(
 ) {
     // Answers are small and written at once. If this fails, they are only some milliseconds slower.
     let _ = stream.set_nodelay(true);
+    let Ok(local) = stream.local_addr() else { return };
     let Site { name, router, clock: _, tls, too_slow } = site;
     let stream = match tls() {
         None => Transport::Tcp(stream),
@@ -187,6 +188,7 @@ async fn connection(
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: hyper::Request<Incoming>| {
         request.extensions_mut().insert(Peer(peer));
+        request.extensions_mut().insert(Local(local));
         last_use.asked();
         let (answer, last_use) = (router.call(request), last_use.clone());
         async move {

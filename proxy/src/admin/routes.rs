@@ -11,7 +11,7 @@ use axum::{Json, Router};
 use serde::Serialize;
 
 use super::api::{ErrorReport, Unresolved};
-use super::auth::{self, Peer};
+use super::auth::{self, Local, Peer};
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body, text};
@@ -70,11 +70,12 @@ pub(super) fn router(state: AdminState) -> Router {
 
 async fn guard(
     State(state): State<AdminState>,
-    Extension(Peer(peer)): Extension<Peer>,
+    Extension(peer): Extension<Peer>,
+    Extension(local): Extension<Local>,
     request: Request,
     next: Next,
 ) -> Response {
-    let admitted = auth::admit(state.token.load().as_deref(), peer, request.headers());
+    let admitted = auth::admit(state.token.load().as_deref(), peer, local, request.headers());
     match admitted {
         Ok(()) => next.run(request).await,
         Err(refused) => {

@@ -11,6 +11,7 @@ mod killed_holder;
 mod laboratory;
 mod loops;
 mod lossy;
+mod mesh_sidecar;
 mod one_sided;
 mod partition;
 mod password_change;
