@@ -13,15 +13,11 @@ use crate::clock::Tick;
 
 /// Names whose last state is kept. Two that share a slot replace each other, which costs one more read.
 const SLOTS: usize = 4096;
-/// After a failed read, accounts are not read for this time, so that a slow or misconfigured directory delays only a
-/// few logins.
-const PAUSE: Duration = Duration::from_secs(30);
 
 /// The states that were read lately.
 pub struct Accounts {
     /// Half a megabyte, which a proxy that reads no accounts never allocates.
     seen: LazyLock<Box<[Mutex<Option<Seen>>]>>,
-    paused_until: Mutex<Tick>,
 }
 
 struct Seen {
@@ -39,7 +35,7 @@ const HELD_BACK: usize = 8;
 
 impl Default for Accounts {
     fn default() -> Self {
-        Self { seen: LazyLock::new(|| (0..SLOTS).map(|_| Mutex::new(None)).collect()), paused_until: Mutex::default() }
+        Self { seen: LazyLock::new(|| (0..SLOTS).map(|_| Mutex::new(None)).collect()) }
     }
 }
 
@@ -85,16 +81,6 @@ impl Accounts {
     pub fn has_held_back(&self, Credential { name, digest, previous: _ }: &Credential) -> bool {
         let seen = self.slot(name).lock();
         seen.as_ref().is_some_and(|seen| seen.name == *name && seen.held_back.contains(&digest.short()))
-    }
-
-    /// Notes that accounts cannot be read now.
-    pub fn failed(&self, now: Tick) {
-        *self.paused_until.lock() = now.after(PAUSE);
-    }
-
-    #[must_use]
-    pub fn is_paused(&self, now: Tick) -> bool {
-        now < *self.paused_until.lock()
     }
 
     fn slot(&self, name: &NameKey) -> &Mutex<Option<Seen>> {

@@ -122,7 +122,7 @@ impl Gate {
     }
 
     /// Decides about a bind without waiting. `now` is a tick of this process's clock. `check_after` is the time for
-    /// which a state of an account is used, or `None` if accounts cannot be read.
+    /// which a state of an account is used, or `None` if accounts are not read.
     pub fn enter(
         self: &Arc<Self>,
         credential: &Credential,
@@ -130,7 +130,6 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Entry {
-        let check_after = check_after.filter(|_| !self.accounts.is_paused(now));
         let is_same = self.is_same_state(credential, check_after, now);
         let mut waiting = None;
         let decision =
@@ -157,7 +156,7 @@ impl Gate {
     }
 
     /// Returns the function that tells whether a state is the present one of the account, see
-    /// [`Guard::decide_by_state`]. `check_after` is `None` if accounts cannot be read now.
+    /// [`Guard::decide_by_state`]. `check_after` is `None` if accounts are not read.
     fn is_same_state(
         &self,
         credential: &Credential,

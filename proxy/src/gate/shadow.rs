@@ -23,7 +23,6 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Attempt {
-        let check_after = check_after.filter(|_| !self.accounts.is_paused(now));
         let is_same = self.is_same_state(credential, check_after, now);
         let (is_known, lease) = self.guard.decide_in_shadow(credential, source, is_same, self.time.of(now));
         self.metrics.cache_lookup(is_known);

@@ -172,7 +172,8 @@ impl Session {
     /// Reads the account that the bind names.
     ///
     /// Afterwards the connection belongs to the proxy's reading account, until the bind is sent or the session becomes
-    /// anonymous.
+    /// anonymous. The client chooses the entry, so a failure here must not affect any other bind: only the reader's own
+    /// survey finds a server unreadable.
     async fn read_account(&mut self, bind: &Bind) -> Result<AccountState, Unread> {
         let worker = self.worker.clone();
         let (reader, timeout) =
@@ -181,7 +182,7 @@ impl Session {
         let reader = reader.ok_or(Unread::Unknown)?;
         let accounts = &worker.shared.gate.accounts;
         let began = worker.now();
-        while !accounts.is_paused(worker.now()) {
+        loop {
             let attached = self.attach_for_bind(bind).await.map_err(|_| Unread::Unknown)?;
             let error = match attached.read_account(&reader, bind.name(), if is_needed { timeout } else { LIMIT }).await
             {
@@ -189,7 +190,6 @@ impl Session {
                     accounts.read(worker.shared.gate.guard.name_key(bind.name()), state.clone(), worker.now());
                     return Ok(state);
                 }
-                Err(ReadError::NotFound) => return Err(Unread::Unknown),
                 Err(error) => error,
             };
             tracing::debug!(%error, "cannot read the state of an account");
@@ -197,7 +197,6 @@ impl Session {
                 self.attached = None;
             }
             if !(is_needed && error.is_temporary()) {
-                accounts.failed(worker.now());
                 return Err(Unread::Unknown);
             }
             if worker.now().since(began) >= timeout {
@@ -205,6 +204,5 @@ impl Session {
             }
             tokio::time::sleep(RETRY).await;
         }
-        Err(Unread::Unknown)
     }
 }

@@ -122,7 +122,7 @@ struct Login {
 #[derive(Clone)]
 enum Survey {
     Known(Arc<Directory>),
-    Failed { at: Tick, access: Access },
+    Failed { at: Tick, access: Access, is_unknown_kind: bool },
 }
 
 /// A failed survey is repeated after this time.
@@ -281,7 +281,7 @@ impl Reader {
     pub fn open_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => Access::to(directory, self.login.as_ref().map_or("", |_| READER)),
-            Survey::Failed { at: _, access } => access.clone(),
+            Survey::Failed { access, .. } => access.clone(),
         })
     }
 
@@ -313,8 +313,8 @@ impl Reader {
         let last = self.surveys.lock().get(&connection.target.name).cloned();
         match last {
             Some(Survey::Known(directory)) => Ok(directory),
-            Some(Survey::Failed { at, access: _ }) if self.clock.now().since(at) < SURVEY_RETRY => {
-                Err(ReadError::NotSurveyed)
+            Some(Survey::Failed { at, access: _, is_unknown_kind }) if self.clock.now().since(at) < SURVEY_RETRY => {
+                Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
             }
             Some(Survey::Failed { .. }) | None => self.survey_until(connection, deadline).await,
         }
@@ -328,7 +328,11 @@ impl Reader {
         let asked = self.ask_about_itself(connection, deadline).await.map(Arc::new);
         let survey = match &asked {
             Ok(directory) => Survey::Known(directory.clone()),
-            Err(error) => Survey::Failed { at: self.clock.now(), access: error.access() },
+            Err(error) => Survey::Failed {
+                at: self.clock.now(),
+                access: error.access(),
+                is_unknown_kind: matches!(error, ReadError::UnknownDirectory),
+            },
         };
         self.surveys.lock().insert(connection.target.name.clone(), survey);
         asked
@@ -342,7 +346,10 @@ impl Reader {
         self.log_in(connection, deadline).await?;
         let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
         let answer = self.search(connection, Search::of_entry("", survey::ROOT), deadline).await?;
-        let root = answer.entries.first().ok_or(ReadError::UnknownDirectory)?;
+        let root = answer.entries.first().ok_or(match answer.code {
+            code @ (code::BUSY | code::UNAVAILABLE | OTHER) => ReadError::Failed(code),
+            _ => ReadError::UnknownDirectory,
+        })?;
         let mut directory = survey::begin(root, &self.configured, asked_at).ok_or(ReadError::UnknownDirectory)?;
         for (question, search) in survey::questions(&directory, root) {
             let asked_at = DirectoryTime::of_unix(self.clock.since_1970());

@@ -1,0 +1,22 @@
+//! A client chooses the entry that the proxy reads, and may choose one that is no account.
+
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use super::until_changed::start;
+
+#[test]
+fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
+    let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
+    let Some((directory, reading)) = start("reader-entries", &[("softLockout", "reserve: 1"), policy]) else { return };
+    let (front, dn) = (reading.proxy.endpoint(), directory.add_user("beside-entries", "right"));
+    let schema = directory.admin().values("", "subschemaSubentry").remove(0);
+    let (_, parent) = dn.split_once(',').unwrap();
+    let entries = [str::from_utf8(&schema).unwrap(), parent, "cn=monitor", "cn=config", "no DN"];
+    for guess in 0..2 * entries.len() {
+        assert_ne!(login(&front, entries[guess % entries.len()], &format!("anything-{guess}")), 0);
+        assert_eq!(login(&front, &dn, &format!("guess-{guess}")), 49);
+    }
+    wait::until_true("two failures", PATIENCE, || directory.failures(&dn) >= 2);
+    assert_eq!((directory.failures(&dn), directory.locked(&dn)), (2, false));
+}
