@@ -106,7 +106,7 @@ impl Session {
             (settings.targets.adds_password_policy(attached.target()), settings.request_timeout)
         });
         let extended = if adds { bind.with_password_policy() } else { None };
-        let started = worker.shared.clock.precise();
+        let (started, answers) = (worker.shared.clock.precise(), attached.target().state.answers());
         let exchanged = attached.bind(extended.as_ref().unwrap_or(bind), timeout).await;
         let metrics = &attached.target().metrics;
         match exchanged {
@@ -122,7 +122,10 @@ impl Session {
             }
             Err(error) => {
                 let (result, text) = match error {
-                    ExchangeError::Timeout(_) => (UpstreamResult::Timeout, "the directory did not answer in time"),
+                    ExchangeError::Timeout(limit) => {
+                        worker.pool.record_timeout(attached.target(), answers, limit);
+                        (UpstreamResult::Timeout, "the directory did not answer in time")
+                    }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
                         (UpstreamResult::ConnectionLost, "the connection to the directory was lost")
                     }

@@ -76,7 +76,8 @@ pub async fn read_root(
 /// Opens a connection for a client. A failure returns `permit`.
 ///
 /// The first connection to an address that has not answered a check yet reads the rootDSE before it is lent: the host
-/// name may have started to lead to this proxy a moment ago, and then every request sent there comes back.
+/// name may have started to lead to this proxy a moment ago, and then every request sent there comes back. So
+/// does a connection to a server that is in doubt, because a bind that was sent cannot go on to the next server.
 pub async fn connect_for_client(
     dialer: &Dialer,
     target: &Arc<Target>,
@@ -87,12 +88,16 @@ pub async fn connect_for_client(
     let deadline = dialer.clock.now().after(limit);
     let left = || dialer.clock.now().until(deadline);
     let mut connection = dialer.connect(target, permit, limit).await?;
-    if (targets.policy.health_check.enabled || target.has_own_identity)
-        && !target.state.has_answered_from(connection.transport.peer_address())
-    {
+    let is_new_address = (targets.policy.health_check.enabled || target.has_own_identity)
+        && !target.state.has_answered_from(connection.transport.peer_address());
+    let needs_proof = is_new_address || target.state.is_in_doubt();
+    if needs_proof {
         ask(&mut connection, &targets.check_mark, left()).await?;
     }
     own_identity::shed(&mut connection, left()).await?;
+    if needs_proof {
+        target.record_health(Ok(()), &targets.policy.health_check);
+    }
     Ok(connection)
 }
 

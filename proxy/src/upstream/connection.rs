@@ -230,6 +230,7 @@ impl UpstreamConnection {
             loop {
                 let (message, peek) = self.next_message().await?;
                 if answers(&peek) {
+                    self.target.state.count_answer();
                     return Ok(((message, peek), strays));
                 }
                 // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.

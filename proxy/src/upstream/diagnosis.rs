@@ -1,6 +1,8 @@
 //! Turns a failed check or connection into a [`Fault`]: the problem, the field of the upstream that causes it, and the
 //! value to write instead.
 
+use std::time::Duration;
+
 use super::check::CheckError;
 use super::connect::ConnectError;
 use super::connection::ExchangeError;
@@ -38,6 +40,13 @@ pub fn diagnose(target: &Target, error: &CheckError) -> Option<Fault> {
         _ => format!("{cause}{remedy}"),
     };
     Some(Fault { reason, detail: format!("{cause}{remedy}"), open_text })
+}
+
+/// Explains that a server has not answered a client's bind.
+#[must_use]
+pub fn silence(limit: Duration) -> Fault {
+    let text = format!("a bind got {}", ExchangeError::Timeout(limit));
+    Fault { reason: UpstreamReason::Unavailable, detail: text.clone(), open_text: text }
 }
 
 fn reason_of_connection(error: &ConnectError) -> Option<UpstreamReason> {

@@ -19,10 +19,10 @@ pub struct Health {
     leads_back: bool,
 }
 
-/// The result of a check or of a connection attempt.
+/// The result of a check, of a connection attempt or of a bind that got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// A working directory.
+    /// A directory that has answered. An accepted connection proves nothing: the kernel accepts for a server that hangs.
     Serves,
     /// No directory, or one that does not work.
     Fails,
@@ -50,6 +50,12 @@ impl Health {
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.up
+    }
+
+    /// Returns whether the upstream is down, or has failed since it last answered a check.
+    #[must_use]
+    pub fn is_in_doubt(&self) -> bool {
+        !self.up || self.failures > 0
     }
 
     #[must_use]

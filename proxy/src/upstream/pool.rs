@@ -13,7 +13,7 @@ use super::affinity::NameHash;
 use super::check::{self, CheckError};
 use super::connect::{ConnectError, Dialer};
 use super::connection::UpstreamConnection;
-use super::diagnosis::diagnose;
+use super::diagnosis::{diagnose, silence};
 use super::holds::{HeldByClients, Hold, Keeper};
 use super::own::OwnConnection;
 use super::permits::{Grant, Handover, Permit};
@@ -299,6 +299,15 @@ impl Pool {
         }
     }
 
+    /// Counts a request that timed out against its server, unless the server has answered others meanwhile: one slow
+    /// login, such as one that waits for a second factor, is no outage. `answers` is
+    /// [`super::target::TargetState::answers`] before the request.
+    pub fn record_timeout(&self, target: &Target, answers: u64, limit: Duration) {
+        if target.state.answers() == answers {
+            target.record_health(Err(Some(silence(limit))), &self.targets().policy.health_check);
+        }
+    }
+
     /// Closes one idle connection to `upstream`, because another worker waits for a permit.
     pub fn shed(&self, upstream: &str) {
         let shed = self.idle.borrow_mut().get_mut(upstream).and_then(|idle| (!idle.is_empty()).then(|| idle.remove(0)));
@@ -436,14 +445,7 @@ impl Pool {
         let targets = self.targets();
         let health_check = &targets.policy.health_check;
         match check::connect_for_client(&self.dialer, target, permit, &targets, limit).await {
-            Ok(connection) => {
-                // With TLS 1.3, a server rejects the client's certificate only after the handshake. If such useless
-                // connections counted as successes, they would outvote the failed checks.
-                if target.tls.is_none() || !health_check.enabled {
-                    target.record_health(Ok(()), health_check);
-                }
-                Ok(connection)
-            }
+            Ok(connection) => Ok(connection),
             Err(error) => {
                 target.record_health(Err(diagnose(target, &error)), health_check);
                 target.metrics.connect_failure(error.kind());

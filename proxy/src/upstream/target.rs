@@ -106,6 +106,8 @@ pub struct TargetState {
     answered_from: Mutex<Vec<Option<SocketAddr>>>,
     /// How often the upstream was found to lead back to this proxy.
     loops_found: AtomicU64,
+    /// Counts the answers to checks, binds and the proxy's other requests.
+    answers: AtomicU64,
     /// The counter of the round robin.
     turn: AtomicU64,
 }
@@ -126,6 +128,7 @@ impl TargetState {
             last_fault: Mutex::new(None),
             answered_from: Mutex::new(Vec::new()),
             loops_found: AtomicU64::new(0),
+            answers: AtomicU64::new(0),
             turn: AtomicU64::new(0),
         })
     }
@@ -151,6 +154,22 @@ impl TargetState {
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the upstream is down, or has failed since it last answered a check.
+    #[must_use]
+    pub fn is_in_doubt(&self) -> bool {
+        self.health.lock().is_in_doubt()
+    }
+
+    /// Returns a number that changes whenever the server answers a check or a bind.
+    #[must_use]
+    pub fn answers(&self) -> u64 {
+        self.answers.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_answer(&self) {
+        self.answers.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns whether the rootDSE lists the password policy control; `true` while its controls are unknown.

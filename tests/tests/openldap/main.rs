@@ -11,6 +11,7 @@ mod devices;
 mod discovery;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod hanging;
 mod mistakes;
 mod not_poisoned;
 mod outage;
