@@ -136,6 +136,10 @@ pub struct UpstreamPolicy {
     pub reserved_for_binds: Option<u32>,
     /// Seconds after which an unused connection is closed.
     pub idle_timeout_seconds: Seconds,
+    /// Lets a connection serve one client after another. With false, each client gets one new connection for its whole
+    /// life and shares nothing. Write false if the upstream is a gateway that counts the binds of a connection.
+    #[serde(skip_serializing_if = "is_true")]
+    pub reuse_connections: bool,
     /// Lets clients share connections.
     #[serde(skip_serializing_if = "Sharing::is_default")]
     pub sharing: Sharing,
@@ -156,6 +160,7 @@ impl Default for UpstreamPolicy {
             max_connections: 1_000,
             reserved_for_binds: None,
             idle_timeout_seconds: Seconds(600),
+            reuse_connections: true,
             sharing: Sharing::default(),
             tell_client_address: TellClientAddress::default(),
             health_check: HealthCheck::default(),
@@ -276,6 +281,10 @@ impl Default for HealthCheck {
     fn default() -> Self {
         Self { enabled: true, interval_seconds: Seconds(5), failure_threshold: 3, success_threshold: 2 }
     }
+}
+
+fn is_true(value: &bool) -> bool {
+    *value
 }
 
 pub(super) fn one() -> u32 {

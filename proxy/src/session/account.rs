@@ -12,7 +12,7 @@ use crate::config::SoftLockout;
 use crate::gate::Attempt;
 use crate::logging::LoggedName;
 use crate::metrics::BindDecision;
-use crate::upstream::reader::ReadError;
+use crate::upstream::reader::{ReadError, Reader};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);
@@ -183,9 +183,7 @@ impl Session {
         let accounts = &worker.shared.gate.accounts;
         let began = worker.now();
         loop {
-            let attached = self.attach_for_bind(bind).await.map_err(|_| Unread::Unknown)?;
-            let error = match attached.read_account(&reader, bind.name(), if is_needed { timeout } else { LIMIT }).await
-            {
+            let error = match self.read_once(bind, &reader, if is_needed { timeout } else { LIMIT }).await? {
                 Ok(state) => {
                     accounts.read(worker.shared.gate.guard.name_key(bind.name()), state.clone(), worker.now());
                     return Ok(state);
@@ -193,9 +191,6 @@ impl Session {
                 Err(error) => error,
             };
             tracing::debug!(%error, "cannot read the state of an account");
-            if matches!(error, ReadError::Exchange(_)) {
-                self.attached = None;
-            }
             if !(is_needed && error.is_temporary()) {
                 return Err(Unread::Unknown);
             }
@@ -204,5 +199,31 @@ impl Session {
             }
             tokio::time::sleep(RETRY).await;
         }
+    }
+
+    async fn read_once(
+        &mut self,
+        bind: &Bind,
+        reader: &Reader,
+        limit: Duration,
+    ) -> Result<Result<AccountState, ReadError>, Unread> {
+        let (worker, is_dedicated) = (self.worker.clone(), self.dedicated.is_some());
+        let attached = self.attach_for_bind(bind).await.map_err(|_| Unread::Unknown)?;
+        if is_dedicated {
+            // The login of the reading account must not be among the binds of the client's connection.
+            let Some(mut other) = worker.pool.checkout_for_reading(attached.target(), limit).await else {
+                return Ok(Err(ReadError::Busy));
+            };
+            let read = other.read_account(reader, bind.name(), limit).await;
+            if !matches!(read, Err(ReadError::Exchange(_))) {
+                worker.pool.give_back(*other);
+            }
+            return Ok(read);
+        }
+        let read = attached.read_account(reader, bind.name(), limit).await;
+        if matches!(read, Err(ReadError::Exchange(_))) {
+            self.attached = None;
+        }
+        Ok(read)
     }
 }

@@ -97,6 +97,9 @@ impl Session {
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
         let worker = self.worker.clone();
         self.attach_for_bind(bind).await?;
+        if let Some(dedicated) = &mut self.dedicated {
+            dedicated.note_sent_bind();
+        }
         let addressed = self.bind_with_client_address(bind);
         let Some(attached) = self.attached.as_mut().and_then(Attachment::own) else {
             return Err(CheckoutError::Unavailable.into());
@@ -144,13 +147,19 @@ impl Session {
         self.leave_unfit_connection(bind)?;
         if self.attached.is_none() {
             let need = worker.pool.need_of(bind);
-            self.attached = Some(Attachment::Own(worker.pool.checkout(need).await?, None));
+            self.attached = Some(match self.take_dedicated(need).await? {
+                Some(dedicated) => dedicated,
+                None => Attachment::Own(worker.pool.checkout(need).await?, None),
+            });
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
     }
 
     /// Gives the attached connection up if the bind must not be sent on it.
     fn leave_unfit_connection(&mut self, bind: &Bind) -> Result<(), Unanswered> {
+        if self.dedicated.is_some() {
+            self.detach();
+        }
         let Some(attached) = &self.attached else { return Ok(()) };
         // All steps of a SASL or NTLM login must use the same connection.
         let continues =

@@ -65,6 +65,9 @@ impl Session {
 
     async fn attach_anonymous(&mut self, request: &Peek, class: Class) -> Result<Attachment, CheckoutError> {
         self.detach();
+        if let Some(dedicated) = self.take_dedicated(Need::Anonymous).await? {
+            return Ok(dedicated);
+        }
         let worker = self.worker.clone();
         match class {
             Class::Shared if is_harmless(&self.client.unread[..request.total], request) => {
@@ -176,9 +179,10 @@ impl Session {
         if !self.operations.is_empty() {
             attached.taint();
         }
-        match attached {
-            Attachment::Own(own, _) => self.worker.pool.give_back(*own),
-            Attachment::Shared(port) => drop(port),
+        match (attached, &mut self.dedicated) {
+            (Attachment::Own(own, _), Some(dedicated)) => dedicated.park(own),
+            (Attachment::Own(own, _), None) => self.worker.pool.give_back(*own),
+            (Attachment::Shared(port), _) => drop(port),
         }
     }
 

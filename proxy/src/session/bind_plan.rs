@@ -144,6 +144,9 @@ impl Session {
     /// Counts an answered bind. The metrics include it in the requests, so it must not be counted there again.
     pub(super) fn count_bind(&self, decision: BindDecision, result: BindResult) {
         self.worker.shared.metrics.bind(decision, result);
+        if let Some(dedicated) = &self.dedicated {
+            dedicated.note_answered_bind();
+        }
     }
 
     /// Counts a bind that was answered from the cache. The directory would have counted it as another failed attempt.

@@ -28,6 +28,7 @@ impl Session {
         self.client.unread = Vec::new();
         // Answers to outstanding operations must not reach the next session.
         self.detach();
+        self.dedicated = None;
         // A client that disconnected or sent an unbind does not read any more.
         let nothing_to_say = reason == CloseReason::Client && self.client.is_flushed();
         if !nothing_to_say {

@@ -12,6 +12,7 @@ pub mod carry;
 mod client_address;
 mod client_side;
 pub mod close;
+mod dedicated;
 pub mod exchange;
 mod hold;
 pub mod listener;
@@ -35,6 +36,7 @@ use tokio::sync::oneshot;
 use self::bind_plan::BindPlan;
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
+use self::dedicated::Dedicated;
 use self::paging::Paging;
 use self::searches::Searches;
 use self::sharing::Class;
@@ -63,6 +65,8 @@ pub struct Session {
     searches: Searches,
     operations: Operations,
     attached: Option<Attachment>,
+    /// `None` if the session takes its connections from the pool.
+    dedicated: Option<Box<Dedicated>>,
     paging: Paging,
     /// True while the next request waits for the answers to earlier ones, because it needs another connection.
     awaits_answers: bool,
@@ -115,6 +119,7 @@ impl Session {
         address: Option<IpAddr>,
     ) -> Box<Self> {
         let handle = worker.sessions.enter(worker.now());
+        let reuses = worker.with_settings(|settings| settings.config.upstream_policy.reuse_connections);
         Box::new(Self {
             worker,
             listener,
@@ -126,6 +131,7 @@ impl Session {
             searches: Searches::default(),
             operations: Operations::default(),
             attached: None,
+            dedicated: (!reuses).then(Box::default),
             paging: Paging::default(),
             awaits_answers: false,
         })
@@ -147,7 +153,7 @@ impl Session {
     }
 
     async fn perform(&mut self, step: Step) -> Flow {
-        match step {
+        let flow = match step {
             Step::Closed(reason) => Flow::End(reason),
             Step::Malformed(detail) => self.refuse_malformed(&detail),
             Step::TooLong { before_bind } => close::refuse_too_long(before_bind),
@@ -159,6 +165,7 @@ impl Session {
             Step::Carry => self.carry().await,
             Step::UpstreamLost(detail) => self.lose_upstream(&detail),
             Step::Commanded(command) => self.obey(command),
-        }
+        };
+        if matches!(flow, Flow::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { flow }
     }
 }

@@ -56,6 +56,8 @@ pub struct UpstreamConnection {
     state: PoolState,
     /// True if sharing has made the connection unnecessary, and no session has needed it since.
     pub(super) is_surplus: bool,
+    /// True if the connection serves one client and is then closed.
+    pub(super) is_dedicated: bool,
     _permit: Permit,
 }
 
@@ -76,6 +78,7 @@ impl UpstreamConnection {
             idle_since: Tick::default(),
             state: PoolState::Busy,
             is_surplus: false,
+            is_dedicated: false,
             _permit: permit,
         }
     }
@@ -84,7 +87,8 @@ impl UpstreamConnection {
     /// not lead back to this proxy.
     #[must_use]
     pub fn is_reusable(&self) -> bool {
-        self.bound_as != BoundAs::Unknown
+        !self.is_dedicated
+            && self.bound_as != BoundAs::Unknown
             && self.unread.is_empty()
             && self.loops_found == self.target.state.loops_found()
     }

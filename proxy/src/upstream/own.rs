@@ -61,6 +61,19 @@ impl OwnConnection {
         self.connection.bind(bind, limit).await
     }
 
+    #[must_use]
+    pub fn is_anonymous(&self) -> bool {
+        self.connection.is_anonymous()
+    }
+
+    /// Sends an anonymous bind. Returns `false` if the connection is not known to be anonymous afterwards.
+    ///
+    /// # Errors
+    /// The connection cannot be used any more.
+    pub async fn become_anonymous(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
+        self.connection.become_anonymous(limit).await
+    }
+
     /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:
     /// a bind must follow, or the connection must be given back.
     ///

@@ -35,6 +35,8 @@ pub enum Need {
     OpaqueBind,
     /// Operations of an anonymous session.
     Anonymous,
+    /// Everything that one client will send, on a new connection. The name is that of [`Need::SimpleBind`].
+    Dedicated(Option<NameHash>),
 }
 
 impl Need {
@@ -42,19 +44,21 @@ impl Need {
         match self {
             Self::SimpleBind(_) | Self::OpaqueBind => Keeper::Bind,
             Self::Anonymous => Keeper::Stranger,
+            Self::Dedicated(_) => Keeper::Login,
         }
     }
 
-    fn name(self) -> Option<NameHash> {
+    #[must_use]
+    pub fn name(self) -> Option<NameHash> {
         match self {
-            Self::SimpleBind(name) => name,
+            Self::SimpleBind(name) | Self::Dedicated(name) => name,
             Self::OpaqueBind | Self::Anonymous => None,
         }
     }
 
     fn is_met_by(self, connection: &UpstreamConnection) -> bool {
         match self {
-            Self::SimpleBind(_) => true,
+            Self::SimpleBind(_) | Self::Dedicated(_) => true,
             Self::OpaqueBind | Self::Anonymous => connection.is_anonymous(),
         }
     }
@@ -163,6 +167,11 @@ impl Pool {
         self.find(need).await.map(OwnConnection::new)
     }
 
+    /// Lends a connection to `target` on which an account can be read, within `limit`.
+    pub async fn checkout_for_reading(&self, target: &Arc<Target>, limit: Duration) -> Option<Box<OwnConnection>> {
+        self.lend(target, Need::SimpleBind(None), None, limit, limit).await.ok().map(OwnConnection::new)
+    }
+
     pub(super) async fn find(&self, need: Need) -> Result<UpstreamConnection, CheckoutError> {
         let current = self.targets();
         let deadline = self.now().after(current.policy.connect_timeout_seconds.duration());
@@ -178,7 +187,7 @@ impl Pool {
             let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MOST_SHARES);
             let patience = if targets.len() > 1 { RETURN_GRACE } else { left() };
             let lent = match self.hold_soon(target, need.keeper()).await {
-                None if !waits_if_full => Err(Failure::Full),
+                None if !waits_if_full || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
                 hold => self.lend(target, need, hold, patience, share).await,
             };
             match lent {
@@ -203,7 +212,7 @@ impl Pool {
                 }
                 self.lend(first, need, None, left(), left()).await
             }
-            Need::Anonymous => match self.hold(first, need.keeper(), left()).await {
+            Need::Anonymous | Need::Dedicated(_) => match self.hold(first, need.keeper(), left()).await {
                 Some(hold) => self.lend(first, need, Some(hold), left(), left()).await,
                 None => Err(Failure::Full),
             },
@@ -308,10 +317,10 @@ impl Pool {
         }
     }
 
-    /// Closes one idle connection to `upstream`, because another worker waits for a permit.
-    pub fn shed(&self, upstream: &str) {
+    /// Closes one idle connection to `upstream`, because a session waits for a permit. Returns whether there was one.
+    pub fn shed(&self, upstream: &str) -> bool {
         let shed = self.idle.borrow_mut().get_mut(upstream).and_then(|idle| (!idle.is_empty()).then(|| idle.remove(0)));
-        drop(shed);
+        shed.is_some()
     }
 
     /// Closes idle connections that are too old, that the server has closed, or whose upstream is no longer configured.
@@ -362,6 +371,7 @@ impl Pool {
                 let idle = idle.get_mut(&target.name)?;
                 let clean = match need {
                     Need::SimpleBind(_) => None,
+                    Need::Dedicated(_) => return None,
                     Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
                 };
                 match clean {
@@ -398,14 +408,21 @@ impl Pool {
             connection.hold = hold;
             return Ok(connection);
         }
-        let granted = match target.state.permits.try_take() {
-            Some(permit) => Granted::Permit(permit),
-            None => self.wait(target, patience.min(left())).await?,
+        let is_dedicated = matches!(need, Need::Dedicated(_));
+        let mut connection = loop {
+            let granted = match target.state.permits.try_take() {
+                Some(permit) => Granted::Permit(permit),
+                None if is_dedicated && self.shed(&target.name) => continue,
+                None => self.wait(target, patience.min(left())).await?,
+            };
+            match granted {
+                Granted::Permit(permit) => break self.open(target, permit, left()).await?,
+                // Closing it makes room for a new one.
+                Granted::Connection(_) if is_dedicated => {}
+                Granted::Connection(connection) => break connection,
+            }
         };
-        let connection = match granted {
-            Granted::Permit(permit) => self.open(target, permit, left()).await?,
-            Granted::Connection(connection) => connection,
-        };
+        connection.is_dedicated = is_dedicated;
         let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
         connection.hold = hold;
         Ok(connection)

@@ -249,7 +249,7 @@ impl Worker {
                 self.groups.sweep();
                 *self.settings.borrow_mut() = settings;
             }
-            Order::ShedIdle(upstream) => self.pool.shed(&upstream),
+            Order::ShedIdle(upstream) => _ = self.pool.shed(&upstream),
             Order::ReturnIdle => self.sessions.return_idle(),
             // Handled in `run`.
             Order::Stop => {}

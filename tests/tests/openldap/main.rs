@@ -20,6 +20,7 @@ mod password_checker;
 mod replicas;
 mod search_cache;
 mod search_cache_memory;
+mod second_factor;
 mod session_identity;
 mod shadow;
 mod sharing;

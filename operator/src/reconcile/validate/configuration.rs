@@ -253,6 +253,7 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
     } = from;
     let crd::HealthCheck { enabled, interval_seconds, failure_threshold, success_threshold } = health_check;
     Ok(config::UpstreamPolicy {
+        reuse_connections: true,
         strategy: *strategy,
         connect_timeout_seconds: seconds(*connect_timeout_seconds)?,
         request_timeout_seconds: seconds(*request_timeout_seconds)?,

@@ -14,6 +14,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         max_connections: upstream_connections,
         reserved_for_binds: _,
         idle_timeout_seconds: upstream_idle,
+        reuse_connections: _,
         sharing: Sharing { mode: _, connections: shared, after_milliseconds, max_in_flight: _, max_backlog_bytes },
         tell_client_address: _,
         health_check: HealthCheck { enabled: _, interval_seconds, failure_threshold, success_threshold },

@@ -94,6 +94,14 @@ fn sharing(config: &Config, report: &mut Report) {
             "write 1 to 90, because OpenLDAP closes a connection with more than 100 waiting requests",
         );
     }
+    if !config.upstream_policy.reuse_connections && sharing.mode.is_some_and(|mode| mode != SharingMode::Off) {
+        report.problem(
+            "upstreamPolicy.sharing.mode",
+            &["upstreamPolicy.reuseConnections"],
+            "with reuseConnections: false, clients do not share connections",
+            "remove the mode, or write Off",
+        );
+    }
     if sharing.mode == Some(SharingMode::SameCredentials)
         && config.cache.request_password_policy == RequestPasswordPolicy::Never
     {

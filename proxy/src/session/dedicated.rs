@@ -1,0 +1,86 @@
+//! With `upstreamPolicy.reuseConnections: false`, a session has one new upstream connection for its whole life.
+//!
+//! A gateway for a second factor may let the first bind of a connection pass unasked. So a later bind of a client must
+//! never become the first one of a connection: the session ends with its connection, and never gets a second one.
+
+use std::cell::Cell;
+
+use super::{Flow, Session};
+use crate::codec::code;
+use crate::metrics::CloseReason;
+use crate::net::stream::Liveness;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::{CheckoutError, Need};
+
+pub(super) const LOST: Flow = Flow::Dismiss(
+    CloseReason::UpstreamLost,
+    code::UNAVAILABLE,
+    "the connection to the directory was lost; connect again",
+);
+
+#[derive(Default)]
+pub(super) struct Dedicated {
+    connection: Place,
+    /// True once the client has had the answer to a bind, from the directory or from the proxy.
+    client_has_bound: Cell<bool>,
+    /// True once a bind was sent on the connection.
+    connection_has_bound: bool,
+}
+
+#[derive(Default)]
+enum Place {
+    #[default]
+    NotOpened,
+    /// The session has attached it. If the session has no attachment, it is lost.
+    Attached,
+    /// It may still have a login that the client no longer has.
+    Parked(Box<OwnConnection>),
+}
+
+impl Dedicated {
+    pub(super) fn park(&mut self, connection: Box<OwnConnection>) {
+        self.connection = Place::Parked(connection);
+    }
+
+    pub(super) fn note_answered_bind(&self) {
+        self.client_has_bound.set(true);
+    }
+
+    pub(super) fn note_sent_bind(&mut self) {
+        self.connection_has_bound = true;
+    }
+}
+
+impl Session {
+    pub(super) fn has_lost_dedicated(&self) -> bool {
+        let was_attached = |dedicated: &Dedicated| matches!(dedicated.connection, Place::Attached);
+        self.attached.is_none() && self.dedicated.as_deref().is_some_and(was_attached)
+    }
+
+    /// Returns the session's connection, fit for `need`, or `None` if the session takes its connections from the pool.
+    pub(super) async fn take_dedicated(&mut self, need: Need) -> Result<Option<Attachment>, CheckoutError> {
+        let Some(dedicated) = self.dedicated.as_deref_mut() else { return Ok(None) };
+        let worker = self.worker.clone();
+        if matches!(dedicated.connection, Place::NotOpened) {
+            dedicated.park(worker.pool.checkout(Need::Dedicated(need.name())).await?);
+        }
+        let Place::Parked(mut own) = std::mem::replace(&mut dedicated.connection, Place::Attached) else {
+            return Err(CheckoutError::Unavailable);
+        };
+        if matches!(own.transport().liveness(), Liveness::Closed) {
+            return Err(CheckoutError::Unavailable);
+        }
+        let needs_anonymous = need == Need::Anonymous && !own.is_anonymous();
+        // An anonymous bind takes the place of a first one that the proxy has answered by itself.
+        if needs_anonymous || dedicated.client_has_bound.get() && !dedicated.connection_has_bound {
+            dedicated.note_sent_bind();
+            let limit = worker.with_settings(|settings| settings.request_timeout);
+            match own.become_anonymous(limit).await {
+                Ok(is_anonymous) if is_anonymous || need != Need::Anonymous => {}
+                Ok(_) | Err(_) => return Err(CheckoutError::Unavailable),
+            }
+        }
+        Ok(Some(Attachment::Own(own, None)))
+    }
+}

@@ -1,0 +1,124 @@
+//! A gateway for a second factor stands between the proxy and slapd. No such product can run here, so it is imitated
+//! with the defaults of Duo: the first bind of a connection is free, the second asks the phone, a third ends it.
+
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::thread;
+
+use bindproxy::codec::{bind_request, frame, op};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::request;
+use bindproxy_tests::slapd::Slapd;
+use parking_lot::Mutex;
+
+struct Gateway {
+    endpoint: Endpoint,
+    /// The names whose phone was asked.
+    asked: Arc<Mutex<Vec<String>>>,
+}
+
+impl Gateway {
+    fn before(slapd: &Slapd) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let gateway = Self { endpoint: Endpoint::tcp(listener.local_addr().unwrap()), asked: Arc::default() };
+        let (server, asked) = (slapd.endpoint().socket_address(), gateway.asked.clone());
+        thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                let asked = asked.clone();
+                thread::spawn(move || serve(client, server, &asked));
+            }
+        });
+        gateway
+    }
+
+    fn take_asked(&self) -> Vec<String> {
+        std::mem::take(&mut self.asked.lock())
+    }
+
+    fn proxy(&self, more: impl FnOnce(Configuration) -> Configuration) -> Proxy {
+        more(Configuration::in_front_of(&self.endpoint).section("upstreamPolicy", "reuseConnections: false")).start()
+    }
+}
+
+fn serve(mut client: TcpStream, server: SocketAddr, asked: &Mutex<Vec<String>>) {
+    let mut server = TcpStream::connect(server).unwrap();
+    let (mut answers, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+    thread::spawn(move || std::io::copy(&mut answers, &mut back));
+    let (mut unread, mut chunk, mut binds) = (Vec::new(), [0; 4096], 0);
+    'connection: while let Ok(length @ 1..) = client.read(&mut chunk) {
+        unread.extend_from_slice(&chunk[..length]);
+        while let Some(peek) = frame::peek(&unread, 1 << 20).unwrap().filter(|peek| peek.total <= unread.len()) {
+            let request: Vec<u8> = unread.drain(..peek.total).collect();
+            if peek.op == op::BIND_REQUEST {
+                binds += 1;
+                let name = bind_request::parse(&request, &peek).unwrap().name;
+                match binds {
+                    1 => {}
+                    2 => asked.lock().push(String::from_utf8_lossy(name).into_owned()),
+                    _ => break 'connection,
+                }
+            }
+            server.write_all(&request).unwrap();
+        }
+    }
+    let _ = (client.shutdown(Shutdown::Both), server.shutdown(Shutdown::Both));
+}
+
+/// All applications log in and search before the first person does, so that connections are there to be mixed up.
+fn log_in(front: &Endpoint, service: &str, people: &[String]) -> Vec<u32> {
+    let search = |person: &String| {
+        let mut connection = front.connect();
+        assert_eq!(connection.bind(service, "service"), 0);
+        assert_eq!(connection.values(person, "uid").len(), 1);
+        connection
+    };
+    let connections: Vec<_> = people.iter().map(search).collect();
+    connections.into_iter().zip(people).map(|(mut connection, person)| connection.bind(person, "right")).collect()
+}
+
+#[test]
+fn every_person_is_asked_as_without_the_proxy() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let gateway = Gateway::before(slapd);
+    let service = slapd.add_user("gateway-service", "service");
+    let people: Vec<_> = (0..12).map(|number| slapd.add_user(&format!("gateway-{number}"), "right")).collect();
+    let plain = gateway.proxy(|configuration| configuration);
+    let reading = gateway.proxy(|configuration| configuration.section("directory", "").section("softLockout", ""));
+    for front in [gateway.endpoint.clone(), plain.endpoint(), reading.endpoint()] {
+        for _ in 0..2 {
+            assert_eq!(log_in(&front, &service, &people), [0; 12]);
+            assert_eq!(gateway.take_asked(), people);
+        }
+    }
+}
+
+#[test]
+fn a_refusal_from_the_cache_makes_no_later_bind_the_first_and_ends_the_login() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let gateway = Gateway::before(slapd);
+    let proxy = gateway.proxy(|configuration| configuration);
+    let [stale, person] = ["gateway-stale", "gateway-after-stale"].map(|user| slapd.add_user(user, "right"));
+    for _ in 0..3 {
+        let mut connection = proxy.endpoint().connect();
+        assert_eq!([connection.bind(&stale, "old"), connection.bind(&person, "right")], [49, 0]);
+        assert_eq!(gateway.take_asked(), [person.as_str()]);
+    }
+    let mut connection = proxy.endpoint().connect();
+    assert_eq!([connection.bind(&person, "right"), connection.bind(&stale, "old")], [0, 49]);
+    assert_eq!((connection.who_am_i().as_str(), slapd.failures(&stale)), ("", 1));
+}
+
+#[test]
+fn a_client_gets_no_second_connection() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let gateway = Gateway::before(slapd);
+    let proxy = gateway.proxy(|configuration| configuration);
+    let person = slapd.add_user("gateway-thrice", "right");
+    let mut connection = proxy.endpoint().connect();
+    assert_eq!([(); 2].map(|()| connection.bind(&person, "right")), [0, 0]);
+    connection.send(&request::message(3, &request::bind(&person, "right")));
+    let last: Vec<_> = connection.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
+    assert_eq!((last, slapd.binds(&person)), (vec![(3, 52), (0, 52)], 2));
+}
