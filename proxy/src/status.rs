@@ -46,6 +46,39 @@ pub struct ConfigState {
     pub error_since: Option<String>,
 }
 
+/// The state of `cache.stateFile`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StateFileReport {
+    pub path: String,
+    /// The files that were set aside, and could not be read at the start.
+    pub unread: Vec<UnreadFile>,
+    /// The reason why the file lacks what was learned lately, if it does.
+    pub write_error: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UnreadFile {
+    pub kept_as: String,
+    pub reason: UnreadReason,
+    /// The reason as text, with the remedy.
+    pub message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UnreadReason {
+    OtherKey,
+    OtherVersion,
+    Truncated,
+    Damaged,
+    FromTheFuture,
+    NotAStateFile,
+    /// Unknown reasons of later versions are read as this one.
+    #[serde(other)]
+    ReadFailed,
+}
+
 /// The state of the process, shared by all threads.
 #[derive(Debug)]
 pub struct Status {
@@ -54,6 +87,7 @@ pub struct Status {
     draining: AtomicBool,
     loops: Mutex<Vec<(String, Heartbeat)>>,
     config: ArcSwap<ConfigState>,
+    state_file: Mutex<Option<StateFileReport>>,
 }
 
 impl Status {
@@ -66,6 +100,7 @@ impl Status {
             draining: AtomicBool::new(false),
             loops: Mutex::default(),
             config: ArcSwap::default(),
+            state_file: Mutex::default(),
         }
     }
 
@@ -142,6 +177,16 @@ impl Status {
     #[must_use]
     pub fn config(&self) -> Arc<ConfigState> {
         self.config.load_full()
+    }
+
+    pub fn set_state_file(&self, report: Option<StateFileReport>) {
+        *self.state_file.lock() = report;
+    }
+
+    /// Returns `None` without `cache.stateFile`.
+    #[must_use]
+    pub fn state_file(&self) -> Option<StateFileReport> {
+        self.state_file.lock().clone()
     }
 }
 

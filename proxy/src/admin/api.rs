@@ -10,6 +10,7 @@ use crate::cluster::peers::{Awaited, ClusterReport};
 use crate::config::SearchRule;
 use crate::metrics::{BindDecision, BindResult, Metrics};
 use crate::relay::RelayReport;
+use crate::status::StateFileReport;
 
 /// Provides the answers of the API. The methods run on the control thread and must not block. Those that concern the
 /// whole cluster ask the other members, with a time limit.
@@ -57,6 +58,9 @@ pub struct StatusReport {
     pub ready: bool,
     pub draining: bool,
     pub cache: CacheReport,
+    /// Absent without `cache.stateFile`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_file: Option<StateFileReport>,
     pub listeners: Vec<ListenerReport>,
     pub upstreams: Vec<UpstreamReport>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

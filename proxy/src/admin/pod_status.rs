@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::account::safety::Safety;
 use crate::cluster::peers::MemberState;
 pub use crate::relay::{RelayReport, RelayTargetReport};
+use crate::status::StateFileReport;
 pub use crate::upstream::access::{Access, AccessReason, READER};
 pub use crate::upstream::fault::UpstreamReason;
 
@@ -24,6 +25,9 @@ pub struct PodStatus {
     /// True if new clients are accepted.
     pub ready: bool,
     pub draining: bool,
+    /// Absent without `cache.stateFile`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_file: Option<StateFileReport>,
     /// The directory servers, in the order of the configuration.
     pub upstreams: Vec<UpstreamHealth>,
     /// The relays that listeners use, in the order of the configuration.

@@ -102,6 +102,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     let previous_hash_key = loading
         .hash_key("cache.previousKeyFile", config.cache.previous_key_file.as_deref())
         .filter(|previous| !hash_key.as_ref().is_some_and(|key| key.equals(previous)));
+    loading.state_file(config.cache.state_file.as_deref());
     let admin_token = loading.admin_token(config.admin.token_file.as_deref());
     let directory_login = config.directory.as_ref().and_then(|directory| loading.directory_login(directory));
     let cluster = config.cluster.as_ref().and_then(|cluster| loading.cluster(cluster));
@@ -129,6 +130,19 @@ struct Loading<'a> {
 }
 
 impl Loading<'_> {
+    /// The proxy replaces what is at this path, and renames what it cannot read.
+    fn state_file(&mut self, path: Option<&Path>) {
+        let Some((path, found)) = path.and_then(|path| Some((path, path.metadata().ok()?))) else { return };
+        let (cause, remedy) = if found.is_dir() {
+            ("is a folder", format!("write the path of a file, such as {}", path.join("failures").display()))
+        } else if found.is_file() {
+            return;
+        } else {
+            ("is not a regular file", "write the path of a file".to_owned())
+        };
+        self.report.problem("cache.stateFile", &[], format!("{} {cause}", path.display()), remedy);
+    }
+
     fn server(&mut self, tls: &ServerTls) -> Option<Arc<rustls::ServerConfig>> {
         let identity = self.identity(
             ("serverTLS.certificateFile", &tls.certificate_file),

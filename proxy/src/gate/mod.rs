@@ -273,11 +273,6 @@ impl Gate {
         self.has_news.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether the store has changed since the last [`Self::take_news`].
-    pub fn has_news(&self) -> bool {
-        self.has_news.load(Ordering::Relaxed)
-    }
-
     /// Returns whether the store has changed since the last call.
     pub fn take_news(&self) -> bool {
         self.has_news.swap(false, Ordering::Relaxed)

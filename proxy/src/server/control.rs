@@ -9,7 +9,8 @@ use tokio::sync::oneshot;
 
 use super::listeners::{Opening, open_when_joined};
 use super::reload::Reloader;
-use super::{discovery, state_file, status_page};
+use super::state_file::StateFile;
+use super::{discovery, status_page};
 use crate::admin;
 use crate::admin::answers::Api;
 use crate::audit::Auditor;
@@ -28,6 +29,7 @@ pub(super) struct Control {
     pub shared: Arc<Shared>,
     pub settings: Arc<ArcSwap<Settings>>,
     pub reloader: Arc<Reloader>,
+    pub state_file: Arc<StateFile>,
     pub admin_socket: std::net::TcpListener,
     /// That of the status page, if it is configured.
     pub page_socket: Option<std::net::TcpListener>,
@@ -41,7 +43,8 @@ pub(super) struct Control {
 
 impl Control {
     pub(super) async fn run(self) {
-        let Self { shared, settings, reloader, admin_socket, page_socket, addresses, opening, stopped } = self;
+        let Self { shared, settings, reloader, state_file, admin_socket, page_socket, addresses, opening, stopped } =
+            self;
         let current = settings.clone();
         tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
         let current = settings.clone();
@@ -60,7 +63,7 @@ impl Control {
         tokio::spawn(reloader.clone().watch());
         tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone()));
-        tokio::spawn(state_file::run(settings.clone(), shared.gate.clone()));
+        tokio::spawn(state_file.clone().run(settings.clone()));
         if let Some(opening) = opening {
             tokio::spawn(open_when_joined(shared.clone(), opening));
         }
@@ -95,7 +98,7 @@ impl Control {
         drop(stop_auditor);
         // Fails only if the auditor panicked.
         let _ = tokio::time::timeout(admin::LAST_ANSWERS, auditor).await;
-        state_file::save_news(&settings.load(), &shared.gate);
+        state_file.update(&settings.load().config.cache);
     }
 }
 

@@ -41,6 +41,7 @@ use crate::search_cache::news::News;
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;
+use crate::server::state_file::StateFile;
 use crate::upstream::endpoints::TargetError;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Order, Shared, Worker, WorkerHandle};
@@ -97,7 +98,7 @@ impl Server {
         let shared = Shared::new(clock, guard, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
-        state_file::restore(loaded, &shared.gate);
+        let state_file = StateFile::open(&loaded.config.cache, shared.gate.clone(), shared.status.clone());
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
             Arc::new(Reloader::new(shared.clone(), settings.clone(), relays.clone(), random_key, log, loaded));
@@ -131,6 +132,7 @@ impl Server {
             shared: shared.clone(),
             settings,
             reloader: reloader.clone(),
+            state_file,
             admin_socket,
             page_socket,
             addresses: shown,

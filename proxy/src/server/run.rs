@@ -10,6 +10,7 @@ use crate::config::{self, Overrides, Problems};
 use crate::logging::LogHandle;
 use crate::net::descriptors;
 use crate::server::{Server, StartError};
+use crate::status::StateFileReport;
 
 #[derive(Debug, Error)]
 pub enum RunError {
@@ -19,6 +20,8 @@ pub enum RunError {
     Start(#[from] StartError),
     #[error("cannot wait for signals: {0}")]
     Signals(#[from] std::io::Error),
+    #[error("cache.stateFile: {path} lacks the latest failed binds, because it cannot be written: {error}")]
+    StaleStateFile { path: String, error: String },
 }
 
 /// Runs the proxy with the configuration in `files` until SIGTERM, SIGINT or its retirement, then drains it. SIGHUP
@@ -69,9 +72,15 @@ pub fn run(
     let reason = runtime.block_on(signals.wait_for_stop(&server));
     let timeout = server.reloader.drain_timeout();
     tracing::info!(reason, timeout_seconds = timeout.as_secs(), "draining");
+    let status = server.shared.status.clone();
     let clean = server.drain(timeout);
     tracing::info!(clean, "stopped");
-    Ok(())
+    match status.state_file() {
+        Some(StateFileReport { path, write_error: Some(error), unread: _ }) => {
+            Err(RunError::StaleStateFile { path, error })
+        }
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Returns the number of workers if the command line does not set it: one for each core.

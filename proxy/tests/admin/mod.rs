@@ -52,6 +52,7 @@ impl AdminApi for Guard {
             uptime_seconds: 192,
             ready: true,
             draining: false,
+            state_file: None,
             cache: CacheReport { entries: 5, capacity: 1000, names: 2 },
             listeners: vec![ListenerReport { name: "ldap".into(), address: "127.0.0.1:3389".into(), active: 3 }],
             upstreams: vec![UpstreamReport {
@@ -79,6 +80,7 @@ impl AdminApi for Guard {
             config_error_since: None,
             ready: true,
             draining: false,
+            state_file: None,
             upstreams: vec![UpstreamHealth {
                 name: "dc1".to_owned(),
                 endpoints: Vec::new(),

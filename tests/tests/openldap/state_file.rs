@@ -1,14 +1,16 @@
 //! A single proxy keeps what it knows over a restart.
 
-use std::time::Duration;
+use std::path::Path;
+use std::process::Command;
 
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
 use rustix::process::Signal;
-
-const STOPPED: Duration = Duration::from_secs(20);
+use serde_json::Value;
 
 fn key(first: u8) -> Vec<u8> {
     (first..first + 32).collect()
@@ -17,32 +19,151 @@ fn key(first: u8) -> Vec<u8> {
 #[test]
 fn ten_restarts_beside_a_stale_device_cost_one_failure() {
     let Some(slapd) = Slapd::shared() else { return };
-    let files = Scratch::new("state");
-    let (state, key_file) = (files.join("failures"), files.write("key", key(1)));
-    let fields = format!("keyFile: {}, stateFile: {}", key_file.display(), state.display());
-    let configuration = Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields);
+    let site = Site::new(slapd);
     let dn = slapd.add_user("kept-over-restarts", "right");
     for restart in 0..10 {
-        let mut proxy = configuration.start();
+        let mut proxy = site.configuration.start();
         for _ in 0..3 {
             assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
         }
-        // A process that is killed has written what it learned a second ago.
+        // The first process has written the failure at its stop, so later ones may be killed.
         let signal = if restart % 3 == 2 { Signal::KILL } else { Signal::TERM };
         proxy.process().signal(signal);
-        proxy.wait(STOPPED);
+        proxy.wait(PATIENCE);
     }
     assert_eq!(slapd.binds(&dn), 1);
 
-    let contents = std::fs::read(&state).expect("the state file");
+    let contents = site.read("failures");
     for word in ["kept-over-restarts", "people", "stale"] {
         assert!(!contents.windows(word.len()).any(|window| window == word.as_bytes()), "{word}");
     }
+}
 
-    files.write("key", key(100));
-    let proxy = configuration.start();
-    assert!(proxy.log().contains("cannot use cache.stateFile"));
-    assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
-    assert_eq!(slapd.binds(&dn), 2, "another key cannot read the file");
-    assert!(files.join("failures.unusable").exists());
+/// A proxy with a state file, in a folder of its own.
+struct Site {
+    files: Scratch,
+    configuration: Configuration,
+}
+
+impl Site {
+    fn new(slapd: &Slapd) -> Self {
+        let files = Scratch::new("state");
+        files.write("key", key(1));
+        let configuration = Self::configured(slapd, &files, "failures");
+        Self { files, configuration }
+    }
+
+    fn configured(slapd: &Slapd, files: &Scratch, state: &str) -> Configuration {
+        let fields = format!("keyFile: {}, stateFile: {}", files.join("key").display(), files.join(state).display());
+        Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields)
+    }
+
+    /// Starts the proxy, sends an old password, and stops it. Returns the reasons for the files that it has not read.
+    fn run(&self, dn: &str) -> Vec<String> {
+        let mut proxy = self.configuration.start();
+        assert_eq!(login(&proxy.endpoint(), dn, "stale"), 49);
+        let status = process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]));
+        let unread = state_of(&proxy)["unread"].as_array().unwrap().clone();
+        for file in &unread {
+            assert!(status.contains(file["message"].as_str().unwrap()), "{status}");
+            assert!(Path::new(file["keptAs"].as_str().unwrap()).is_file(), "{file}");
+        }
+        proxy.terminate();
+        assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+        unread.iter().map(|file| file["reason"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn read(&self, file: &str) -> Vec<u8> {
+        std::fs::read(self.files.join(file)).unwrap()
+    }
+}
+
+fn state_of(proxy: &Proxy) -> Value {
+    serde_json::from_str::<Value>(&proxy.get("/statusz").unwrap().1).unwrap()["stateFile"].take()
+}
+
+#[test]
+fn a_start_with_the_wrong_key_loses_nothing() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let site = Site::new(slapd);
+    let [before, between] = ["before-wrong-key", "under-wrong-key"].map(|user| slapd.add_user(user, "right"));
+    assert!(site.run(&before).is_empty());
+    site.files.write("key", key(100));
+    assert_eq!(site.run(&between), ["OtherKey"]);
+    site.files.write("key", key(1));
+    for _ in 0..2 {
+        assert_eq!(site.run(&before), ["OtherKey"], "the file of the wrong key");
+    }
+    site.files.write("key", key(100));
+    site.run(&between);
+    assert_eq!([slapd.binds(&before), slapd.binds(&between)], [1, 1]);
+}
+
+#[test]
+fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let (site, dn) = (Site::new(slapd), slapd.add_user("unreadable-state", "right"));
+    site.run(&dn);
+    let whole = site.read("failures");
+    let mut damaged = whole.clone();
+    damaged[whole.len() - 20] ^= 1;
+    let cases = [
+        (b"bindproxy state 2\nlater".to_vec(), "OtherVersion", "failures.unusable"),
+        (whole[..whole.len() / 2].to_vec(), "Truncated", "failures.unusable.2"),
+        (damaged, "Damaged", "failures.unusable.3"),
+        (b"notes of an administrator".to_vec(), "NotAStateFile", "failures.unusable.4"),
+    ];
+    for (earlier, (contents, reason, _)) in cases.iter().enumerate() {
+        site.files.write("failures", contents);
+        let reasons = site.run(&dn);
+        assert_eq!((reasons[0].as_str(), reasons.len()), (*reason, earlier + 1));
+    }
+    for (contents, _, kept_as) in cases {
+        assert_eq!(site.read(kept_as), contents);
+    }
+}
+
+#[test]
+fn a_file_that_a_reload_names_is_read_before_it_is_written() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let (site, dn) = (Site::new(slapd), slapd.add_user("state-by-reload", "right"));
+    site.run(&dn);
+    let proxy = Site::configured(slapd, &site.files, "other").start();
+    proxy.write(&site.configuration);
+    proxy.reload();
+    wait::until_true("the new path", PATIENCE, || state_of(&proxy)["path"].as_str().unwrap().ends_with("failures"));
+    assert_eq!((login(&proxy.endpoint(), &dn, "stale"), slapd.binds(&dn)), (49, 1));
+}
+
+#[test]
+fn a_folder_is_refused_and_stays() {
+    let files = Scratch::new("state");
+    std::fs::create_dir(files.join("failures")).unwrap();
+    files.write("key", key(1));
+    let text = "listeners: [{name: ldap, address: '127.0.0.1:0'}]\nupstreams: [{name: a, host: 127.0.0.1}]\n\
+                cache: {keyFile: key, stateFile: failures}";
+    let file = files.write("bindproxy.yaml", text);
+    for command in ["check", "run"] {
+        let (status, said) = process::outcome(Command::new(binary()).args([command, "--config"]).arg(&file));
+        assert_eq!(status.code(), Some(2), "{said}");
+        assert!(said.contains("cache.stateFile") && said.contains("is a folder"), "{said}");
+    }
+    assert!(files.join("failures").is_dir());
+}
+
+#[test]
+fn a_stop_that_cannot_write_fails_and_leaves_the_previous_file() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let (site, dn) = (Site::new(slapd), slapd.add_user("full-disk", "right"));
+    site.run(&dn);
+    let before = site.read("failures");
+    let mut proxy = site.configuration.start();
+    // This fails every write as a full disk does, and needs no root.
+    std::fs::create_dir(site.files.join("failures.new")).unwrap();
+    assert_eq!(login(&proxy.endpoint(), &dn, "another"), 49);
+    wait::until_true("the status to tell", PATIENCE, || state_of(&proxy)["writeError"].is_string());
+    proxy.terminate();
+    assert_eq!(proxy.wait(PATIENCE).code(), Some(1));
+    assert!(proxy.log().contains("lacks the latest failed binds"), "{}", proxy.log());
+    assert_eq!(site.read("failures"), before);
 }

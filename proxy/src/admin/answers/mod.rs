@@ -216,6 +216,7 @@ impl AdminApi for Api {
             uptime_seconds: self.shared.status.uptime(self.shared.clock.now()).as_secs(),
             ready: self.shared.status.ready(),
             draining: self.shared.status.is_draining(),
+            state_file: self.shared.status.state_file(),
             cache: CacheReport {
                 entries: stats.live as u64,
                 capacity: u64::from(settings.config.cache.max_entries),
@@ -262,6 +263,7 @@ impl AdminApi for Api {
             config_error_since: config.error_since.clone(),
             ready: self.shared.status.ready(),
             draining: self.shared.status.is_draining(),
+            state_file: self.shared.status.state_file(),
             upstreams: upstreams.collect(),
             relays: self.relays.report(),
             cluster,

@@ -218,6 +218,7 @@ mod tests {
             uptime_seconds: 0,
             ready: true,
             draining: false,
+            state_file: None,
             cache: Default::default(),
             listeners: Vec::new(),
             upstreams: vec![upstream],

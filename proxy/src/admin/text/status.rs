@@ -4,6 +4,7 @@ use super::layout::{age, facts, safe, table, yes};
 use crate::admin::api::StatusReport;
 use crate::cluster::peers::{ClusterReport, MemberStanding, MemberState};
 use crate::relay::{RelayReport, RelayTargetReport};
+use crate::status::StateFileReport;
 
 fn share(part: u64, whole: u64) -> String {
     // One decimal place in integer arithmetic: 12.3 %.
@@ -49,6 +50,7 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
         ),
         ("prevented", format!("{} failed binds that the directory did not count", binds.lockout_attempts_prevented)),
     ]);
+    told.extend(report.state_file.iter().flat_map(state_file));
     let mut text = facts(&told);
     let listeners: Vec<_> = report
         .listeners
@@ -119,6 +121,13 @@ fn refused(report: &StatusReport) -> Vec<(&'static str, String)> {
     let since = report.config_error_since.as_deref().map(|since| format!(" since {}", safe(since))).unwrap_or_default();
     let first = ("refused", format!("the current file{since}; the configuration above stays active"));
     std::iter::once(first).chain(error.lines().map(|problem| ("", safe(problem)))).collect()
+}
+
+fn state_file(StateFileReport { path, unread, write_error }: &StateFileReport) -> Vec<(&'static str, String)> {
+    let not_written = write_error.iter().map(|error| ("", format!("not written: {}", safe(error))));
+    let not_read =
+        unread.iter().map(|file| ("", format!("not read, kept as {}: {}", safe(&file.kept_as), safe(&file.message))));
+    std::iter::once(("state file", safe(path))).chain(not_written).chain(not_read).collect()
 }
 
 fn relays(relays: &[RelayReport]) -> String {

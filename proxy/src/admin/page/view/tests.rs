@@ -112,6 +112,7 @@ fn status(name: &str) -> StatusReport {
         uptime_seconds: 7 * DAY,
         ready: true,
         draining: false,
+        state_file: None,
         cache: Default::default(),
         listeners: Vec::new(),
         upstreams: vec![upstream("dc1", true, None), upstream("dc2", false, Some("the certificate has expired"))],
@@ -134,6 +135,7 @@ fn pod() -> PodStatus {
         config_error_since: None,
         ready: true,
         draining: false,
+        state_file: None,
         upstreams: vec![UpstreamHealth {
             name: "dc1".to_owned(),
             endpoints: Vec::new(),

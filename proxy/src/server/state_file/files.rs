@@ -1,0 +1,53 @@
+//! The state file on the disk, and the files beside it. Nothing here replaces a file that was not read.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+const UNUSABLE: &str = "unusable";
+
+/// Replaces the file as a whole, so that a crash or a full disk leaves the previous one.
+pub(super) fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
+    let new = path.with_added_extension("new");
+    let write = || {
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+        file.write_all(contents)?;
+        file.sync_all()?;
+        fs::rename(&new, path)
+    };
+    // The part that was written would keep a full disk full.
+    write().inspect_err(|_| drop(fs::remove_file(&new)))
+}
+
+/// Moves a file that cannot be read to the first free one of `NAME.unusable`, `NAME.unusable.2` and so on.
+pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
+    let mut aside = path.with_added_extension(UNUSABLE);
+    for number in 2_u32.. {
+        if !aside.try_exists()? {
+            break;
+        }
+        aside = path.with_added_extension(format!("{UNUSABLE}.{number}"));
+    }
+    fs::rename(path, &aside).map(|()| aside)
+}
+
+/// Returns the files that [`set_aside`] has moved.
+pub(super) fn set_aside_before(path: &Path) -> Vec<PathBuf> {
+    let first = path.with_added_extension(UNUSABLE);
+    let is_numbered = |file: &Path| {
+        let number = file.extension().and_then(|number| number.to_str()?.parse::<u32>().ok());
+        number.is_some() && file.with_extension("") == first
+    };
+    let beside = path.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten().flatten();
+    let mut files: Vec<_> =
+        beside.map(|entry| entry.path()).filter(|file| *file == first || is_numbered(file)).collect();
+    files.sort();
+    files
+}
+
+/// Renames a file that was set aside and whose facts are in the state file now, so that no later start brings back what
+/// has been flushed since. It is not removed, because it may have records that only a later version reads.
+pub(super) fn retire(path: &Path, aside: &Path) -> io::Result<()> {
+    fs::rename(aside, path.with_added_extension("restored"))
+}

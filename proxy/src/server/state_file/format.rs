@@ -1,0 +1,176 @@
+//! The contents of the state file. Pure.
+//!
+//! ```text
+//! header | nonce | encrypted: frames of facts, as between members, then a sample of the hashes | tag
+//! ```
+
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
+use thiserror::Error;
+use zeroize::Zeroizing;
+
+use crate::bind::{Fact, HashKey, Keys, LdapVersion};
+use crate::clock::Tick;
+use crate::cluster::message::Message;
+use crate::cluster::wire::{self, DecodeError, EncodeError, LENGTH_OCTETS, PUSH_OCTETS};
+use crate::status::UnreadReason;
+
+/// The beginning of the file, in clear. Its version stands for the records and the hashes inside too: they may only be
+/// added to, and any other change needs the next version and a migration.
+const HEADER: &[u8] = b"bindproxy state 1\n";
+const BEFORE_VERSION: &[u8] = b"bindproxy state ";
+const CONTEXT: &str = "bindproxy 2026 failed-bind cache: state file";
+/// Kind and flags of a frame of facts, with which every file begins.
+const FACTS: [u8; 2] = [0x03, 0];
+/// Kind and flags of the frame with the sample. Releases that do not know the kind skip it.
+const SAMPLE: [u8; 2] = [0xFF, 0];
+/// The file's times are those of the host's clock. If that was set back by more than this, they mean nothing.
+const CLOCK_SET_BACK: std::time::Duration = std::time::Duration::from_secs(60);
+
+/// Why the contents of a file cannot be used, with the remedy.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub(super) enum Unreadable {
+    #[error("it is not a state file of bindproxy; give cache.stateFile a path of its own")]
+    NotAStateFile,
+    #[error("a later version of bindproxy wrote it, in format {0}; run that version again")]
+    LaterFormat(u32),
+    #[error(
+        "another version of bindproxy wrote it, with records that this one cannot read ({0}); run that version again"
+    )]
+    OtherRecords(#[from] DecodeError),
+    #[error("another version of bindproxy wrote it, with other hashes; run that version again")]
+    OtherHashes,
+    #[error("it was written with another hashing key; start with that key as cache.keyFile or cache.previousKeyFile")]
+    OtherKey,
+    #[error("it is truncated; check the disk, or copy the file again")]
+    Truncated,
+    #[error("it is damaged; check the disk, or copy the file again")]
+    Damaged,
+    #[error("it is from the future; correct this host's clock, which was set back")]
+    FromTheFuture,
+}
+
+impl Unreadable {
+    pub(super) fn reason(&self) -> UnreadReason {
+        match self {
+            Self::NotAStateFile => UnreadReason::NotAStateFile,
+            Self::LaterFormat(_) | Self::OtherRecords(_) | Self::OtherHashes => UnreadReason::OtherVersion,
+            Self::OtherKey => UnreadReason::OtherKey,
+            Self::Truncated => UnreadReason::Truncated,
+            Self::Damaged => UnreadReason::Damaged,
+            Self::FromTheFuture => UnreadReason::FromTheFuture,
+        }
+    }
+}
+
+#[derive(Debug, Error)]
+pub(super) enum SealError {
+    #[error("cannot encode it: {0}")]
+    Encode(#[from] EncodeError),
+    #[error("cannot encrypt it")]
+    Encrypt,
+}
+
+/// Returns the contents of a file with these facts.
+pub(super) fn seal(facts: &[Fact], key: &[u8; 32], nonce: [u8; NONCE_LEN], now: Tick) -> Result<Vec<u8>, SealError> {
+    let mut plain = Vec::new();
+    let mut rest = facts;
+    // The first frame tells the time of an empty file, too.
+    loop {
+        let (part, more) = rest.split_at(wire::facts_that_fit(rest, PUSH_OCTETS));
+        wire::encode(&Message::Facts { sent: now, facts: part.to_vec() }, &mut plain)?;
+        rest = more;
+        if rest.is_empty() {
+            break;
+        }
+    }
+    let sample = sample(key);
+    plain.extend_from_slice(&u32::try_from(sample.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes());
+    plain.extend_from_slice(&sample);
+    Ok([HEADER, &nonce, &encrypt(plain, key, nonce).ok_or(SealError::Encrypt)?].concat())
+}
+
+/// Reads the contents of a file that was written with one of these keys.
+pub(super) fn open(contents: &[u8], keys: &[&[u8; 32]], now: Tick) -> Result<Vec<Fact>, Unreadable> {
+    let rest = contents.strip_prefix(HEADER).ok_or_else(|| other_header(contents))?;
+    let (nonce, sealed) = rest.split_first_chunk::<NONCE_LEN>().ok_or(Unreadable::Truncated)?;
+    let Some((key, plain)) = keys.iter().find_map(|key| Some((key, decrypt(sealed, key, *nonce)?))) else {
+        return Err(keys.iter().find_map(|key| damage(sealed, key, *nonce)).unwrap_or(Unreadable::OtherKey));
+    };
+    let mut frames = plain.as_slice();
+    let mut all = Vec::new();
+    while let Some(length) = wire::frame_length(frames)? {
+        let (frame, more) = frames.split_at_checked(length).ok_or(DecodeError::Truncated)?;
+        frames = more;
+        let frame = &frame[LENGTH_OCTETS..];
+        if frame.starts_with(&SAMPLE) && !frame.starts_with(&sample(key)) {
+            return Err(Unreadable::OtherHashes);
+        }
+        if let Message::Facts { sent, facts } = wire::decode(frame)? {
+            if sent > now.after(CLOCK_SET_BACK) {
+                return Err(Unreadable::FromTheFuture);
+            }
+            all.extend(facts);
+        }
+    }
+    Ok(all)
+}
+
+/// Returns a frame with the hashes of a fixed login. Facts with other hashes would be restored and never match.
+fn sample(key: &[u8; 32]) -> Vec<u8> {
+    let keys = Keys::new(&HashKey::from_bytes(*key), None, true);
+    let logins = [LdapVersion::V2, LdapVersion::V3].map(|version| keys.credential(version, b"UID=a, dc=b", b"c"));
+    SAMPLE.into_iter().chain(logins.iter().flat_map(|login| login.name.0.into_iter().chain(login.digest.0))).collect()
+}
+
+fn other_header(contents: &[u8]) -> Unreadable {
+    let version = || {
+        let line = contents.strip_prefix(BEFORE_VERSION)?.split(|octet| *octet == b'\n').next()?;
+        str::from_utf8(line).ok()?.parse().ok().filter(|version| *version > 1)
+    };
+    if HEADER.starts_with(contents) {
+        return Unreadable::Truncated;
+    }
+    version().map_or(Unreadable::NotAStateFile, Unreadable::LaterFormat)
+}
+
+/// Tells how a file that fails its authentication is damaged, or returns `None` if it was written with another key.
+///
+/// The format does not name its key. But the cipher is a stream cipher, so encrypting again yields the plain text, and
+/// only the right key makes that begin like a frame of facts. It is not authentic: nothing but the lengths is used.
+fn damage(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Unreadable> {
+    let plain = encrypt(sealed.to_vec(), key, nonce)?;
+    let mut rest = plain.get(..sealed.len())?;
+    match rest.get(LENGTH_OCTETS..LENGTH_OCTETS + FACTS.len()) {
+        None => return Some(Unreadable::Truncated),
+        Some(kind) if kind == FACTS && wire::frame_length(rest).is_ok() => {}
+        Some(_) => return None,
+    }
+    while rest.len() > MAX_TAG_LEN {
+        let Ok(Some(length)) = wire::frame_length(rest) else { return Some(Unreadable::Damaged) };
+        rest = rest.get(length..).unwrap_or_default();
+    }
+    // What is left has the length of a tag, but may be the beginning of another frame.
+    let is_whole = rest.len() == MAX_TAG_LEN && wire::frame_length(rest).is_err();
+    Some(if is_whole { Unreadable::Damaged } else { Unreadable::Truncated })
+}
+
+fn cipher(key: &[u8; 32]) -> Option<LessSafeKey> {
+    let key = Zeroizing::new(blake3::derive_key(CONTEXT, key));
+    UnboundKey::new(&CHACHA20_POLY1305, &*key).map(LessSafeKey::new).ok()
+}
+
+fn encrypt(mut octets: Vec<u8>, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Vec<u8>> {
+    let nonce = Nonce::assume_unique_for_key(nonce);
+    cipher(key)?.seal_in_place_append_tag(nonce, Aad::from(HEADER), &mut octets).ok()?;
+    Some(octets)
+}
+
+fn decrypt(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Vec<u8>> {
+    let (mut octets, nonce) = (sealed.to_vec(), Nonce::assume_unique_for_key(nonce));
+    let length = cipher(key)?.open_in_place(nonce, Aad::from(HEADER), &mut octets).ok()?.len();
+    octets.truncate(length);
+    Some(octets)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,66 @@
+use super::*;
+use crate::bind::Past;
+
+const NOW: Tick = Tick(1_000_000);
+const KEY: &[u8; 32] = &[1; 32];
+const NONCE: [u8; NONCE_LEN] = [9; NONCE_LEN];
+
+fn facts() -> Vec<Fact> {
+    vec![Fact::FlushedAll(Past::at(Tick(7))); 3]
+}
+
+fn sealed() -> Vec<u8> {
+    seal(&facts(), KEY, NONCE, NOW).unwrap()
+}
+
+/// Returns a file that the key opens, with other plain text.
+fn resealed(change: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut plain = decrypt(&sealed()[HEADER.len() + NONCE_LEN..], KEY, NONCE).unwrap();
+    change(&mut plain);
+    [HEADER, &NONCE, &encrypt(plain, KEY, NONCE).unwrap()].concat()
+}
+
+#[test]
+fn only_the_same_key_opens_it() {
+    assert_eq!(open(&sealed(), &[&[2; 32], KEY], NOW), Ok(facts()));
+    for other in 2..=u8::MAX {
+        assert_eq!(open(&sealed(), &[&[other; 32]], NOW), Err(Unreadable::OtherKey));
+    }
+}
+
+#[test]
+fn every_part_of_a_file_is_truncated() {
+    let sealed = sealed();
+    for length in 0..sealed.len() {
+        assert_eq!(open(&sealed[..length], &[&[2; 32], KEY], NOW), Err(Unreadable::Truncated), "{length}");
+    }
+}
+
+#[test]
+fn no_octet_may_change() {
+    let sealed = sealed();
+    let first_time = HEADER.len() + NONCE_LEN + LENGTH_OCTETS + FACTS.len();
+    for at in 0..sealed.len() {
+        let mut changed = sealed.clone();
+        changed[at] ^= 1;
+        let error = open(&changed, &[KEY], NOW).unwrap_err();
+        if (first_time..first_time + 40).contains(&at) || at >= sealed.len() - MAX_TAG_LEN {
+            assert_eq!(error, Unreadable::Damaged, "{at}");
+        }
+    }
+}
+
+#[test]
+fn other_versions_and_other_files_are_told_apart() {
+    let opened = |contents: &[u8]| open(contents, &[KEY], NOW).unwrap_err();
+    assert_eq!(opened(b"bindproxy state 12\nanything"), Unreadable::LaterFormat(12));
+    assert_eq!(opened(b"listeners: []\n"), Unreadable::NotAStateFile);
+    assert_eq!(opened(&resealed(|plain| *plain.last_mut().unwrap() ^= 1)), Unreadable::OtherHashes);
+    assert_eq!(opened(&resealed(|plain| plain[LENGTH_OCTETS] = 0x7F)), DecodeError::Kind(0x7F).into());
+}
+
+#[test]
+fn a_clock_that_was_set_back_makes_it_useless() {
+    assert_eq!(open(&sealed(), &[KEY], Tick(NOW.0 - 59_000)), Ok(facts()));
+    assert_eq!(open(&sealed(), &[KEY], Tick(NOW.0 - 61_000)), Err(Unreadable::FromTheFuture));
+}
