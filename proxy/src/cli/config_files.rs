@@ -9,7 +9,7 @@ use clap::Args;
 pub struct ConfigFiles {
     /// Configuration file. Several, as in --config A --config B or A:B, are merged, and later ones win [default: those
     /// that exist of /etc/bindproxy/bindproxy.yaml, ~/.config/bindproxy/bindproxy.yaml and ./bindproxy.yaml].
-    #[arg(long, short, env = "BINDPROXY_CONFIG", value_name = "FILE", value_delimiter = ':')]
+    #[arg(long, short, env = "BINDPROXY_CONFIG", value_name = "FILE")]
     config: Vec<PathBuf>,
 }
 
@@ -21,12 +21,17 @@ impl ConfigFiles {
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
         if !self.config.is_empty() {
-            return self.config.clone();
+            return self.config.iter().flat_map(|value| files_in(value, Path::exists)).collect();
         }
         let home = std::env::var_os("HOME").map(PathBuf::from);
         // A file that this user may not look for counts as existing: without it, the result would be another one.
         in_standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
     }
+}
+
+/// Returns the files that one value names. A colon separates files, unless the whole is the name of one.
+fn files_in(value: &Path, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
+    if exists(value) { vec![value.to_owned()] } else { std::env::split_paths(value).collect() }
 }
 
 /// If none exists, returns the one in the working directory, so that loading it explains what to write.
@@ -44,6 +49,13 @@ fn in_standard_places(home: Option<&Path>, exists: impl Fn(&Path) -> bool) -> Ve
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_colon_separates_files_unless_it_is_part_of_a_name() {
+        let value = Path::new("dc1:636/good.yaml");
+        assert_eq!(files_in(value, |file| file == value), [value]);
+        assert_eq!(files_in(value, |_| false), ["dc1", "636/good.yaml"].map(PathBuf::from));
+    }
 
     #[test]
     fn the_standard_places_go_from_the_system_to_the_working_directory() {
