@@ -19,8 +19,8 @@ const MOST_PLACES: usize = 2 * MOST_ADDRESSES;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(5);
-/// For addresses that lead to no member of this cluster, to this process, or to a member that is connected by another
-/// address.
+/// For addresses that lead to no member of this cluster, to one that cannot be read, to this process, or to a member
+/// that is connected by another address.
 const OUT_OF_PLACE_BACKOFF: Duration = Duration::from_secs(60);
 
 /// The reason why an attempt to reach a member failed.
@@ -30,6 +30,8 @@ pub enum Failure {
     Unreachable,
     /// The process that answers is no member of this cluster.
     Stranger,
+    /// A member answers, but one side cannot read the other's messages.
+    Incompatible,
     /// This process itself answers.
     Myself,
     /// The member that answers is already connected by another address.
@@ -172,7 +174,7 @@ impl DialPlan {
         let Some(place) = self.places.get_mut(&address) else { return };
         let longest = match failure {
             Failure::Unreachable => FIRST_BACKOFF.saturating_mul(1 << place.failures.min(16)).min(LONGEST_BACKOFF),
-            Failure::Stranger | Failure::Myself | Failure::Alias => OUT_OF_PLACE_BACKOFF,
+            Failure::Stranger | Failure::Incompatible | Failure::Myself | Failure::Alias => OUT_OF_PLACE_BACKOFF,
         };
         // Half of the delay is random, so that members that were lost together are not all dialled together.
         let wait = longest.mul_f64(random.random_range(0.5..1.0));
@@ -214,13 +216,19 @@ impl DialPlan {
         }
     }
 
+    /// Returns whether an address leads to a member with which this one cannot talk.
+    #[must_use]
+    pub fn has_incompatible(&self) -> bool {
+        self.places.values().any(|place| place.failure == Some(Failure::Incompatible))
+    }
+
     /// Returns the expected number of other members: the listed addresses, except those known to lead to none, and
     /// members that opened a connection, unless dialling them back has failed.
     #[must_use]
     pub fn others(&self) -> usize {
         let leads_to_one = |place: &&Place| match place.failure {
             None => place.listed || place.calls > 0,
-            Some(Failure::Unreachable) => place.listed,
+            Some(Failure::Unreachable | Failure::Incompatible) => place.listed,
             Some(Failure::Stranger | Failure::Myself | Failure::Alias) => false,
         };
         self.places.values().filter(leads_to_one).count()

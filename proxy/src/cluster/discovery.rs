@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 
 use crate::clock::Tick;
+use crate::metrics::cluster::ClusterRejection;
 use crate::net::resolve::{ResolveError, Resolver};
 
 use super::dial_plan::{Failure, MOST_ADDRESSES};
@@ -160,8 +161,13 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
     match greeted.unwrap_or(Err(GreetingError::Timeout)) {
         Ok(greeted) => {
             mesh.plan.borrow_mut().linked(address);
+            let node = greeted.hello.node;
             serve::run(mesh, Direction::Dialled, address, greeted).await;
-            mesh.plan.borrow_mut().lost(address, mesh.process_now(), &mut rand::rng());
+            if mesh.is_incompatible(node) {
+                mesh.plan.borrow_mut().failed(address, Failure::Incompatible, mesh.process_now(), &mut rand::rng());
+            } else {
+                mesh.plan.borrow_mut().lost(address, mesh.process_now(), &mut rand::rng());
+            }
             mesh.ask_again.notify_one();
         }
         Err(error) => {
@@ -175,6 +181,15 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
                         %address,
                         %error,
                         "an address of cluster.discovery is not a member of this cluster; retrying in a minute"
+                    );
+                }
+                Failure::Incompatible => {
+                    mesh.metrics().rejected(ClusterRejection::Version);
+                    tracing::warn!(
+                        %address,
+                        own_version = env!("CARGO_PKG_VERSION"),
+                        "this member and the one at an address cannot read each other's messages; run the same release \
+                         of bindproxy on all members; retrying in a minute"
                     );
                 }
                 Failure::Unreachable => tracing::debug!(%address, %error, "cannot reach a member"),

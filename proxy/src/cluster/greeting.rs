@@ -62,10 +62,10 @@ impl GreetingError {
     /// Returns what the error says about the address that was dialled.
     pub(super) fn failure(&self) -> Failure {
         match self {
-            Self::Tls(_)
-            | Self::Malformed(_)
-            | Self::NoGreeting
-            | Self::Refused(Refusal::OtherCluster | Refusal::Protocol) => Failure::Stranger,
+            Self::Tls(_) | Self::Malformed(_) | Self::NoGreeting | Self::Refused(Refusal::OtherCluster) => {
+                Failure::Stranger
+            }
+            Self::Refused(Refusal::Protocol) => Failure::Incompatible,
             Self::Connect(_)
             | Self::Timeout
             | Self::Silent
@@ -117,7 +117,7 @@ pub(super) async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) -> Result<Greeted
     let (answer, unread) = hear(mesh, &mut stream).await?;
     match answer {
         Message::Hello(hello) => {
-            negotiate(&mine, &hello).map_err(GreetingError::Refused)?;
+            agree(mesh, &mine, &hello).map_err(GreetingError::Refused)?;
             if mesh.is_linked(hello.node, Direction::Dialled) {
                 return Err(GreetingError::Alias);
             }
@@ -144,7 +144,7 @@ pub(super) async fn answer(
     let (greeting, unread) = hear(mesh, &mut stream).await?;
     let Message::Hello(hello) = greeting else { return Err(GreetingError::NoGreeting) };
     let mine = mesh.hello();
-    let refusal = negotiate(&mine, &hello).err().or_else(|| mesh.has_no_room().then_some(Refusal::TooMany));
+    let refusal = agree(mesh, &mine, &hello).err().or_else(|| mesh.has_no_room().then_some(Refusal::TooMany));
     match refusal {
         None => {
             say(mesh, &mut stream, &Message::Hello(mine)).await?;
@@ -156,6 +156,18 @@ pub(super) async fn answer(
             let _ = stream.shutdown().await;
             Err(GreetingError::Refused(refusal))
         }
+    }
+}
+
+fn agree(mesh: &Mesh, mine: &Hello, theirs: &Hello) -> Result<(), Refusal> {
+    match negotiate(mine, theirs) {
+        Ok(_) if mesh.is_incompatible(theirs.node) => Err(Refusal::Protocol),
+        Ok(_) => Ok(()),
+        Err(Refusal::Protocol) => {
+            mesh.cannot_read(theirs, &"no protocol version in common");
+            Err(Refusal::Protocol)
+        }
+        Err(refusal) => Err(refusal),
     }
 }
 

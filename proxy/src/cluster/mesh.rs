@@ -3,6 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -21,9 +22,10 @@ use super::clock::ClusterClock;
 use super::dial_plan::DialPlan;
 use super::event::{Direction, Event, LinkId, Permission};
 use super::handle::{ClusterHandle, GatherReply, Input};
+use super::incompatible::Incompatible;
 use super::link::Link;
 use super::members::State;
-use super::message::{AskId, Hello, NodeId};
+use super::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
 use super::node::{Node, NodeSettings};
 use super::waiter::Waiter;
 
@@ -68,6 +70,7 @@ pub(super) struct Mesh {
     others: Cell<Option<usize>>,
     looked: Cell<bool>,
     pub(super) plan: RefCell<DialPlan>,
+    incompatible: RefCell<Incompatible>,
     /// Wakes the task that dials, because an address may be due earlier than it expects.
     pub(super) plan_changed: Notify,
     /// Wakes discovery, because a member came or went.
@@ -98,6 +101,7 @@ impl Mesh {
             others: Cell::new(None),
             looked: Cell::new(false),
             plan: RefCell::default(),
+            incompatible: RefCell::default(),
             plan_changed: Notify::new(),
             ask_again: Notify::new(),
             greetings: RefCell::default(),
@@ -137,6 +141,32 @@ impl Mesh {
     /// Returns whether there is a connection in this direction with this run of a member.
     pub(super) fn is_linked(&self, node: NodeId, direction: Direction) -> bool {
         self.links.borrow().values().any(|link| link.node == node && link.direction == direction)
+    }
+
+    /// Notes that this member cannot read another one, says so, and closes the connections with it.
+    pub(super) fn cannot_read(&self, member: &Hello, error: &dyn Display) {
+        if self.incompatible.borrow_mut().insert(member.node, self.process_now()) {
+            tracing::warn!(
+                member = %member.name,
+                member_version = %format_args!("protocol {} to {}", member.oldest, member.newest),
+                own_version = %format_args!("{}, protocol {OLDEST_PROTOCOL} to {PROTOCOL}", env!("CARGO_PKG_VERSION")),
+                %error,
+                "cannot read the messages of a member, so no failed binds are shared with it; run the same release of \
+                 bindproxy on all members, and see the upgrade steps in the changelog; retrying in a minute"
+            );
+        }
+        for link in self.links.borrow().values().filter(|link| link.node == member.node) {
+            link.abort("its messages cannot be read");
+        }
+    }
+
+    pub(super) fn is_incompatible(&self, node: NodeId) -> bool {
+        self.incompatible.borrow().contains(node, self.process_now())
+    }
+
+    /// Returns whether a member may know failed binds that this one cannot get, because they cannot talk.
+    pub(super) fn has_incompatible(&self) -> bool {
+        !self.incompatible.borrow().is_empty(self.process_now()) || self.plan.borrow().has_incompatible()
     }
 
     /// Returns whether there are too many connections to accept another one.

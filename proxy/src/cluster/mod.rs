@@ -17,6 +17,7 @@ pub mod event;
 mod greeting;
 pub mod handle;
 pub(crate) mod hello;
+mod incompatible;
 mod link;
 pub mod members;
 pub(crate) mod mesh;

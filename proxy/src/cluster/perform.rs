@@ -92,11 +92,19 @@ impl Mesh {
     }
 
     fn joined(&self, complete: bool) {
+        let has_incompatible = self.has_incompatible();
+        let complete = complete && !has_incompatible;
         self.metrics().set_joined(complete);
         let members = self.node.borrow().members().count();
         let entries = self.process.guard.stats().live;
         if complete {
             tracing::info!(members, entries, "joined the cluster");
+        } else if has_incompatible {
+            tracing::warn!(
+                members,
+                entries,
+                "this member starts without the failed binds of members that it cannot read"
+            );
         } else {
             tracing::warn!(
                 members,

@@ -30,10 +30,13 @@ pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, addres
     gauge.inc();
     tracing::debug!(member = %link.name, %address, ?direction, "a connection with a member is up");
     // The node hears of the connection before its first message, because both take the same channel.
-    let end = match mesh.report(Event::Linked { link: id, direction, hello }).await {
+    let end = match mesh.report(Event::Linked { link: id, direction, hello: hello.clone() }).await {
         Ok(()) => serve(mesh, &link, stream, unread).await,
         Err(_) => LinkEnd::Ended("the process ends"),
     };
+    if let LinkEnd::Malformed(error) = &end {
+        mesh.cannot_read(&hello, error);
+    }
     gauge.dec();
     mesh.links.borrow_mut().remove(&id);
     if let Some(caller) = caller {

@@ -195,7 +195,7 @@ families! {
     CLUSTER_LINKS = Kind::Gauge, "bindproxy_cluster_links", [closed("direction", MessageDirection::LABELS)],
         "Open connections with other members, by direction (`out`: opened by this process).";
     CLUSTER_JOINED = Kind::Gauge, "bindproxy_cluster_joined", [closed("complete", Completeness::LABELS)],
-        "1 once this process has joined. `complete` is `false` if the time limit for joining passed first.";
+        "1 once this process has joined. `complete` is `false` if the time limit for joining passed first, or a member could not be read.";
     CLUSTER_MESSAGES = Kind::Counter, "bindproxy_cluster_messages_total",
         [closed("direction", MessageDirection::LABELS), closed("kind", MessageKind::LABELS)],
         "Messages between members.";

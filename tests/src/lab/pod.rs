@@ -35,6 +35,7 @@ pub struct Pod {
     frozen: bool,
     /// Commands that the program is started through (`prlimit ...`).
     wrapper: Vec<String>,
+    program: PathBuf,
 }
 
 /// What the configuration is written from.
@@ -88,6 +89,7 @@ impl Pod {
             process: None,
             frozen: false,
             wrapper: Vec::new(),
+            program: binary(),
         };
         let identity = credentials.authority.member(&pod.name, &plan.cluster);
         pod.set_identity(&identity);
@@ -150,6 +152,11 @@ impl Pod {
         self.wrapper = command.iter().map(|&word| word.to_owned()).collect();
     }
 
+    /// Runs another proxy, such as that of a release, from the next start on.
+    pub fn set_program(&mut self, program: &Path) {
+        self.program = program.to_owned();
+    }
+
     pub fn write_configuration(&self) {
         let Written { upstreams, cluster, discovery, coordination, cache, sections, token, has_previous_key } =
             &self.configuration;
@@ -182,7 +189,7 @@ impl Pod {
     pub fn spawn(&mut self) {
         assert!(self.process.is_none(), "{} runs already", self.name);
         let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.namespace]).args(&self.wrapper).arg(binary());
+        command.args(["netns", "exec", &self.namespace]).args(&self.wrapper).arg(&self.program);
         command.args(["run", "--config"]).arg(self.directory.join("bindproxy.yaml"));
         self.process = Some(Process::start(&self.name, &mut command, &self.directory.join("log")));
         self.frozen = false;

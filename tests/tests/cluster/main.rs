@@ -16,6 +16,7 @@ mod one_sided;
 mod partition;
 mod password_change;
 mod reading_account;
+mod releases;
 mod rolling;
 mod rotation;
 mod scale;

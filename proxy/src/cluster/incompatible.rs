@@ -1,0 +1,53 @@
+//! Members whose messages this one cannot read. Pure.
+//!
+//! Their greeting is refused for a while. A member of an earlier release dials again at once after a connection that was
+//! closed, but waits after a refusal.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::clock::Tick;
+
+use super::message::NodeId;
+
+/// The shortest time for which [`super::dial_plan`] leaves such a member alone, so that the next attempt is a real one.
+const REFUSED_FOR: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Default)]
+pub(super) struct Incompatible {
+    until: BTreeMap<NodeId, Tick>,
+}
+
+impl Incompatible {
+    /// Notes that a member cannot be read. Returns false if that was known.
+    pub(super) fn insert(&mut self, node: NodeId, now: Tick) -> bool {
+        self.until.retain(|_, until| now < *until);
+        let is_new = !self.contains(node, now);
+        self.until.entry(node).or_insert(now.after(REFUSED_FOR));
+        is_new
+    }
+
+    pub(super) fn contains(&self, node: NodeId, now: Tick) -> bool {
+        self.until.get(&node).is_some_and(|until| now < *until)
+    }
+
+    pub(super) fn is_empty(&self, now: Tick) -> bool {
+        self.until.values().all(|until| *until <= now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_run_of_a_member_is_refused_for_half_a_minute() {
+        let mut incompatible = Incompatible::default();
+        assert!(incompatible.insert(NodeId(1), Tick(0)));
+        assert!(!incompatible.insert(NodeId(1), Tick(29_999)));
+        assert!(incompatible.contains(NodeId(1), Tick(29_999)) && !incompatible.is_empty(Tick(29_999)));
+        assert!(!incompatible.contains(NodeId(2), Tick(1)));
+        assert!(!incompatible.contains(NodeId(1), Tick(30_000)) && incompatible.is_empty(Tick(30_000)));
+        assert!(incompatible.insert(NodeId(1), Tick(30_000)));
+    }
+}
