@@ -7,7 +7,7 @@
 //! [`discover`] finds in DNS.
 
 pub(crate) mod access;
-pub(crate) mod affinity;
+pub mod affinity;
 pub(crate) mod attachment;
 pub(crate) mod bound_as;
 pub(crate) mod check;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::bind::Past;
+use crate::bind::{Credential, Past, Success};
 
 const NOW: Tick = Tick(1_000_000);
 const KEY: &[u8; 32] = &[1; 32];
@@ -63,4 +63,43 @@ fn other_versions_and_other_files_are_told_apart() {
 fn a_clock_that_was_set_back_makes_it_useless() {
     assert_eq!(open(&sealed(), &[KEY], Tick(NOW.0 - 59_000)), Ok(facts()));
     assert_eq!(open(&sealed(), &[KEY], Tick(NOW.0 - 61_000)), Err(Unreadable::FromTheFuture));
+}
+
+/// The program of a7f345f wrote the file in front of OpenLDAP, after a flush, a login of Alice, her former password and
+/// a guess for a name without an account.
+#[test]
+fn the_file_of_the_first_release_with_one_opens_whole() {
+    const STOPPED: Tick = Tick(1_798_231_369_338 - 1_767_225_600_000);
+    let key = crate::config::HashKey::from_file_contents(include_bytes!("../../../../tests/golden/a7f345f/hash.key"));
+    let (key, contents) = (*key.unwrap().expose(), include_bytes!("../../../../tests/golden/a7f345f/state-file"));
+    let facts = open(contents, &[&key], STOPPED).unwrap();
+    let login = |user: &str, password: &str| {
+        let name = format!("uid={user},ou=people,dc=example,dc=org");
+        Keys::new(&HashKey::from_bytes(key), None, true).credential(
+            LdapVersion::V3,
+            name.as_bytes(),
+            password.as_bytes(),
+        )
+    };
+    let lately = |at: Tick| at <= STOPPED && STOPPED.since(at).as_secs() < 5;
+    let failure = |login: Credential| {
+        facts.iter().find_map(|fact| match fact {
+            Fact::Failure(failure) if (failure.name, failure.digest) == (login.name, login.digest) => {
+                let life = failure.expires.since(failure.stamp.at()).as_secs();
+                Some((lately(failure.stamp.at()), life, failure.level, failure.state.is_some(), failure.verdict.code()))
+            }
+            Fact::Failure(_) | Fact::Name(_) | Fact::FlushedAll(_) => None,
+        })
+    };
+    assert_eq!(failure(login("alice", "correct-horse")), Some((true, 900, 1, true, 49)));
+    assert_eq!(failure(login("nobody", "guess")), Some((true, 900, 1, false, 49)));
+    let right = login("alice", "battery-staple");
+    let is_right = |Success { digest, at }: Success| digest == right.digest.password() && at.tick().is_some_and(lately);
+    assert!(
+        facts
+            .iter()
+            .any(|fact| matches!(fact, Fact::Name(name) if name.name == right.name && is_right(name.successes[0])))
+    );
+    assert!(facts.iter().any(|fact| matches!(fact, Fact::FlushedAll(at) if at.tick().is_some_and(lately))));
+    assert_eq!(facts.len(), 4);
 }

@@ -1,0 +1,144 @@
+//! Everything that members of different releases must compute alike, for fixed inputs.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use bindproxy::account::directory::Domain;
+use bindproxy::account::{Directory, DirectoryTime, Kind, read};
+use bindproxy::bind::{
+    Credential, Fact, FailureFact, Guard, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Passwords,
+    Past, Policy, Servers, Stamp, Success, Verdict, VerdictRules,
+};
+use bindproxy::clock::Tick;
+use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
+use bindproxy::cluster::owners::Owners;
+use bindproxy::codec::search::Entry;
+use bindproxy::codec::{build, frame};
+use bindproxy::config;
+use bindproxy::upstream::affinity::{NameHash, UpstreamHash};
+use bindproxy::upstream::mark::CheckMark;
+
+const KEY: [u8; 32] = *b"0123456789abcdefghijklmnopqrstuv";
+
+fn hex(octets: &[u8]) -> String {
+    octets.iter().map(|octet| format!("{octet:02x}")).collect()
+}
+
+fn keys(fold_names: bool) -> Keys {
+    Keys::new(&HashKey::from_bytes(KEY), None, fold_names)
+}
+
+fn names() -> Vec<String> {
+    let written = [
+        "uid=alice,ou=people,dc=example,dc=org",
+        "UID=Alice, OU=People, DC=Example, DC=org",
+        "cn=Smith\\, Bob+uid=bob,dc=example",
+        "uid=jürgen,dc=example",
+        "Alice@Corp.Example",
+        "CORP\\alice",
+    ];
+    written.map(str::to_owned).into_iter().chain([format!("uid={},dc=example", "long".repeat(80))]).collect()
+}
+
+fn login(name: &str) -> Credential {
+    keys(true).credential(LdapVersion::V3, name.as_bytes(), b"secret")
+}
+
+/// Returns one line for each answer.
+pub(crate) fn answers() -> String {
+    let mut lines = String::new();
+    let mut say = |question: String, answer: String| writeln!(lines, "{question}: {answer}").unwrap();
+    for contents in [&KEY[..], b"MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=\n"] {
+        let key = config::HashKey::from_file_contents(contents).unwrap();
+        say(format!("key file of {} bytes", contents.len()), hex(key.expose()));
+    }
+    for fold_names in [true, false] {
+        let keys = keys(fold_names);
+        say(format!("key ID, folding {fold_names}"), keys.ids().0.to_string());
+        for name in names() {
+            let key = keys.name_keys(name.as_bytes()).current;
+            say(format!("name {name:.50}, folding {fold_names}"), format!("{} {key:?}", hex(&key.0)));
+        }
+    }
+    for password in (0..8).map(|number| "pässword".repeat(1 + number * number)) {
+        for version in [LdapVersion::V2, LdapVersion::V3] {
+            let digest = keys(true).credential(version, names()[0].as_bytes(), password.as_bytes()).digest;
+            let all = format!("{} {} {:?}", hex(&digest.0), hex(digest.password().octets()), Passwords::one(&digest));
+            say(format!("password of {} bytes, {version:?}", password.len()), all);
+        }
+    }
+    say("derived key".to_owned(), hex(&*keys(true).derived("a purpose")[0]));
+    say("mark of checks".to_owned(), hex(&CheckMark::of_cluster("mail/corp", &KEY, None).root_search(1, "")));
+    let ids = KeyIds { current: KeyId(1), previous: None };
+    let owners = Owners::new(NodeId(1), [2, 3, 1 << 40, u64::MAX].map(NodeId), ids, false);
+    for name in (0..24).map(|number| format!("uid=user{number},dc=example")) {
+        let lot = NameHash::of(name.as_bytes()).number_for(UpstreamHash::of("dc1"));
+        say(format!("owner and affinity of {name}"), format!("{:?} {lot}", owners.owner_of(&login(&name))));
+    }
+    for (kind, attributes) in [
+        (Kind::OpenLdap, &[("entryUUID", "a")][..]),
+        (Kind::OpenLdap, &[("entryUUID", "a"), ("pwdChangedTime", "20261217180000Z")]),
+        (Kind::DirectoryServer389, &[("nsUniqueId", "a"), ("modifyTimestamp", "20261217180000Z")]),
+        (
+            Kind::ActiveDirectory,
+            &[
+                ("objectGUID", "0123456789abcdef"),
+                ("pwdLastSet", "134420040000000000"),
+                ("msDS-User-Account-Control-Computed", "0"),
+            ],
+        ),
+    ] {
+        say(format!("account of {kind:?} with {attributes:?}"), account(kind, attributes));
+    }
+    say("tree".to_owned(), tree());
+    lines
+}
+
+fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
+    let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.as_bytes().to_vec()]));
+    let entry = Entry { dn: "cn=alice".to_owned(), attributes: attributes.collect() };
+    let directory = Directory {
+        kind,
+        base_dns: Vec::new(),
+        domain: Domain::default(),
+        lockout: None,
+        readable: Ok(()),
+        tracks_passwords: kind != Kind::DirectoryServer389,
+        clock_ahead: 0,
+    };
+    let state = read::state(&entry, &directory, DirectoryTime::from_unix_seconds(1_797_534_000)).unwrap();
+    format!("{} {}", hex(&state.account.0), state.credential.bits())
+}
+
+/// Members whose trees differ for the same facts would never stop comparing them.
+fn tree() -> String {
+    let ttl = Duration::from_secs(900);
+    let policy = Policy {
+        ttl,
+        max_ttl: ttl,
+        first_ttl: ttl,
+        servers: Servers::One,
+        forgiveness: Duration::ZERO,
+        rules: VerdictRules::new(&config::Verdicts::default()),
+        keys: keys(true),
+    };
+    let (guard, now) = (Guard::<u64>::new(1_000, policy), Tick(100_000));
+    let answer = build::bind_response(1, 49, "");
+    let verdict = Verdict::from_response(&answer, &frame::peek(&answer, 100).unwrap().unwrap()).unwrap();
+    let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
+    let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(ttl), verdict.into());
+    guard.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
+    let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: Past::at(Tick(at)) };
+    let facts = NameFacts {
+        name: good.name,
+        successes: [success(good, 40_000), success(failed, 30_000)],
+        purged: Past::at(Tick(20_000)),
+        last_good_ended: Past::NEVER,
+        others_purged: Past::NEVER,
+        others_except: PasswordDigest::NONE,
+    };
+    guard.merge(&Fact::Name(facts), now);
+    let tree = guard.tree(now, now);
+    let leaves: Vec<_> = (0..=u16::MAX).filter(|leaf| tree.leaf(*leaf) != 0).collect();
+    format!("{} on the leaves {leaves:?}", tree.root())
+}
