@@ -10,7 +10,9 @@ TIMED = .ci/timed target/ci/$@.phases
 # First in a recipe of several steps: the times are told at its end, also when a step fails.
 TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci/$@.phases; mkdir -p target/ci
 
-.PHONY: help demo check test simulation differential generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
+
+.PHONY: help demo check test test-slow simulation differential generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -21,26 +23,36 @@ demo: ## a stale password hammers a directory, without and with the proxy (ONCE=
 	@cargo build --locked --package bindproxy --bin bindproxy
 	@exec target/debug/bindproxy demo $(if $(ONCE),--once)
 
-check: ## formatting, lints, documentation, dependency policy
+check: ## formatting, lints of Rust and of scripts, documentation, dependency policy
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "lock file is current" cargo fetch --locked; \
 	$(TIMED) "cargo fmt" cargo fmt --all --check; \
 	$(TIMED) "cargo fmt of the fuzz targets" cargo fmt --manifest-path proxy/fuzz/Cargo.toml --check; \
+	$(TIMED) "install shellcheck" .ci/packages <(echo shellcheck); \
+	$(TIMED) "shellcheck" .ci/shellcheck; \
 	$(TIMED) "cargo clippy" cargo clippy --locked --workspace --all-targets --all-features --keep-going -- -D warnings; \
 	RUSTDOCFLAGS="-D warnings" $(TIMED) "cargo doc" cargo doc --locked --workspace --all-features --no-deps; \
 	$(TIMED) "install cargo-deny" .ci/need cargo-deny; \
 	$(TIMED) "cargo deny" .ci/deny
 
-# --all-targets builds the programs with the same features as the tests, so that no dependency is built twice.
-test: ## every test that needs no cluster; installs the servers and clients that they use (ARGS: passed to cargo test)
+# ARGS may name any suite, so with them everything is installed and built.
+test: ## the quick tests, with a real OpenLDAP, which it installs (ARGS: run `cargo test` with these instead)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
-	$(TIMED) "Debian packages" .ci/packages tests/packages.txt; \
-	$(TIMED) "build programs and tests" cargo build --locked --workspace --all-targets; \
-	$(TIMED) "run tests" .ci/test $(ARGS)
+	$(TIMED) "Debian packages" .ci/packages $(if $(ARGS),$(ALL_PACKAGES),tests/packages.txt); \
+	$(TIMED) "build programs and tests" .ci/test $(if $(ARGS),slow,quick) --build; \
+	$(TIMED) "run tests" .ci/test $(or $(ARGS),quick)
 
-# `make test` runs the same seeds every time, so that it fails for a change and not for luck. These are others on every day.
+test-slow: ## all other tests that need no cluster: 389 DS, Samba, real clients, networks, earlier releases (needs root)
+	@$(TELL_TIMES); \
+	.ci/need cargo cc; \
+	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
+	$(TIMED) "build programs and tests" .ci/test slow --build; \
+	$(TIMED) "build the earlier releases" tests/build-release.sh; \
+	$(TIMED) "run tests" .ci/test slow
+
+# The tests run the same seeds every time, so that they fail for a change and not for luck. These are others on every day.
 simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or those from FROM=20270115000000 on
 	@.ci/need cargo cc
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),100000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
@@ -51,7 +63,7 @@ DIRECTORY ?= openldap directory_server_389 samba active_directory
 differential: ## odd but legal LDAP, directly and through the proxy, must be answered alike (STEPS=20000 SEED=7 DIRECTORY=samba)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
-	$(TIMED) "Debian packages" .ci/packages tests/packages.txt; \
+	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_DIFFERENTIAL_SEED=$(or $(SEED),$$RANDOM$$RANDOM); \
 	$(if $(STEPS)$(SEED),,export BINDPROXY_DIFFERENTIAL_STEPS=20000;) $(if $(STEPS),export BINDPROXY_DIFFERENTIAL_STEPS=$(STEPS);) \
@@ -78,7 +90,7 @@ e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that
 	down=; \
 	trap '[ -z "$$down" ] || $(TIMED) "cluster down" tests/cluster/down.sh; .ci/timed --report target/ci/$@.phases' EXIT; \
 	.ci/need cargo cc; \
-	$(TIMED) "Debian packages" .ci/packages tests/packages.txt tests/cluster/packages.txt; \
+	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES) tests/cluster/packages.txt; \
 	$(TIMED) "build tools" tests/cluster/build.sh $${KUBECONFIG:+kubectl helm helm3 definitions}; \
 	$(TIMED) "images" deploy/images.sh; \
 	$(TIMED) "build the plugin and the tests" \

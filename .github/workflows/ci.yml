@@ -17,6 +17,10 @@ concurrency:
 env:
   CARGO_TERM_COLOR: always
   CARGO_INCREMENTAL: 0
+  # In a container, the checkout belongs to another user, and git refuses to read it without this setting.
+  GIT_CONFIG_COUNT: 1
+  GIT_CONFIG_KEY_0: safe.directory
+  GIT_CONFIG_VALUE_0: "*"
 
 defaults:
   run:
@@ -35,6 +39,9 @@ jobs:
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl gcc git libc6-dev make
       - &checkout
         uses: actions/checkout@v4
+        with:
+          # The tests read and build the earlier releases.
+          fetch-depth: 0
       - &rust
         name: Rust, in the version of rust-toolchain.toml
         run: |
@@ -65,6 +72,7 @@ jobs:
       - *rust
       - *cache
       - run: make test
+      - run: make test-slow
       - run: make demo ONCE=1
 
   packages:
@@ -72,11 +80,6 @@ jobs:
     runs-on: ubuntu-latest
     container: debian:12
     timeout-minutes: 45
-    env:
-      # In a container, the checkout belongs to another user, and git refuses to read it without this setting.
-      GIT_CONFIG_COUNT: 1
-      GIT_CONFIG_KEY_0: safe.directory
-      GIT_CONFIG_VALUE_0: "*"
     steps:
       - *packages
       - *checkout
@@ -85,6 +88,24 @@ jobs:
       - run: make packages
       - name: The Debian package installs a program that runs
         run: apt-get install -y --no-install-recommends ./target/packages/*.deb && bindproxy --version
+
+  e2e:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      # The nodes of the cluster need network namespaces, cgroups and mounts of their own.
+      options: --privileged --cgroupns host --ulimit nofile=20000:20000
+    timeout-minutes: 120
+    steps:
+      - *packages
+      - *checkout
+      - *rust
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: tests/cluster/modules/kubernetes/go.mod
+          cache: false
+      - run: make e2e
 
   fuzz:
     if: github.event_name == 'schedule'

@@ -1,9 +1,9 @@
-//! The Debian packages that the suites need; `packages.txt` lists them for `make test`.
+//! The Debian packages that the suites need; `packages.txt` and `packages-slow.txt` list them.
 
 use std::path::Path;
 
-/// The list itself, one package in a line, `#` starts a comment.
-pub const LIST: &str = include_str!("../packages.txt");
+/// Both lists, one package in a line, `#` starts a comment.
+pub const LIST: &str = concat!(include_str!("../packages.txt"), include_str!("../packages-slow.txt"));
 
 /// Set to `1` to skip suites whose programs are not installed, instead of failing.
 pub const SKIP_VARIABLE: &str = "BINDPROXY_TESTS_SKIP_MISSING";
@@ -22,7 +22,7 @@ pub fn installed(programs: &[&str]) -> bool {
     let command = format!("apt-get install -y --no-install-recommends {}", packages.join(" "));
     assert!(
         std::env::var(SKIP_VARIABLE).is_ok_and(|value| value == "1"),
-        "{missing:?} not found. Install what the suites need, as `make test` does:\n  {command}\n\
+        "{missing:?} not found. Install what the suites need, as `make test-slow` does:\n  {command}\n\
          or set {SKIP_VARIABLE}=1 to leave out what cannot run"
     );
     println!("skipped, because {missing:?} is not installed and {SKIP_VARIABLE}=1");
