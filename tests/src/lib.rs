@@ -20,6 +20,7 @@ pub mod crowd;
 pub mod differential;
 pub mod directory_server_389;
 pub mod group;
+pub mod idle;
 #[cfg(feature = "kubernetes")]
 pub mod kubernetes;
 pub mod lab;
@@ -37,4 +38,4 @@ pub mod stale_device;
 pub mod test_directory;
 pub mod two_directories;
 
-pub use bindproxy_testkit::{ber, certificates, ldap, ports, reaper, request, scrape, scratch, socket, wait};
+pub use bindproxy_testkit::{ber, certificates, ldap, ports, probes, reaper, request, scrape, scratch, socket, wait};

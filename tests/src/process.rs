@@ -8,7 +8,7 @@ use std::sync::Once;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal};
+use rustix::process::{Pid, Resource, Rlimit, Signal};
 
 use crate::{reaper, wait};
 
@@ -33,6 +33,7 @@ impl Process {
     /// appended to `log`.
     pub fn start(name: &str, command: &mut Command, log: &Path) -> Self {
         show_logs_on_panic();
+        allow_many_files();
         let output = File::options().create(true).append(true).open(log).expect("open the log file");
         let errors = output.try_clone().expect("duplicate the log file's descriptor");
         let child = command
@@ -82,6 +83,12 @@ impl Process {
     /// Stops (SIGSTOP) every process of the group: a server that hangs with its sockets open.
     pub fn freeze(&self) {
         rustix::process::kill_process_group(pid(self.child.id()), Signal::STOP).expect("stop the process group");
+        // The other threads go on until one of them has taken the signal.
+        wait::until_true(&format!("{} to stand still", self.name), wait::PATIENCE, || {
+            let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("read /proc");
+            let mut states = threads.flatten().flat_map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+            states.all(|stat| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 'Z'])))
+        });
     }
 
     /// Continues after [`Process::freeze`].
@@ -159,6 +166,17 @@ fn tail(log: &Path) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let shown = &lines[lines.len().saturating_sub(SHOWN_LINES)..];
     shown.iter().map(|line| line.chars().take(SHOWN_CHARACTERS).collect::<String>()).collect::<Vec<_>>().join("\n")
+}
+
+/// The tests of one binary together open more connections than the usual limit of 1,024 files allows. Servers inherit
+/// the limit, and slapd allocates memory for all of it.
+fn allow_many_files() {
+    const FILES: u64 = 16_384;
+    let Rlimit { current, maximum } = rustix::process::getrlimit(Resource::Nofile);
+    if current.is_some_and(|current| current < FILES) {
+        let current = Some(maximum.map_or(FILES, |maximum| maximum.min(FILES)));
+        rustix::process::setrlimit(Resource::Nofile, Rlimit { current, maximum }).expect("raise the limit of files");
+    }
 }
 
 /// A failing test shows the end of every running server's log.

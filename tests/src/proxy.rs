@@ -243,6 +243,20 @@ impl Proxy {
         self.process().signal(Signal::HUP);
     }
 
+    /// Replaces the configuration by a different one, and waits until that is in use.
+    pub fn reconfigure(&self, configuration: &Configuration) {
+        let before = self.configuration_hash();
+        self.write(configuration);
+        self.reload();
+        wait::until_true("the reload", wait::PATIENCE, || self.configuration_hash() != before);
+    }
+
+    pub fn configuration_hash(&self) -> String {
+        let (_, body) = self.get("/configz").expect("the admin address answers");
+        let answer: serde_json::Value = serde_json::from_str(&body).expect("JSON");
+        answer["hash"].as_str().unwrap_or_else(|| panic!("no hash in {body}")).to_owned()
+    }
+
     /// Sends SIGTERM without waiting for the end.
     pub fn terminate(&self) {
         self.process().signal(Signal::TERM);
@@ -268,6 +282,11 @@ impl Proxy {
         wait::until_true(&format!("{name}{labels:?} >= {value}"), Duration::from_secs(20), || {
             self.metric(name, labels) >= value
         });
+    }
+
+    /// Waits until a gauge is exactly `value`.
+    pub fn wait_for_gauge(&self, name: &str, labels: &[(&str, &str)], value: f64) {
+        wait::until_true(&format!("{name}{labels:?} = {value}"), wait::PATIENCE, || self.metric(name, labels) == value);
     }
 }
 

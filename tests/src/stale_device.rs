@@ -62,7 +62,7 @@ pub fn one_stale_password_counts_once(
     assert_eq!(directory.binds(name) - before, 1);
 
     hammer_expecting(49, front, name, stale);
-    assert_eq!(directory.failures(name), 1, "the directory's own counter after {ATTEMPTS} attempts");
+    directory.assert_failures(name, 1);
     assert_eq!(directory.binds(name) - before, 2, "binds in the directory's log");
 
     // A success clears the directory's counter, so from here on its log tells.

@@ -6,6 +6,7 @@ use crate::ldap::{Connection, Endpoint};
 use crate::request::Change;
 use crate::samba::Samba;
 use crate::slapd::Slapd;
+use crate::wait::{self, PATIENCE};
 
 /// A server that is reached in clear text and with TLS.
 pub trait Served: Sync {
@@ -31,12 +32,19 @@ pub trait TestDirectory: Served {
     fn binds(&self, name: &str) -> usize;
     fn locked(&self, dn: &str) -> bool;
 
+    /// Asserts the account's failure counter. It waits, because 389 DS counts a failure after it has answered.
+    fn assert_failures(&self, dn: &str, expected: usize) {
+        wait::until_true(&format!("{expected} failures of {dn}"), PATIENCE, || self.failures(dn) >= expected);
+        assert_eq!(self.failures(dn), expected, "{dn}");
+    }
+
     /// Locks an account by wrong passwords.
     fn lock(&self, dn: &str) {
         for attempt in 0..MAX_FAILURES {
             assert_eq!(self.endpoint().connect().bind(dn, format!("guess {attempt}")), 49);
+            wait::until_true("the failure to count", PATIENCE, || self.failures(dn) > attempt);
         }
-        assert!(self.locked(dn));
+        wait::until_true("the lock", PATIENCE, || self.locked(dn));
     }
 }
 

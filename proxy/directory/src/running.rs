@@ -130,6 +130,12 @@ impl RunningDirectory {
         let _ = self.announcements.send(announcement);
     }
 
+    /// Returns true if every open connection has taken every announcement.
+    #[must_use]
+    pub fn has_announced(&self) -> bool {
+        self.announcements.is_empty()
+    }
+
     /// Stops listening, so that new connections are refused. Open connections stay.
     pub async fn refuse_connections(&self) {
         let (done, acknowledged) = oneshot::channel();

@@ -1,15 +1,12 @@
 //! One client on one side: plays a step, and reports everything that can be seen of it.
 
 use std::io::ErrorKind;
-use std::time::Duration;
 
 use super::step::{Kind, Request, Step};
 use super::wire::{Accounts, Answered, Sent, identity, who, writes};
 use crate::ldap::{Connection, Endpoint, Frame};
 use crate::request;
-
-/// A request that has no answer after this time is taken for one that gets none.
-const PATIENCE: Duration = Duration::from_secs(10);
+use crate::wait::PATIENCE;
 
 /// Everything that was seen of a step.
 #[derive(Clone, Debug, Default)]

@@ -35,7 +35,7 @@ impl Kind {
         }
     }
 
-    /// The steps that `make test` compares, by how fast the directory is.
+    /// The steps that the suites compare, by how fast the directory is.
     pub fn usual_steps(self) -> u64 {
         match self {
             Self::OpenLdap => 2000,

@@ -11,6 +11,7 @@ pub mod ber;
 pub mod certificates;
 pub mod ldap;
 pub mod ports;
+pub mod probes;
 pub mod reaper;
 pub mod request;
 pub mod scrape;

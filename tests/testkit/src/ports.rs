@@ -1,7 +1,9 @@
 //! Free ports and loopback addresses.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use socket2::{Domain, Socket, Type};
 
 /// Below the kernel's range for outgoing connections (32768 and up), so that no connection of a
 /// test can take a port between the moment it was found free and the moment its server binds it.
@@ -17,7 +19,7 @@ pub fn free() -> u16 {
         let step = NEXT.fetch_add(1, Ordering::Relaxed);
         let port = FIRST + base.wrapping_add(step) % SPAN;
         let port = u16::try_from(port).expect("12000 + 20000 fits");
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if is_free(Ipv4Addr::LOCALHOST, port) {
             return port;
         }
     }
@@ -43,9 +45,17 @@ pub fn free_loopback(ports: &[u16]) -> Ipv4Addr {
             continue;
         }
         let address = Ipv4Addr::new(127, 77, high, low);
-        if ports.iter().all(|&port| TcpListener::bind((address, port)).is_ok()) {
+        if ports.iter().all(|&port| is_free(address, port)) {
             return address;
         }
     }
     panic!("no loopback address has the ports {ports:?} free (binding ports below 1024 needs root)");
+}
+
+/// Binds without listening. A child process that another test starts has a copy of the socket for a moment, and a copy
+/// that listens would keep the server from its port.
+fn is_free(address: Ipv4Addr, port: u16) -> bool {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    socket.set_reuse_address(true).expect("set SO_REUSEADDR");
+    socket.bind(&SocketAddr::from((address, port)).into()).is_ok()
 }

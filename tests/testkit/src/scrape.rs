@@ -7,11 +7,10 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::socket;
+use crate::wait::PATIENCE;
 
 /// How long a connection to the admin port may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
-/// How long an answer may take. A flush waits for peers.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Status and body of `GET path`; `None` when nobody answers.
 pub fn get(address: SocketAddr, path: &str) -> Option<(u16, String)> {

@@ -52,6 +52,12 @@ impl Stopwatch {
         self.0.elapsed()
     }
 
+    /// Returns whether a timer of the proxy that began after this stopwatch may have run for `time`. Its clock counts
+    /// in milliseconds, so it can seem a little early.
+    pub fn has_reached(&self, time: Duration) -> bool {
+        self.elapsed() + Duration::from_millis(20) >= time
+    }
+
     /// Prints `what` with the time it took.
     pub fn report(&self, what: &str) {
         println!("{what}: {:.2} s", self.elapsed().as_secs_f64());
