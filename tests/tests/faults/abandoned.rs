@@ -3,7 +3,7 @@
 use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::request::{self, Scope};
 
-use crate::stage::{ALICE, QUICK, stage, stage_with};
+use crate::stage::{ALICE, PATIENT, stage, stage_with};
 
 /// The directory answers the search after all, and the client has reused its message ID for a bind.
 #[test]
@@ -28,7 +28,7 @@ fn are_no_answer_to_a_bind_with_the_same_message_id() {
 fn cannot_reach_a_bind_that_is_sent_on_a_fresh_connection() {
     // Nothing connects to the directory but for this client.
     let (directory, proxy) =
-        stage_with(|c| c.section("upstreamPolicy", QUICK).section("cache", "requestPasswordPolicy: Never"));
+        stage_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Never"));
     directory.script(|script| {
         script.times(1, Match::search(), Behaviour::Silence { evaluated: true });
     });

@@ -2,27 +2,29 @@
 //! separately.
 
 use std::thread;
-use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Match, RunningDirectory};
+use bindproxy_directory::{Match, RunningDirectory};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait;
 
 use crate::stage::{ALICE, ALICE_PASSWORD, PEOPLE, assert_notice, directory, endpoint, received};
 
-fn stage(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
-    let directories = [directory(), directory()];
+fn configuration(directories: &[RunningDirectory; 2], max_connections: u32, connect_seconds: u32) -> Configuration {
     let policy = format!(
-        "strategy: Affinity, maxConnections: {max_connections}, connectTimeoutSeconds: 1, healthCheck: {{enabled: false}}"
+        "strategy: Affinity, maxConnections: {max_connections}, connectTimeoutSeconds: {connect_seconds}, \
+         requestTimeoutSeconds: 60, healthCheck: {{enabled: false}}"
     );
-    let proxy = Configuration::default()
+    Configuration::default()
         .upstream("one", &endpoint(&directories[0]), "")
         .upstream("other", &endpoint(&directories[1]), "")
         .section("upstreamPolicy", &policy)
-        .start();
+}
+
+fn stage(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
+    let directories = [directory(), directory()];
+    let proxy = configuration(&directories, max_connections, 60).start();
     (directories, proxy)
 }
 
@@ -37,13 +39,15 @@ fn a_bind_waits_for_its_own_server() {
     assert!(unknown.iter().all(|name| login(&front, name, "first") == 49));
     let (neighbours, others): (Vec<&String>, _) = unknown.iter().partition(|name| home(name) == home(ALICE));
 
-    full.script(|script| {
-        script.when(Match::bind().named(ALICE), Behaviour::Delay(Duration::from_secs(4)));
-    });
+    let hold = full.hold(Match::bind().named(ALICE));
     thread::scope(|scope| {
         let slow = scope.spawn(|| login(&front, ALICE, ALICE_PASSWORD));
         received(full, ALICE, 2);
-        assert_eq!([neighbours[0], others[0]].map(|name| login(&front, name, "second")), [51, 49]);
+        assert_eq!(login(&front, others[0], "second"), 49);
+        proxy.reconfigure(&configuration(&directories, 1, 1));
+        assert_eq!(login(&front, neighbours[0], "second"), 51);
+        proxy.reconfigure(&configuration(&directories, 1, 60));
+        hold.release();
         assert_eq!(slow.join().unwrap(), 0);
     });
     assert_eq!(login(&front, neighbours[0], "second"), 49);
@@ -65,9 +69,7 @@ fn a_client_without_a_connection_is_sent_to_bind_again_when_its_own_server_has_r
     let who = request::extended(request::WHO_AM_I, None);
     assert_eq!([client.ask(&who).code(), client.ask(&who).code()], [51, 51]);
     drop(stay);
-    wait::until_true("the connections to come back", Duration::from_secs(5), || {
-        proxy.metric("bindproxy_upstream_connections", &[("state", "busy")]) == 0.0
-    });
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "busy")], 0.0);
     assert_eq!(client.ask(&who).code(), 51);
     assert_notice(&client.frame(), 52);
 }

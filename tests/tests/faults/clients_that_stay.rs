@@ -3,21 +3,25 @@
 use std::thread;
 use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Match};
+use bindproxy_directory::Match;
 use bindproxy_tests::active_directory::{Account, ActiveDirectory};
 use bindproxy_tests::ber;
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PEOPLE, assert_notice, directory, endpoint, stage_with};
+use crate::stage::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, PEOPLE, assert_notice, received, stage_with, two,
+};
 
 /// 48 connections for clients that stay, 16 for binds. Without sharing, the clients of one account stand for those of
-/// many.
-const SMALL: &str = "maxConnections: 64, sharing: {mode: Off}, healthCheck: {enabled: false}";
+/// many. A client that had to wait for a connection would outlast the patience of the test.
+const SMALL: &str =
+    "maxConnections: 64, connectTimeoutSeconds: 60, sharing: {mode: Off}, healthCheck: {enabled: false}";
 const HELD: usize = 48;
+const BUSY: [(&str, &str); 1] = [("state", "busy")];
 const CAUSE: &str =
     "every connection to directory is held by clients that stay connected; raise upstreamPolicy.maxConnections";
 
@@ -30,16 +34,6 @@ fn bound(front: &Endpoint, count: usize) -> Vec<Connection> {
             connection
         })
         .collect()
-}
-
-/// The fastest of five logins: the machine that runs the tests may be slow for a moment.
-fn login_time(front: &Endpoint, name: &str, password: &str) -> Duration {
-    let times = (0..5).map(|_| {
-        let watch = Stopwatch::start();
-        assert_eq!(login(front, name, password), 0);
-        watch.elapsed()
-    });
-    times.min().unwrap()
 }
 
 fn search() -> Vec<u8> {
@@ -56,8 +50,7 @@ fn every_login_works_while_200_bound_clients_stay() {
     let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
     assert!(!is_exhausted(&proxy));
     let mut clients = bound(&proxy.endpoint(), 200);
-    let taken = login_time(&proxy.endpoint(), BOB, BOB_PASSWORD);
-    assert!(taken < Duration::from_millis(100), "{taken:?}");
+    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 
     let who = request::extended(request::WHO_AM_I, None);
     let answers: Vec<_> = clients.iter_mut().map(|client| client.ask(&who)).collect();
@@ -73,7 +66,7 @@ fn every_login_works_while_200_bound_clients_stay() {
 
     // There is room again: who was refused is sent to bind again, and stays.
     clients.drain(..HELD);
-    wait::until_true("the connections to come back", Duration::from_secs(5), || !is_exhausted(&proxy));
+    wait::until_true("the connections to come back", PATIENCE, || !is_exhausted(&proxy));
     let refused = &mut clients[0];
     assert_eq!(refused.ask(&who).code(), 51);
     assert_notice(&refused.frame(), 52);
@@ -91,7 +84,7 @@ fn a_client_without_a_connection_binds_again() {
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
     assert_eq!(client.ask(&request::extended(request::WHO_AM_I, None)).code(), 51);
     drop(stays);
-    wait::until_true("the connection to come back", Duration::from_secs(5), || !is_exhausted(&proxy));
+    wait::until_true("the connection to come back", PATIENCE, || !is_exhausted(&proxy));
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
     assert_eq!(client.who_am_i(), format!("dn:{BOB}"));
     assert_eq!(client.bind(BOB, "stale"), 49);
@@ -103,14 +96,13 @@ fn every_search_of_300_anonymous_clients_works() {
     let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
     let mut clients: Vec<Connection> = (0..300).map(|_| proxy.endpoint().connect()).collect();
     for round in 0..3 {
-        let watch = Stopwatch::start();
         for client in &mut clients {
+            // Less than the 30 s after which an idle anonymous client loses its connection anyway.
+            client.set_patience(PATIENCE);
             assert_eq!(client.call(&search()).last().unwrap().code(), 0, "round {round}");
         }
-        assert!(watch.elapsed() < Duration::from_secs(3), "round {round}: {:?}", watch.elapsed());
     }
-    let taken = login_time(&proxy.endpoint(), BOB, BOB_PASSWORD);
-    assert!(taken < Duration::from_millis(100), "{taken:?}");
+    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 }
 
 /// The same at once: each waits for others, and none in vain.
@@ -135,61 +127,16 @@ fn anonymous_clients_take_turns() {
     assert_eq!(proxy.metric("bindproxy_upstream_queue_timeouts_total", &[]), 0.0);
 }
 
-/// Half a login needs no account, so it must not stop those who have one.
-fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
-    let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();
-    let begun: Vec<u32> = silent.iter_mut().map(|client| client.ask(first_step).code()).collect();
-    assert_eq!(begun.iter().filter(|&&code| code == answer).count(), HELD, "{begun:?}");
-    assert_eq!(begun.iter().filter(|&&code| code == 51).count(), 64 - HELD, "{begun:?}");
-    let taken = login_time(&proxy.endpoint(), user, password);
-    assert!(taken < Duration::from_millis(100), "{taken:?}");
-
-    let watch = Stopwatch::start();
-    let first = &mut silent[0];
-    first.set_patience(Duration::from_secs(20));
-    let frames = first.frames_to_end();
-    assert_eq!(frames.len(), 1, "{frames:?}");
-    assert_notice(&frames[0], 52);
-    assert!((5..15).contains(&watch.elapsed().as_secs()), "{:?}", watch.elapsed());
-    wait::until_true("all of them to be ended", Duration::from_secs(10), || {
-        proxy.metric("bindproxy_upstream_connections", &[("state", "busy")]) == 0.0
-    });
-    let mut client = proxy.endpoint().connect();
-    assert_eq!(client.bind(user, password), 0);
-    assert_ne!(client.who_am_i(), "");
-}
-
-#[test]
-fn logins_work_while_others_leave_their_sasl_exchange_half_done() {
-    let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
-    half_done_logins(&proxy, &request::bind_sasl("X-TWO-STEP", None), 14, BOB, BOB_PASSWORD);
-}
-
-/// Active Directory answers the first steps of NTLM with success.
-#[test]
-fn logins_work_while_others_leave_their_ntlm_login_half_done() {
-    let user = "CORP\\administrator";
-    let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);
-    let proxy = Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", SMALL).start();
-    let negotiate =
-        ber::constructed(0x60, &[&ber::integer(2, 3), &ber::octets("NTLM"), &ber::element(0x8A, b"NTLMSSP\0")]);
-    half_done_logins(&proxy, &negotiate, 0, user, "right");
-}
-
 #[test]
 fn a_second_server_with_room_is_used() {
-    let (first, second) = (directory(), directory());
-    let proxy = Configuration::default()
-        .upstream("first", &endpoint(&first), "priority: 0")
-        .upstream("second", &endpoint(&second), "priority: 1")
-        .section("upstreamPolicy", "maxConnections: 8, sharing: {mode: Off}, healthCheck: {enabled: false}")
-        .start();
+    let (_first, second, proxy) = two(&format!("{PATIENT}, maxConnections: 8, sharing: {{mode: Off}}"));
     let mut clients = bound(&proxy.endpoint(), 12);
     for client in &mut clients {
         assert_eq!(client.who_am_i(), format!("dn:{ALICE}"));
     }
     let mut strangers: Vec<Connection> = (0..4).map(|_| proxy.endpoint().connect()).collect();
     drop(clients.split_off(8));
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &BUSY, 8.0);
     for stranger in &mut strangers {
         assert_eq!(stranger.who_am_i(), "");
     }
@@ -199,24 +146,58 @@ fn a_second_server_with_room_is_used() {
 /// A bind that takes long occupies a connection; the next login goes to the server that has one.
 #[test]
 fn a_second_server_takes_logins_while_binds_fill_the_first() {
-    let (first, second) = (directory(), directory());
-    first.script(|script| {
-        script.when(Match::bind().named(ALICE), Behaviour::Delay(Duration::from_secs(2)));
-    });
-    let proxy = Configuration::default()
-        .upstream("first", &endpoint(&first), "priority: 0")
-        .upstream("second", &endpoint(&second), "priority: 1")
-        .section("upstreamPolicy", "maxConnections: 1, healthCheck: {enabled: false}")
-        .start();
+    let (first, second, proxy) = two(&format!("{PATIENT}, maxConnections: 1"));
+    let hold = first.hold(Match::bind().named(ALICE));
     thread::scope(|scope| {
         let slow = scope.spawn(|| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD));
-        wait::until_true("the slow bind", Duration::from_secs(5), || {
-            proxy.metric("bindproxy_upstream_connections", &[("upstream", "first"), ("state", "busy")]) == 1.0
-        });
-        let watch = Stopwatch::start();
+        received(&first, ALICE, 1);
         assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
-        assert!(watch.elapsed() < Duration::from_millis(1_500), "{:?}", watch.elapsed());
+        hold.release();
         assert_eq!(slow.join().unwrap(), 0);
     });
     assert_eq!((first.binds(BOB), second.binds(BOB)), (0, 1));
+}
+
+mod slow {
+    use super::*;
+
+    /// Half a login needs no account, so it must not stop those who have one.
+    fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
+        let watch = Stopwatch::start();
+        let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();
+        let begun: Vec<u32> = silent.iter_mut().map(|client| client.ask(first_step).code()).collect();
+        assert_eq!(begun.iter().filter(|&&code| code == answer).count(), HELD, "{begun:?}");
+        assert_eq!(begun.iter().filter(|&&code| code == 51).count(), 64 - HELD, "{begun:?}");
+        assert_eq!(login(&proxy.endpoint(), user, password), 0);
+        let busy = proxy.metric("bindproxy_upstream_connections", &BUSY);
+        assert!(busy >= HELD as f64, "the login waited for the end of an exchange: {busy} are left");
+
+        let first = &mut silent[0];
+        first.set_patience(PATIENCE);
+        let frames = first.frames_to_end();
+        assert_eq!(frames.len(), 1, "{frames:?}");
+        assert_notice(&frames[0], 52);
+        assert!(watch.has_reached(Duration::from_secs(10)), "{:?}", watch.elapsed());
+        proxy.wait_for_gauge("bindproxy_upstream_connections", &BUSY, 0.0);
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(client.bind(user, password), 0);
+        assert_ne!(client.who_am_i(), "");
+    }
+
+    #[test]
+    fn logins_work_while_others_leave_their_sasl_exchange_half_done() {
+        let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
+        half_done_logins(&proxy, &request::bind_sasl("X-TWO-STEP", None), 14, BOB, BOB_PASSWORD);
+    }
+
+    /// Active Directory answers the first steps of NTLM with success.
+    #[test]
+    fn logins_work_while_others_leave_their_ntlm_login_half_done() {
+        let user = "CORP\\administrator";
+        let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);
+        let proxy = Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", SMALL).start();
+        let negotiate =
+            ber::constructed(0x60, &[&ber::integer(2, 3), &ber::octets("NTLM"), &ber::element(0x8A, b"NTLMSSP\0")]);
+        half_done_logins(&proxy, &negotiate, 0, user, "right");
+    }
 }

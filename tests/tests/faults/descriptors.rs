@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request;
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::stage::{ALICE, ALICE_PASSWORD, assert_notice, stage_with};
 
@@ -13,7 +13,7 @@ const OPEN_FILES: u32 = 256;
 #[test]
 fn a_crowd_at_the_limit_of_open_files() {
     let (_directory, proxy) = stage_with(|c| {
-        c.section("upstreamPolicy", "connectTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1, failureThreshold: 1}")
+        c.section("upstreamPolicy", "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1, failureThreshold: 1}")
             .open_files(OPEN_FILES)
     });
     let mut early = proxy.endpoint().connect();
@@ -49,7 +49,7 @@ fn a_crowd_at_the_limit_of_open_files() {
     let log = proxy.log();
     assert!(log.contains("raise the limit of open files"), "{log}");
     drop(crowd);
-    wait::until_true("places to come free", Duration::from_secs(10), || {
+    wait::until_true("places to come free", PATIENCE, || {
         proxy.endpoint().try_connect().is_ok_and(|mut client| {
             client.try_send(&bind).is_ok() && matches!(client.try_frame(), Ok(Some(frame)) if frame.message_id() == 1)
         })

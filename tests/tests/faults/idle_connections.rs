@@ -1,58 +1,66 @@
 //! The directory closes connections that the proxy keeps for later.
 
-use std::time::Duration;
-
-use bindproxy_directory::Announcement;
+use bindproxy_directory::{Announcement, Behaviour, Match, RunningDirectory};
+use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, assert_notice, stage};
+use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, announce, assert_notice, stage, stage_with};
 
 const IDLE: [(&str, &str); 2] = [("upstream", "directory"), ("state", "idle")];
+const CLOSINGS: [Announcement; 2] = [Announcement::Close, Announcement::Notice(52)];
+
+/// Only clients connect to the directory, and one worker keeps all idle connections.
+fn quiet_stage() -> (RunningDirectory, Proxy) {
+    stage_with(|c| {
+        c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Always").argument("--workers=1")
+    })
+}
+
+fn leave_an_idle_connection(proxy: &Proxy) {
+    let answer = proxy.endpoint().connect().ask(&request::bind(ALICE, ALICE_PASSWORD));
+    assert_eq!(answer.code(), 0, "{answer:?}");
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &IDLE, 1.0);
+}
 
 #[test]
 fn closed_while_idle() {
-    for notice in [false, true] {
-        let (directory, proxy) = stage();
-        directory.script(|script| {
-            script.close_idle_after = Some(Duration::from_millis(200));
-            script.notice_when_idle = notice;
-        });
-        for round in 0..3 {
-            assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "round {round}, notice: {notice}");
-            wait::until_true("the proxy to drop what the directory closed", Duration::from_secs(10), || {
-                proxy.metric("bindproxy_upstream_connections", &IDLE) == 0.0
-            });
-        }
-        assert_eq!(directory.binds(ALICE), 3);
+    let (directory, proxy) = quiet_stage();
+    for announcement in CLOSINGS {
+        leave_an_idle_connection(&proxy);
+        directory.announce(announcement);
+        proxy.wait_for_gauge("bindproxy_upstream_connections", &IDLE, 0.0);
     }
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
+    assert_eq!(directory.binds(ALICE), 3);
 }
 
-/// Logins in a rhythm that meets the directory's close again and again: most go through, a bind
-/// that crossed the close is 52 and is not repeated, and nobody is told a wrong password.
+/// The proxy sweeps its idle connections once a second, so most of these logins find the closed one still there.
 #[test]
-fn closed_in_the_moment_of_use() {
-    // A busy machine is late between the look at a connection and the write, so one round in three must do.
-    assert!((0..3).any(|_| most_logins_go_through()));
+fn closed_just_before_a_bind_is_written() {
+    let (directory, proxy) = quiet_stage();
+    leave_an_idle_connection(&proxy);
+    for announcement in CLOSINGS.iter().cycle().take(10) {
+        println!("{announcement:?}");
+        let before = directory.binds(ALICE);
+        announce(&directory, announcement.clone());
+        leave_an_idle_connection(&proxy);
+        assert_eq!(directory.binds(ALICE), before + 1);
+    }
 }
 
-fn most_logins_go_through() -> bool {
-    let (directory, proxy) = stage();
-    directory.script(|script| script.close_idle_after = Some(Duration::from_millis(30)));
-    let mut answered = 0;
-    let attempts = 60;
-    for attempt in 0..attempts {
-        match login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) {
-            0 => answered += 1,
-            52 => {}
-            other => panic!("attempt {attempt}: {other}"),
-        }
-        std::thread::sleep(Duration::from_millis(25 + attempt % 10));
-    }
-    println!("{answered} of {attempts} logins, the others 52");
-    assert!(directory.binds(ALICE) <= attempts);
-    answered * 10 >= attempts * 9
+/// A bind that crossed the close is 52 and is not repeated.
+#[test]
+fn closed_just_after_a_bind_is_written() {
+    let (directory, proxy) = quiet_stage();
+    leave_an_idle_connection(&proxy);
+    directory.script(|script| {
+        script.times(1, Match::bind(), Behaviour::Close { evaluated: false });
+    });
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 52);
+    assert_eq!((directory.binds(ALICE), directory.connections()), (2, 1));
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
+    assert_eq!((directory.binds(ALICE), directory.connections()), (3, 2));
 }
 
 #[test]
@@ -63,7 +71,7 @@ fn notice_of_disconnection_reaches_a_bound_client() {
         assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
         let mut anonymous = proxy.endpoint().connect();
         assert_eq!(anonymous.who_am_i(), "");
-        directory.announce(announcement);
+        announce(&directory, announcement);
         let frames = bound.frames_to_end();
         assert_eq!(frames.len(), 1, "{frames:?}");
         assert_notice(&frames[0], 52);

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use bindproxy_directory::RunningDirectory;
 use bindproxy_tests::ldap::{Connection, Endpoint};
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage_with};
+use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, directory, in_front_of, stage, stage_with};
 
 /// Whether a fresh connection is served, rather than closed.
 fn served(front: &Endpoint) -> Option<Connection> {
@@ -15,6 +17,11 @@ fn served(front: &Endpoint) -> Option<Connection> {
     (answer.message_id() == 1 && answer.code() == 0).then_some(connection)
 }
 
+/// The tests set a short limit only when their clients are ready for it.
+fn limited(directory: &RunningDirectory, limits: &str) -> Configuration {
+    in_front_of(directory, PATIENT).section("limits", limits)
+}
+
 #[test]
 fn connections_in_all() {
     let (_directory, proxy) = stage_with(|c| c.section("limits", "maxConnections: 3"));
@@ -22,10 +29,9 @@ fn connections_in_all() {
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(served(&front).is_none(), "a fourth connection is served");
     }
-    let closed = proxy.metric("bindproxy_connections_closed_total", &[("reason", "limit")]);
-    assert!(closed >= 3.0, "{closed}");
+    proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "limit")], 3.0);
     drop(held.pop());
-    wait::until_true("a place to come free", Duration::from_secs(5), || served(&proxy.endpoint()).is_some());
+    wait::until_true("a place to come free", PATIENCE, || served(&proxy.endpoint()).is_some());
 }
 
 #[test]
@@ -34,19 +40,28 @@ fn connections_of_one_client() {
     let held: Vec<Connection> = (0..2).map(|_| served(&proxy.endpoint()).expect("within the limit")).collect();
     assert!(served(&proxy.endpoint()).is_none(), "a third connection of one address is served");
     drop(held);
-    wait::until_true("a place to come free", Duration::from_secs(5), || served(&proxy.endpoint()).is_some());
+    wait::until_true("a place to come free", PATIENCE, || served(&proxy.endpoint()).is_some());
 }
 
 #[test]
 fn a_handshake_that_does_not_come() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "handshakeTimeoutSeconds: 1"));
+    let directory = directory();
+    let patient = limited(&directory, "handshakeTimeoutSeconds: 60");
+    let proxy = patient.start();
     let silent = Endpoint::tcp(proxy.ldaps().socket_address());
+    let earlier = silent.connect();
+    assert!(served(&proxy.ldaps()).is_some());
+    proxy.wait_for_metric("bindproxy_connections_accepted_total", &[("listener", "secure")], 2.0);
+
+    proxy.reconfigure(&limited(&directory, "handshakeTimeoutSeconds: 1"));
     let watch = Stopwatch::start();
-    let mut connection = silent.connect();
-    assert!(connection.frames_to_end().is_empty());
-    assert!((800..5000).contains(&watch.elapsed().as_millis()), "{:?}", watch.elapsed());
+    assert!(silent.connect().frames_to_end().is_empty());
+    assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());
     let reason = [("listener", "secure"), ("reason", "handshake_timeout")];
     proxy.wait_for_metric("bindproxy_connections_closed_total", &reason, 1.0);
+    assert!(earlier.upgrade(&proxy.ldaps()).is_ok(), "the setting decides, and not a fixed time");
+
+    proxy.reconfigure(&patient);
     assert!(served(&proxy.ldaps()).is_some());
 }
 
@@ -65,27 +80,29 @@ fn a_handshake_that_is_none() {
 
 #[test]
 fn an_idle_client() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "idleTimeoutSeconds: 1"));
-    for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
-        let mut silent = front.connect();
-        let mut bound = front.connect();
+    let (directory, proxy) = stage();
+    let watch = Stopwatch::start();
+    let clients = [proxy.endpoint(), proxy.ldaps(), proxy.unix()].map(|front| {
+        let [silent, mut bound] = [front.connect(), front.connect()];
         assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
-        let watch = Stopwatch::start();
-        for client in [&mut silent, &mut bound] {
-            for frame in client.frames_to_end() {
-                assert_eq!(frame.message_id(), 0, "{frame:?}");
-            }
+        [silent, bound]
+    });
+    proxy.reconfigure(&limited(&directory, "idleTimeoutSeconds: 2"));
+    for mut client in clients.into_iter().flatten() {
+        for frame in client.frames_to_end() {
+            assert_eq!(frame.message_id(), 0, "{frame:?}");
         }
-        assert!((500..8000).contains(&watch.elapsed().as_millis()), "{:?}", watch.elapsed());
+        assert!(watch.has_reached(Duration::from_secs(2)), "{:?}", watch.elapsed());
     }
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "idle")], 6.0);
 }
 
 #[test]
 fn an_old_connection() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "maxConnectionAgeSeconds: 1"));
+    let (directory, proxy) = stage();
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
+    proxy.reconfigure(&limited(&directory, "maxConnectionAgeSeconds: 1"));
     for frame in client.frames_to_end() {
         assert_eq!(frame.message_id(), 0, "{frame:?}");
     }

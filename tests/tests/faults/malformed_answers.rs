@@ -7,7 +7,7 @@ use bindproxy_tests::conversation::pipelined;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, endpoint, stage};
+use crate::stage::{ALICE, ALICE_PASSWORD, BOB, HASTY, endpoint, stage, stage_with};
 
 fn search(dn: &str) -> Vec<u8> {
     request::search(dn, Scope::Base, &request::present("objectClass"), &["uid"], 0)
@@ -98,9 +98,9 @@ fn garbage_to_a_search() {
 /// A search has the directory's own limits, not `requestTimeoutSeconds`.
 #[test]
 fn a_slow_search_is_waited_for() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
-        script.when(Match::search(), Behaviour::Delay(Duration::from_millis(1800)));
+        script.when(Match::search().named(ALICE), Behaviour::Delay(Duration::from_millis(1800)));
     });
     assert_eq!(proxy.endpoint().connect().call(&search(ALICE)).len(), 2);
 }

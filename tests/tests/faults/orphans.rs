@@ -26,16 +26,15 @@ fn the_answer_is_learned_however_the_client_leaves() {
     ];
     for (name, leave) in ways {
         let (directory, proxy) = stage();
-        directory.script(|script| {
-            script.when(Match::bind().with_password("stale"), Behaviour::Delay(Duration::from_millis(300)));
-        });
         for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
             let before = directory.binds(ALICE);
-            let password = if before == 0 { "stale".to_owned() } else { format!("stale {before}") };
+            let password = format!("stale {before}");
+            let hold = directory.hold(Match::bind().with_password(&password));
             let mut client = front.connect();
             client.send(&request::message(1, &request::bind(ALICE, &password)));
             received(&directory, ALICE, before + 1);
             leave(client);
+            hold.release();
             assert_eq!(login(&front, ALICE, &password), 49, "{name}");
             assert_eq!(directory.binds(ALICE), before + 1, "{name}: asked again");
             // The failures of this loop must not lock the account.

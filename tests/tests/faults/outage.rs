@@ -1,8 +1,6 @@
 //! Promise I3: an outage of the directory is 52 to the client and never 49, what is remembered is
 //! answered all the same, and failover happens only before a bind was written.
 
-use std::time::Duration;
-
 use bindproxy::codec::op;
 use bindproxy_directory::{Behaviour, Match, OnAccept, RunningDirectory};
 use bindproxy_tests::ldap::Endpoint;
@@ -11,13 +9,15 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::{hammer_expecting, login};
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, QUICK, block_on, endpoint, stage, stage_with, two};
+use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, block_on, endpoint, stage, stage_with, two};
 
 fn fail(directory: &RunningDirectory) {
     block_on(directory.refuse_connections());
     block_on(directory.drop_connections());
+    // A child process that another test starts has a copy of the listening socket for a moment.
+    wait::until_true("the port to close", PATIENCE, || endpoint(directory).try_connect().is_err());
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn remembered_failures_are_answered_while_every_directory_is_down() {
     assert_eq!(proxy.get("/readyz").map(|(status, _)| status), Some(200), "readiness is the proxy's own");
 
     block_on(directory.accept_connections()).expect("listen again");
-    wait::until_true("the directory to be used again", Duration::from_secs(20), || {
+    wait::until_true("the directory to be used again", PATIENCE, || {
         login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) == 0
     });
     assert_eq!(directory.failures(ALICE), 1);
@@ -42,7 +42,7 @@ fn remembered_failures_are_answered_while_every_directory_is_down() {
 
 #[test]
 fn a_refused_connection_fails_over() {
-    let (first, second, proxy) = two();
+    let (first, second, proxy) = two(PATIENT);
     fail(&first);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
@@ -54,23 +54,16 @@ fn a_refused_connection_fails_over() {
 /// The lower priority serves again once it is back.
 #[test]
 fn the_preferred_directory_is_used_again() {
-    let (first, second) = (crate::stage::directory(), crate::stage::directory());
-    let proxy = Configuration::default()
-        .upstream("first", &endpoint(&first), "priority: 0")
-        .upstream("second", &endpoint(&second), "priority: 1")
-        .section(
-            "upstreamPolicy",
-            "connectTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}",
-        )
-        .start();
+    let (first, second, proxy) =
+        two("connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}");
     fail(&first);
-    wait::until_true("the health check to notice", Duration::from_secs(20), || {
+    wait::until_true("the health check to notice", PATIENCE, || {
         proxy.metric("bindproxy_upstream_up", &[("upstream", "first")]) == 0.0
     });
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
     assert_eq!((first.binds(ALICE), second.binds(ALICE)), (0, 1));
     block_on(first.accept_connections()).expect("listen again");
-    wait::until_true("the health check to notice", Duration::from_secs(20), || {
+    wait::until_true("the health check to notice", PATIENCE, || {
         proxy.metric("bindproxy_upstream_up", &[("upstream", "first")]) == 1.0
     });
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
@@ -82,7 +75,8 @@ fn the_preferred_directory_is_used_again() {
 #[test]
 fn connections_that_end_at_once() {
     for on_accept in [OnAccept::Close, OnAccept::Reset, OnAccept::Say(b"junk".to_vec()), OnAccept::Hang] {
-        let (first, second, proxy) = two();
+        let (first, second, proxy) =
+            two("connectTimeoutSeconds: 2, requestTimeoutSeconds: 1, healthCheck: {enabled: false}");
         first.script(|script| script.on_accept = on_accept.clone());
         for attempt in 1..=3 {
             let code = login(&proxy.endpoint(), ALICE, ALICE_PASSWORD);
@@ -103,7 +97,7 @@ fn tls_that_does_not_come_about_fails_over() {
         let proxy = Configuration::default()
             .upstream("plain", &endpoint(&plain).secured(security, &ca_file), "priority: 0")
             .upstream("good", &endpoint(&good), "priority: 1")
-            .section("upstreamPolicy", QUICK)
+            .section("upstreamPolicy", PATIENT)
             .start();
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{security:?}");
         assert_eq!((plain.binds(ALICE), good.binds(ALICE) - before), (0, 1), "{security:?}");
@@ -117,7 +111,7 @@ fn nobody_listens_anywhere() {
         .upstream("first", &nowhere, "")
         .upstream("second", &Endpoint::tcp(ports::free_address()), "")
         .upstream("third", &Endpoint::unix("/nonexistent/ldapi".as_ref()), "")
-        .section("upstreamPolicy", QUICK)
+        .section("upstreamPolicy", PATIENT)
         .start();
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         let mut client = front.connect();
@@ -142,9 +136,7 @@ fn a_bound_client_is_told_when_its_connection_is_lost() {
     });
     let id = bound.next_id();
     bound.send(&request::message(id, &request::compare(ALICE, "uid", "alice")));
-    wait::until_true("the request to arrive", Duration::from_secs(10), || {
-        directory.log(|log| log.requests(op::COMPARE_REQUEST)) == 1
-    });
+    wait::until_true("the request to arrive", PATIENCE, || directory.log(|log| log.requests(op::COMPARE_REQUEST)) == 1);
     block_on(directory.drop_connections());
     let frames = bound.frames_to_end();
     assert_eq!(frames.len(), 2, "{frames:?}");
@@ -159,14 +151,11 @@ fn a_bound_client_is_told_when_its_connection_is_lost() {
 /// An anonymous client notices nothing.
 #[test]
 fn an_anonymous_client_goes_on_with_another_connection() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", QUICK));
+    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", PATIENT));
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.who_am_i(), "");
     block_on(directory.drop_connections());
-    let idle = [("upstream", "directory"), ("state", "idle")];
-    wait::until_true("the proxy to notice", Duration::from_secs(10), || {
-        proxy.metric("bindproxy_upstream_connections", &idle) == 0.0
-    });
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &[], 0.0);
     assert_eq!(client.who_am_i(), "");
     assert_eq!(client.bind(BOB, BOB_PASSWORD), 0);
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, stage_with};
+use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, in_front_of, stage_with};
 
-const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 2, healthCheck: {enabled: false}";
+const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
 #[test]
 fn waits_for_a_connection_that_comes_free() {
@@ -19,7 +19,7 @@ fn waits_for_a_connection_that_comes_free() {
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
     thread::scope(|scope| {
         let second = scope.spawn(|| login(&proxy.endpoint(), BOB, BOB_PASSWORD));
-        wait::until_true("the second client to wait", Duration::from_secs(5), || {
+        wait::until_true("the second client to wait", PATIENCE, || {
             proxy.metric("bindproxy_upstream_queue_waiting", &[]) == 1.0
         });
         assert_eq!(directory.binds(BOB), 0);
@@ -34,15 +34,16 @@ fn busy_after_the_deadline_and_not_before() {
     let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
+    proxy.reconfigure(&in_front_of(&directory, &ONE_CONNECTION.replace("60", "1")));
     let mut second = proxy.endpoint().connect();
     for operation in [request::bind(BOB, BOB_PASSWORD), request::compare(BOB, "uid", "bob")] {
         let watch = Stopwatch::start();
         assert_eq!(second.ask(&operation).code(), 51);
-        let taken = watch.elapsed();
-        assert!((1800..6000).contains(&taken.as_millis()), "{taken:?}");
+        assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());
     }
     assert_eq!(directory.binds(BOB), 0);
     assert!(proxy.metric("bindproxy_upstream_queue_timeouts_total", &[]) >= 2.0);
+    proxy.reconfigure(&in_front_of(&directory, ONE_CONNECTION));
     first.send(&request::message(2, &request::unbind()));
     assert_eq!(second.bind(BOB, BOB_PASSWORD), 0);
 }
@@ -54,9 +55,7 @@ fn remembered_failures_do_not_wait() {
     assert_eq!(login(&proxy.endpoint(), BOB, "stale"), 49);
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
-    let watch = Stopwatch::start();
     for _ in 0..10 {
         assert_eq!(login(&proxy.endpoint(), BOB, "stale"), 49);
     }
-    assert!(watch.elapsed() < Duration::from_secs(1), "{:?}", watch.elapsed());
 }

@@ -1,24 +1,16 @@
 //! A changed configuration is taken as a whole or not at all.
 
 use std::process::Command;
-use std::time::Duration;
 
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, QUICK, directory, endpoint};
+use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, directory, endpoint};
 
 const REFUSED: [(&str, &str); 1] = [("result", "error")];
-
-fn hash(proxy: &Proxy) -> String {
-    let (status, body) = proxy.get("/configz").expect("the admin address answers");
-    assert_eq!(status, 200, "{body}");
-    let start = body.find("\"hash\"").unwrap_or_else(|| panic!("no hash in {body}"));
-    body[start + 6..].split('"').nth(1).expect("the hash").to_owned()
-}
 
 fn error(proxy: &Proxy) -> String {
     proxy.get("/configz").expect("the admin address answers").1
@@ -27,37 +19,37 @@ fn error(proxy: &Proxy) -> String {
 #[test]
 fn another_upstream() {
     let (first, second) = (directory(), directory());
-    let configuration = |upstream: &Endpoint| Configuration::in_front_of(upstream).section("upstreamPolicy", QUICK);
+    let configuration = |upstream: &Endpoint| Configuration::in_front_of(upstream).section("upstreamPolicy", PATIENT);
     let proxy = configuration(&endpoint(&first)).start();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let mut bound = proxy.endpoint().connect();
     assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
-    let before = hash(&proxy);
+    let before = proxy.configuration_hash();
 
     for (by, signal) in [("SIGHUP", true), ("the file alone", false)] {
         let (old, new) = if signal { (&first, &second) } else { (&second, &first) };
         let counts = (old.binds(ALICE), new.binds(ALICE));
-        let hash_before = hash(&proxy);
+        let hash_before = proxy.configuration_hash();
         proxy.write(&configuration(&endpoint(new)));
         if signal {
             proxy.reload();
         }
-        wait::until_true(&format!("the reload by {by}"), Duration::from_secs(20), || hash(&proxy) != hash_before);
+        wait::until_true(&format!("the reload by {by}"), PATIENCE, || proxy.configuration_hash() != hash_before);
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
         assert_eq!((old.binds(ALICE), new.binds(ALICE)), (counts.0, counts.1 + 1), "{by}");
         assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
         assert_eq!((old.binds(ALICE), new.binds(ALICE)), (counts.0, counts.1 + 1), "what is remembered stays");
         assert_eq!(bound.who_am_i(), format!("dn:{ALICE}"), "a client that is connected stays where it is");
     }
-    assert_eq!(hash(&proxy), before, "the same configuration has the same hash");
+    assert_eq!(proxy.configuration_hash(), before, "the same configuration has the same hash");
 }
 
 #[test]
 fn a_bad_file_is_refused_whole() {
     let directory = directory();
-    let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", QUICK);
+    let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT);
     let proxy = good.start();
-    let before = hash(&proxy);
+    let before = proxy.configuration_hash();
     let text = std::fs::read_to_string(proxy.file()).expect("read the configuration");
     let bad = [
         ("no YAML", "listeners: [".to_owned()),
@@ -72,17 +64,16 @@ fn a_bad_file_is_refused_whole() {
         proxy.reload();
         let refused = number as f64 + 1.0;
         proxy.wait_for_metric("bindproxy_config_reloads_total", &REFUSED, refused);
-        assert_eq!(hash(&proxy), before, "{name}");
+        assert_eq!(proxy.configuration_hash(), before, "{name}");
         assert!(!error(&proxy).contains("\"error\":null"), "{name}: {}", error(&proxy));
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{name}");
     }
     proxy.write(&good);
     proxy.reload();
-    wait::until_true("the good file to be taken", Duration::from_secs(20), || error(&proxy).contains("\"error\":null"));
-    assert_eq!(hash(&proxy), before);
+    wait::until_true("the good file to be taken", PATIENCE, || error(&proxy).contains("\"error\":null"));
+    assert_eq!(proxy.configuration_hash(), before);
 }
 
-/// A renewed certificate is shown to the next client.
 /// The text of `bindproxy status`.
 fn status(proxy: &Proxy) -> String {
     process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]))
@@ -91,27 +82,27 @@ fn status(proxy: &Proxy) -> String {
 #[test]
 fn status_tells_of_a_refused_file_until_it_is_mended() {
     let directory = directory();
-    let proxy = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", QUICK).start();
+    let proxy = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT).start();
     assert!(!status(&proxy).contains("refused  "), "{}", status(&proxy));
     let text = std::fs::read_to_string(proxy.file()).expect("read the configuration");
     proxy.write_text(&format!("{text}cache: {{ttlSeconds: soon}}\n"));
     proxy.reload();
-    let soon = Duration::from_secs(20);
-    wait::until_true("the refusal in the status", soon, || {
+    wait::until_true("the refusal in the status", PATIENCE, || {
         let told = status(&proxy);
         told.contains("the current file since 20") && told.contains("  cache.ttlSeconds: ")
     });
     proxy.write_text(&text);
     proxy.reload();
-    wait::until_true("the mended file", soon, || !status(&proxy).contains("the current file"));
+    wait::until_true("the mended file", PATIENCE, || !status(&proxy).contains("the current file"));
     let socket = format!("\"socket\":\"{}\"", proxy.file().with_file_name("ldapi").display());
     assert!(proxy.log().contains(&socket), "{}", proxy.log());
 }
 
+/// A renewed certificate is shown to the next client.
 #[test]
 fn another_certificate() {
     let directory = directory();
-    let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", QUICK);
+    let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT);
     let proxy = good.start();
     let mut old = proxy.ldaps().connect();
     assert_eq!(old.bind(ALICE, ALICE_PASSWORD), 0);
@@ -122,9 +113,7 @@ fn another_certificate() {
     let _identity = authority.server("server", &[]);
     proxy.reload();
     // Each thread takes it over at a moment of its own.
-    wait::until_true("the new certificate", Duration::from_secs(20), || {
-        (0..8).all(|_| proxy.ldaps().try_connect().is_ok())
-    });
+    wait::until_true("the new certificate", PATIENCE, || (0..8).all(|_| proxy.ldaps().try_connect().is_ok()));
     assert_eq!(login(&proxy.ldaps(), ALICE, ALICE_PASSWORD), 0);
     assert_eq!(old.who_am_i(), format!("dn:{ALICE}"), "a connection that stands is not touched");
 }
@@ -139,15 +128,10 @@ fn another_hashing_key() {
     std::fs::write(key("new"), b"ABCDEFGHIJKLMNOPQRSTUVWXYZ012345").expect("write a key");
     let directory = directory();
     let configuration = |fields: &str| {
-        Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", QUICK).section("cache", fields)
+        Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT).section("cache", fields)
     };
     let proxy = configuration(&format!("keyFile: {}", key("old"))).start();
-    let rotate = |fields: String| {
-        let before = hash(&proxy);
-        proxy.write(&configuration(&fields));
-        proxy.reload();
-        wait::until_true("the reload", Duration::from_secs(20), || hash(&proxy) != before);
-    };
+    let rotate = |fields: String| proxy.reconfigure(&configuration(&fields));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     assert_eq!(directory.binds(ALICE), 1);
 

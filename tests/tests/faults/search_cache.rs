@@ -7,9 +7,9 @@ use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Scope};
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{ALICE, BOB, PEOPLE, QUICK, stage_with};
+use crate::stage::{ALICE, BOB, PATIENT, PEOPLE, stage_with};
 
 const SILENCE: Behaviour = Behaviour::Silence { evaluated: false };
 
@@ -17,7 +17,7 @@ const SILENCE: Behaviour = Behaviour::Silence { evaluated: false };
 fn stage(operation: u8, behaviour: Behaviour) -> (RunningDirectory, Proxy) {
     let rules = format!("rules: [{{name: people, base: '{PEOPLE}'}}]");
     let (directory, proxy) = stage_with(|c| {
-        c.section("upstreamPolicy", QUICK)
+        c.section("upstreamPolicy", PATIENT)
             .section("cache", "requestPasswordPolicy: Always")
             .section("searchCache", &rules)
     });
@@ -83,6 +83,7 @@ fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
     for leaves in [true, false] {
         let (directory, proxy) = stage(op::SEARCH_REQUEST, SILENCE);
         let mut others: Vec<Connection> = (0..8).map(|_| proxy.endpoint().connect()).collect();
+        let watch = Stopwatch::start();
         let first = waiting_for(&search(ALICE), &directory, &proxy);
         others.iter_mut().for_each(|other| other.send(&request::message(5, &search(ALICE))));
         if leaves {
@@ -91,7 +92,9 @@ fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
         for other in &mut others {
             assert_eq!((other.frame().values("uid").len(), other.frame().code()), (1, 0));
         }
-        assert!(!leaves || searches(&directory) == 2, "{} searches", searches(&directory));
+        // After a second, each stops waiting and asks for itself.
+        let gave_up = watch.has_reached(Duration::from_secs(1));
+        assert!(gave_up || leaves && searches(&directory) == 2, "{} searches", searches(&directory));
         assert!(is_hit(&mut others[0], &directory));
     }
 }

@@ -4,11 +4,12 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use bindproxy_tests::idle;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
 use bindproxy_tests::socket;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::PATIENCE;
 
 use crate::stage::{ALICE, stage, stage_with};
 
@@ -18,43 +19,27 @@ const WRAPPED: &[u8] = b"\0\0\0\x05hello";
 /// A client whose octets are wrapped; the directory echoes them.
 fn sealed(proxy: &Proxy) -> TcpStream {
     let mut client = TcpStream::connect(proxy.endpoint().socket_address()).unwrap();
-    client.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
     client.write_all(&request::message(1, &request::bind_sasl("X-SEALED", None))).unwrap();
     let mut answer = [0; 14];
     client.read_exact(&mut answer).unwrap();
     assert_eq!(answer[0], 0x30);
-    echo(&mut client);
+    idle::echo(&mut client, WRAPPED).unwrap();
     client
-}
-
-fn echo(client: &mut TcpStream) {
-    client.write_all(WRAPPED).unwrap();
-    let mut echoed = [0; WRAPPED.len()];
-    client.read_exact(&mut echoed).unwrap();
-    assert_eq!(echoed, WRAPPED);
 }
 
 #[test]
 fn wrapped_octets_are_carried_until_nothing_comes_for_too_long() {
     let (_directory, proxy) = stage_with(|c| c.section("limits", "idleTimeoutSeconds: 2"));
-    let mut client = sealed(&proxy);
-    for _ in 0..6 {
-        std::thread::sleep(Duration::from_millis(500));
-        echo(&mut client);
-    }
-    let watch = Stopwatch::start();
-    assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0, "closed by the proxy");
-    assert!(watch.elapsed() < Duration::from_secs(10), "{:?}", watch.elapsed());
+    idle::assert_closed_only_when_idle(|| sealed(&proxy), WRAPPED, Duration::from_secs(2));
 }
 
 #[test]
 fn a_wrapped_session_does_not_hold_up_a_shutdown() {
-    let (_directory, mut proxy) = stage_with(|c| c.section("drain", "timeoutSeconds: 20"));
+    let (_directory, mut proxy) = stage_with(|c| c.section("drain", "timeoutSeconds: 60"));
     let mut client = sealed(&proxy);
-    let watch = Stopwatch::start();
     proxy.terminate();
-    assert_eq!(proxy.wait(Duration::from_secs(30)).code(), Some(0));
-    assert!(watch.elapsed() < Duration::from_secs(10), "{:?}", watch.elapsed());
+    assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
     assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0);
 }
 

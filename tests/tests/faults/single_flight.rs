@@ -1,32 +1,36 @@
 //! Identical binds in flight reach the directory once.
 
 use std::thread;
-use std::time::Duration;
 
 use bindproxy_directory::script::ScriptedResult;
-use bindproxy_directory::{Behaviour, Match};
-use bindproxy_tests::ldap::Endpoint;
+use bindproxy_directory::{Behaviour, Match, RunningDirectory};
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::request;
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage};
+use crate::stage::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with};
 
 const CLIENTS: usize = 16;
+const LOOKUPS: &str = "bindproxy_cache_lookups_total";
 
-/// The answers to [`CLIENTS`] binds at the same time.
-fn together(front: &Endpoint, name: &str, password: &str) -> Vec<u32> {
-    thread::scope(|scope| {
-        let clients: Vec<_> = (0..CLIENTS).map(|_| scope.spawn(|| login(front, name, password))).collect();
-        clients.into_iter().map(|client| client.join().expect("a client's thread")).collect()
-    })
+/// The answers to [`CLIENTS`] binds as alice. The directory stands still until the proxy has looked at all of them.
+fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<u32> {
+    let before = proxy.metric(LOOKUPS, &[]);
+    let standstill = directory.directory();
+    let mut clients: Vec<Connection> = (0..CLIENTS).map(|_| proxy.endpoint().connect()).collect();
+    clients.iter_mut().for_each(|client| client.send(&request::message(1, &request::bind(ALICE, password))));
+    proxy.wait_for_metric(LOOKUPS, &[], before + CLIENTS as f64);
+    drop(standstill);
+    let mut codes: Vec<u32> = clients.iter_mut().map(|client| client.frame().code()).collect();
+    codes.sort_unstable();
+    codes
 }
 
 #[test]
 fn a_wrong_password() {
     let (directory, proxy) = stage();
-    directory.script(|script| {
-        script.when(Match::bind(), Behaviour::Delay(Duration::from_millis(300)));
-    });
-    assert_eq!(together(&proxy.endpoint(), ALICE, "stale"), [49; CLIENTS]);
+    assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
     assert_eq!(directory.binds(ALICE), 1);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
     assert_eq!(directory.binds(ALICE), 1);
@@ -36,31 +40,37 @@ fn a_wrong_password() {
 #[test]
 fn the_right_password() {
     let (directory, proxy) = stage();
-    directory.script(|script| {
-        script.when(Match::bind(), Behaviour::Delay(Duration::from_millis(100)));
-    });
-    assert_eq!(together(&proxy.endpoint(), ALICE, ALICE_PASSWORD), [0; CLIENTS]);
+    assert_eq!(together(&directory, &proxy, ALICE_PASSWORD), [0; CLIENTS]);
     assert_eq!(directory.binds(ALICE), CLIENTS as u64);
 }
 
-/// The one that asks is lost: the waiters are let go one at a time, and the first answer serves the
-/// rest.
+/// The one that asks is lost: the waiters are let go one at a time, and the first answer serves the rest.
 #[test]
 fn a_fault_of_the_first_does_not_release_all_waiters() {
-    for behaviour in [Behaviour::Reset { evaluated: false }, Behaviour::Silence { evaluated: false }] {
-        let (directory, proxy) = stage();
-        directory.script(|script| {
-            script.times(1, Match::bind(), behaviour.clone());
-            script.when(Match::bind(), Behaviour::Delay(Duration::from_millis(300)));
-        });
-        let answers = together(&proxy.endpoint(), ALICE, "stale");
-        let unavailable = answers.iter().filter(|&&code| code == 52).count();
-        let wrong = answers.iter().filter(|&&code| code == 49).count();
-        assert_eq!(unavailable + wrong, CLIENTS, "{answers:?}");
-        assert!(unavailable >= 1, "{answers:?}");
-        assert!(directory.binds(ALICE) <= 2, "{behaviour:?}: {} binds", directory.binds(ALICE));
-        assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
-    }
+    let (directory, proxy) = stage();
+    directory.script(|script| {
+        script.times(1, Match::bind(), Behaviour::Reset { evaluated: false });
+    });
+    assert_eq!(together(&directory, &proxy, "stale"), [[49; CLIENTS - 1].as_slice(), &[52]].concat());
+    assert_eq!(directory.binds(ALICE), 2);
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
+}
+
+#[test]
+fn a_timeout_of_the_first_does_not_release_all_waiters() {
+    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", HASTY));
+    directory.script(|script| {
+        script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
+    });
+    thread::scope(|scope| {
+        let first = scope.spawn(|| login(&proxy.endpoint(), ALICE, "stale"));
+        received(&directory, ALICE, 1);
+        proxy.reconfigure(&in_front_of(&directory, PATIENT));
+        assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
+        assert_eq!(first.join().expect("the first client"), 52);
+    });
+    assert_eq!(directory.binds(ALICE), 2);
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
 
 /// "Busy" says nothing about the next attempt, so each who waits gets an answer of his own.
@@ -68,11 +78,10 @@ fn a_fault_of_the_first_does_not_release_all_waiters() {
 fn an_answer_that_is_not_about_the_password_is_for_one_client() {
     let (directory, proxy) = stage();
     directory.script(|script| {
-        let busy = ScriptedResult::code(51).after(Duration::from_millis(300));
+        let busy = ScriptedResult::code(51);
         script.times(1, Match::bind(), Behaviour::Result(busy));
     });
-    let mut answers = together(&proxy.endpoint(), ALICE, ALICE_PASSWORD);
-    answers.sort_unstable();
+    let answers = together(&directory, &proxy, ALICE_PASSWORD);
     assert_eq!(answers, [[0; CLIENTS - 1].as_slice(), &[51]].concat());
 }
 
@@ -83,9 +92,9 @@ fn a_locked_account_answers_everybody() {
     for locked in locked {
         let (directory, proxy) = stage();
         directory.script(|script| {
-            script.when(Match::bind(), Behaviour::Result(locked.clone().after(Duration::from_millis(300))));
+            script.when(Match::bind(), Behaviour::Result(locked.clone()));
         });
-        assert_eq!(together(&proxy.endpoint(), ALICE, ALICE_PASSWORD), [locked.code; CLIENTS]);
+        assert_eq!(together(&directory, &proxy, ALICE_PASSWORD), [locked.code; CLIENTS]);
         assert_eq!(directory.binds(ALICE), 1);
     }
 }
@@ -94,16 +103,15 @@ fn a_locked_account_answers_everybody() {
 #[test]
 fn different_passwords_do_not_wait_for_each_other() {
     let (directory, proxy) = stage();
-    directory.script(|script| {
-        script.when(Match::bind().with_password("slow"), Behaviour::Delay(Duration::from_millis(800)));
-    });
+    let hold = directory.hold(Match::bind().with_password("slow"));
     thread::scope(|scope| {
         let slow = scope.spawn(|| login(&proxy.endpoint(), ALICE, "slow"));
-        crate::stage::received(&directory, ALICE, 1);
+        received(&directory, ALICE, 1);
         for _ in 0..5 {
             assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
         }
         assert!(!slow.is_finished(), "the slow bind is still on its way");
+        hold.release();
         assert_eq!(slow.join().expect("the slow client"), 49);
     });
 }

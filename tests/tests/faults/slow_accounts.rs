@@ -7,7 +7,7 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::Stopwatch;
 
-use crate::stage::{self, ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, QUICK, stage_with};
+use crate::stage::{self, ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, stage_with};
 
 #[test]
 fn only_the_first_login_waits_for_the_state_of_its_account() {
@@ -16,19 +16,17 @@ fn only_the_first_login_waits_for_the_state_of_its_account() {
         script.when(Match::search(), Behaviour::Silence { evaluated: false });
     });
     let configuration = Configuration::in_front_of(&stage::endpoint(&directory));
-    let proxy = configuration.section("upstreamPolicy", QUICK).section("directory", "").start();
-    let time = |name: &str, password: &str, code: u32| {
-        let watch = Stopwatch::start();
+    let proxy = configuration.section("upstreamPolicy", PATIENT).section("directory", "").start();
+    let reads = || proxy.metric("bindproxy_account_reads_total", &[]);
+    let watch = Stopwatch::start();
+    assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
+    assert!(watch.elapsed() > Duration::from_millis(300), "otherwise this test shows nothing: {:?}", watch.elapsed());
+    assert_eq!((reads(), proxy.metric("bindproxy_account_reads_total", &[("result", "failed")])), (1.0, 1.0));
+    for (name, password, code) in [(BOB, BOB_PASSWORD, 0), (BOB, "wrong", 49), (ALICE, "wrong", 49), (BOB, "wrong", 49)]
+    {
         assert_eq!(login(&proxy.endpoint(), name, password), code, "{name}");
-        watch.elapsed()
-    };
-    let first = time(ALICE, ALICE_PASSWORD, 0);
-    let later = [time(BOB, BOB_PASSWORD, 0), time(BOB, "wrong", 49), time(ALICE, "wrong", 49), time(BOB, "wrong", 49)];
-    println!("first {first:?}, later {later:?}");
-    assert!(first > Duration::from_millis(300), "otherwise this test shows nothing: {first:?}");
-    assert!(first < Duration::from_millis(1500), "{first:?}");
-    assert!(later.iter().all(|time| *time < Duration::from_millis(400)), "{later:?}");
-    assert!(proxy.metric("bindproxy_account_reads_total", &[("result", "failed")]) >= 1.0);
+    }
+    assert_eq!(reads(), 1.0);
 }
 
 /// Otherwise whoever keeps the directory busy could lock accounts.
@@ -36,7 +34,7 @@ fn only_the_first_login_waits_for_the_state_of_its_account() {
 fn with_soft_lockout_no_unknown_password_is_tried_without_the_state() {
     let policy = "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0";
     let (directory, proxy) = stage_with(|configuration| {
-        let configuration = configuration.section("upstreamPolicy", QUICK).section("directory", "");
+        let configuration = configuration.section("upstreamPolicy", HASTY).section("directory", "");
         configuration.section("softLockout", "").section("lockoutPolicy", policy)
     });
     directory.script(|script| {

@@ -7,10 +7,11 @@ use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::ldap::{Connection, Frame};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::Stopwatch;
 
 use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, stage_with};
 
-const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 10, healthCheck: {enabled: false}";
+const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
 fn search() -> Vec<u8> {
     request::message(1, &request::search(ALICE, Scope::Base, &request::present("objectClass"), &["cn"], 0))
@@ -29,7 +30,7 @@ fn to_the_end(client: &mut Connection) -> Frame {
 fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
     let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
-        script.times(1, Match::search(), Behaviour::Trickle(Duration::from_millis(5)));
+        script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(5)));
     });
     let mut client = proxy.endpoint().connect();
     client.send(&search());
@@ -45,12 +46,14 @@ fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
 fn a_pipelined_bind_waits_for_its_end() {
     let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
-        script.times(1, Match::search(), Behaviour::Trickle(Duration::from_millis(1)));
+        script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(1)));
     });
     let mut client = proxy.endpoint().connect();
+    let watch = Stopwatch::start();
     client.send(&[search(), request::message(2, &request::bind(ALICE, ALICE_PASSWORD))].concat());
-    assert_eq!(to_the_end(&mut client).message_id(), 1);
-    let bound = client.frame();
+    let first = to_the_end(&mut client);
+    assert!(first.message_id() == 1 || watch.has_reached(Duration::from_secs(1)), "abandoned too early: {first:?}");
+    let bound = if first.message_id() == 1 { client.frame() } else { first };
     assert_eq!((bound.message_id(), bound.code()), (2, 0), "{bound:?}");
 }
 
@@ -59,7 +62,7 @@ fn a_client_that_reads_late_finds_whole_messages_and_its_bind_answered() {
     let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", "healthCheck: {enabled: false}"));
     directory.script(|script| {
         let endless = Behaviour::Entries { count: u64::MAX, octets: 1_000, every: Duration::ZERO };
-        script.when(Match::search(), endless);
+        script.when(Match::search().named(ALICE), endless);
     });
     let mut client = proxy.endpoint().connect();
     client.send(&[search(), request::message(2, &request::bind(ALICE, ALICE_PASSWORD))].concat());

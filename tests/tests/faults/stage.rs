@@ -1,11 +1,10 @@
 //! A scripted directory and a proxy in front of it.
 
-use std::time::Duration;
-
-use bindproxy_directory::{Directory, Options, RunningDirectory};
+use bindproxy_directory::{Announcement, Directory, Options, RunningDirectory};
 use bindproxy_tests::ldap::{Endpoint, Frame};
+use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 /// A user of every scripted directory, and its password.
 pub(crate) const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
@@ -16,12 +15,16 @@ pub(crate) const BOB_PASSWORD: &str = "bobpw";
 /// Their parent.
 pub(crate) const PEOPLE: &str = "ou=people,dc=example,dc=org";
 
-/// Short deadlines, and no health check that would connect on its own.
-pub(crate) const QUICK: &str = "connectTimeoutSeconds: 2, requestTimeoutSeconds: 1, healthCheck: {enabled: false}";
+/// Deadlines that outlast the patience of a test, and no health check that would connect on its own.
+pub(crate) const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {enabled: false}";
+/// For an answer that never comes. A busy machine can miss this deadline with any other answer too.
+pub(crate) const HASTY: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 1, healthCheck: {enabled: false}";
 
 /// A directory that behaves well until told otherwise.
 pub(crate) fn directory() -> RunningDirectory {
-    Directory::start_on_thread(Options::default()).expect("start the scripted directory")
+    // A port that the kernel chose could go to another test while this directory refuses connections.
+    let options = Options { listen: ports::free_address(), ..Options::default() };
+    Directory::start_on_thread(options).expect("start the scripted directory")
 }
 
 /// Where a client finds it.
@@ -29,9 +32,9 @@ pub(crate) fn endpoint(directory: &RunningDirectory) -> Endpoint {
     Endpoint::tcp(directory.addr())
 }
 
-/// A directory and a proxy with [`QUICK`] deadlines.
+/// A directory and a proxy with [`PATIENT`] deadlines.
 pub(crate) fn stage() -> (RunningDirectory, Proxy) {
-    stage_with(|configuration| configuration.section("upstreamPolicy", QUICK))
+    stage_with(|configuration| configuration.section("upstreamPolicy", PATIENT))
 }
 
 /// A directory and a proxy with a configuration of one's own.
@@ -41,15 +44,28 @@ pub(crate) fn stage_with(configure: impl FnOnce(Configuration) -> Configuration)
     (directory, proxy)
 }
 
-/// Two directories, the first preferred, and a proxy with [`QUICK`] deadlines.
-pub(crate) fn two() -> (RunningDirectory, RunningDirectory, Proxy) {
+/// Two directories, the first preferred, and a proxy with this `upstreamPolicy`.
+pub(crate) fn two(policy: &str) -> (RunningDirectory, RunningDirectory, Proxy) {
     let (first, second) = (directory(), directory());
     let proxy = Configuration::default()
         .upstream("first", &endpoint(&first), "priority: 0")
         .upstream("second", &endpoint(&second), "priority: 1")
-        .section("upstreamPolicy", QUICK)
+        .section("upstreamPolicy", policy)
         .start();
     (first, second, proxy)
+}
+
+/// The configuration of a proxy with one directory and this `upstreamPolicy`.
+pub(crate) fn in_front_of(directory: &RunningDirectory, policy: &str) -> Configuration {
+    Configuration::in_front_of(&endpoint(directory)).section("upstreamPolicy", policy)
+}
+
+/// Returns when every connection has carried out the announcement.
+pub(crate) fn announce(directory: &RunningDirectory, announcement: Announcement) {
+    directory.announce(announcement);
+    wait::until_true("the announcement to be taken", PATIENCE, || directory.has_announced());
+    // The directory has one thread, so it answers only after the last connection has acted.
+    endpoint(directory).connect().who_am_i();
 }
 
 /// Runs one of the directory's commands to its end.
@@ -60,7 +76,7 @@ pub(crate) fn block_on<T>(command: impl Future<Output = T>) -> T {
 
 /// Waits until the directory has received `count` binds with this name.
 pub(crate) fn received(directory: &RunningDirectory, name: &str, count: u64) {
-    wait::until_true("the directory to receive the bind", Duration::from_secs(10), || directory.binds(name) >= count);
+    wait::until_true("the directory to receive the bind", PATIENCE, || directory.binds(name) >= count);
 }
 
 /// Asserts that the message is Notice of Disconnection with this result code.

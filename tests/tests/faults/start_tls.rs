@@ -1,8 +1,6 @@
 //! StartTLS on a listener (RFC 4511 section 4.14).
 
-use std::time::Duration;
-
-use bindproxy_directory::{Behaviour, Match};
+use bindproxy_directory::Match;
 use bindproxy_tests::request::{self, Scope};
 
 use crate::stage::{ALICE, ALICE_PASSWORD, assert_notice, stage};
@@ -24,16 +22,15 @@ fn not_twice() {
 #[test]
 fn not_while_something_is_outstanding() {
     let (directory, proxy) = stage();
-    directory.script(|script| {
-        script.when(Match::search(), Behaviour::Delay(Duration::from_millis(300)));
-    });
+    let hold = directory.hold(Match::search().named(ALICE));
     let mut client = proxy.endpoint().connect();
     let mut burst = request::message(1, &request::search(ALICE, Scope::Base, &request::present("uid"), &["uid"], 0));
     burst.extend(request::message(2, &start_tls()));
     client.send(&burst);
-    let mut frames = vec![client.frame(), client.frame(), client.frame()];
-    frames.sort_by_key(bindproxy_tests::ldap::Frame::message_id);
-    assert_eq!((frames[2].message_id(), frames[2].code()), (2, 1), "{frames:?}");
+    let refusal = client.frame();
+    assert_eq!((refusal.message_id(), refusal.code()), (2, 1), "{refusal:?}");
+    hold.release();
+    assert_eq!([client.frame().message_id(), client.frame().message_id()], [1, 1]);
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0, "the connection goes on in clear text");
 }
 

@@ -3,65 +3,16 @@
 use std::time::Duration;
 
 use bindproxy_directory::{Behaviour, Match};
+use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Scope};
-use bindproxy_tests::{ber, wait};
+use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PEOPLE, QUICK, assert_notice, stage, stage_with};
+use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, PEOPLE, assert_notice, stage, stage_with};
 
 const CROWD: u64 = 200;
 /// 64 KiB of what the client sent, some of what it was sent, and what a session takes by itself.
 const MOST_KIB: u64 = 96;
-
-/// A request of `octets` octets without its last one.
-fn unfinished(octets: usize) -> Vec<u8> {
-    let mut message =
-        request::message(1, &request::search("", Scope::Base, &request::present(&"x".repeat(octets - 40)), &[], 0));
-    message.pop();
-    message
-}
-
-/// What the proxy's memory grows by for each of a crowd that did `act`, in KiB.
-fn growth(proxy: &bindproxy_tests::proxy::Proxy, act: impl Fn(&mut Connection)) -> u64 {
-    let before = proxy.process().resident_bytes();
-    let mut crowd: Vec<Connection> = (0..CROWD).map(|_| proxy.endpoint().connect()).collect();
-    crowd.iter_mut().for_each(act);
-    // What is under way in sockets is taken in within a moment; the highest of some looks counts.
-    let highest = (0..20).map(|_| {
-        std::thread::sleep(Duration::from_millis(50));
-        proxy.process().resident_bytes()
-    });
-    highest.max().unwrap_or(before).saturating_sub(before) / CROWD / 1024
-}
-
-#[test]
-fn hold_little() {
-    for octets in [1_000_000, 65_000] {
-        let (_directory, proxy) = stage();
-        let message = unfinished(octets);
-        let each = growth(&proxy, |client| {
-            // The proxy may have closed already.
-            let _ = client.try_send(&message);
-        });
-        println!("a request of {octets} octets that does not end: {each} KiB");
-        assert!(each < MOST_KIB, "{each} KiB for each client");
-    }
-    unread_answers("mode: Off", MOST_KIB);
-    // A client that is cut off keeps up to 32 KiB. The backlog is bounded for all clients together.
-    unread_answers("maxBacklogBytes: 262144", MOST_KIB + 32);
-}
-
-fn unread_answers(sharing: &str, most_kib: u64) {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", &format!("{QUICK}, sharing: {{{sharing}}}")));
-    directory.script(|script| {
-        script.when(Match::search(), Behaviour::Entries { count: 10_000, octets: 2_000, every: Duration::ZERO });
-    });
-    let search = request::search(PEOPLE, Scope::Subtree, &request::present("objectClass"), &[], 0);
-    let many: Vec<u8> = (1..=1_000).flat_map(|id| request::message(id, &search)).collect();
-    let each = growth(&proxy, |client| client.send(&many[..60_000]));
-    println!("searches whose answers are not read: {each} KiB");
-    assert!(each < most_kib, "{each} KiB for each client");
-}
 
 #[test]
 fn are_told_what_is_too_long() {
@@ -92,7 +43,7 @@ fn must_finish_what_they_begin() {
         let message = request::message(1, &request::bind(ALICE, "x".repeat(200)));
         let mut octets = message.iter();
         client.set_patience(Duration::from_millis(100));
-        let frame = wait::until("the proxy to have enough", Duration::from_secs(15), || {
+        let frame = wait::until("the proxy to have enough", PATIENCE, || {
             let octet = octets.next().expect("closed before the last octet");
             let _closed_already = client.try_send(&[*octet]);
             client.try_frame().ok().flatten()
@@ -109,19 +60,75 @@ fn are_not_blamed_for_a_slow_directory() {
     let (directory, proxy) = stage_with(|c| {
         // Nothing connects to the directory but for this client.
         c.section("limits", "messageTimeoutSeconds: 1, maxPipelinedRequests: 1")
-            .section("upstreamPolicy", QUICK)
+            .section("upstreamPolicy", PATIENT)
             .section("cache", "requestPasswordPolicy: Never")
     });
-    directory.script(|script| {
-        script.times(1, Match::search(), Behaviour::Delay(Duration::from_secs(4)));
-    });
+    let hold = directory.hold(Match::search());
     let search = request::search(ALICE, Scope::Base, &request::present("uid"), &["uid"], 0);
     let (first, second) = (request::message(1, &search), request::message(2, &search));
     let (start, rest) = second.split_at(10);
     let mut client = proxy.endpoint().connect();
     client.send(&[&first, start].concat());
-    wait::until_true("the first search to be under way", Duration::from_secs(10), || directory.connections() == 1);
+    wait::until_true("the first search to be under way", PATIENCE, || hold.requests() == 1);
     client.send(rest);
+    // The time for a message, and the second after which the proxy would notice its end.
+    std::thread::sleep(Duration::from_millis(2_500));
+    hold.release();
     let frames: Vec<_> = (0..4).map(|_| client.frame()).collect();
     assert!(frames.iter().all(|frame| frame.message_id() > 0), "{frames:?}");
+}
+
+mod slow {
+    use super::*;
+
+    /// A request of `octets` octets without its last one.
+    fn unfinished(octets: usize) -> Vec<u8> {
+        let mut message =
+            request::message(1, &request::search("", Scope::Base, &request::present(&"x".repeat(octets - 40)), &[], 0));
+        message.pop();
+        message
+    }
+
+    /// What the proxy's memory grows by for each of a crowd that did `act`, in KiB.
+    fn growth(proxy: &bindproxy_tests::proxy::Proxy, act: impl Fn(&mut Connection)) -> u64 {
+        let before = proxy.process().resident_bytes();
+        let mut crowd: Vec<Connection> = (0..CROWD).map(|_| proxy.endpoint().connect()).collect();
+        crowd.iter_mut().for_each(act);
+        // What is under way in sockets is taken in within a moment; the highest of some looks counts.
+        let highest = (0..20).map(|_| {
+            std::thread::sleep(Duration::from_millis(50));
+            proxy.process().resident_bytes()
+        });
+        highest.max().unwrap_or(before).saturating_sub(before) / CROWD / 1024
+    }
+
+    #[test]
+    fn hold_little() {
+        for octets in [1_000_000, 65_000] {
+            let (_directory, proxy) = stage();
+            let message = unfinished(octets);
+            let each = growth(&proxy, |client| {
+                // The proxy may have closed already.
+                let _ = client.try_send(&message);
+            });
+            println!("a request of {octets} octets that does not end: {each} KiB");
+            assert!(each < MOST_KIB, "{each} KiB for each client");
+        }
+        unread_answers("mode: Off", MOST_KIB);
+        // A client that is cut off keeps up to 32 KiB. The backlog is bounded for all clients together.
+        unread_answers("maxBacklogBytes: 262144", MOST_KIB + 32);
+    }
+
+    fn unread_answers(sharing: &str, most_kib: u64) {
+        let (directory, proxy) =
+            stage_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, sharing: {{{sharing}}}")));
+        directory.script(|script| {
+            script.when(Match::search(), Behaviour::Entries { count: 10_000, octets: 2_000, every: Duration::ZERO });
+        });
+        let search = request::search(PEOPLE, Scope::Subtree, &request::present("objectClass"), &[], 0);
+        let many: Vec<u8> = (1..=1_000).flat_map(|id| request::message(id, &search)).collect();
+        let each = growth(&proxy, |client| client.send(&many[..60_000]));
+        println!("searches whose answers are not read: {each} KiB");
+        assert!(each < most_kib, "{each} KiB for each client");
+    }
 }

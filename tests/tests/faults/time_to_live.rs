@@ -4,45 +4,46 @@ use std::time::Duration;
 
 use bindproxy_tests::process;
 use bindproxy_tests::stale_device::{hammer_expecting, login};
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::stage::{ALICE, ALICE_PASSWORD, stage_with};
+
+/// Asserts that a device that keeps trying is refused from memory for so many seconds, one period after the other.
+///
+/// The proxy starts a period at some time between the request and its answer, so each side of the check counts from the
+/// end that a slow machine cannot make wrong.
+fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
+    let (directory, proxy) = stage_with(|c| c.section("cache", cache));
+    let attempt = || {
+        let (before, sent) = (directory.binds(ALICE), Stopwatch::start());
+        assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
+        // A locked account would say the same, but its owner could not log in.
+        directory.unlock(ALICE);
+        (directory.binds(ALICE) > before).then(|| (sent, Stopwatch::start()))
+    };
+    let (mut sent, mut answered) = attempt().expect("the first attempt reaches the directory");
+    for ttl in periods.map(Duration::from_secs) {
+        let next = wait::until("the directory to be asked again", PATIENCE, || {
+            let age = answered.elapsed();
+            let asked = attempt();
+            assert!(asked.is_some() || age < ttl + Duration::from_millis(20), "remembered after {age:?} of {ttl:?}");
+            asked
+        });
+        assert!(sent.has_reached(ttl), "forgotten after {:?} of {ttl:?}", sent.elapsed());
+        (sent, answered) = next;
+    }
+}
 
 /// Steady repetition costs a logarithmic number of attempts: the life doubles each time.
 #[test]
 fn grows_while_the_device_keeps_trying() {
-    let (directory, proxy) = stage_with(|c| c.section("cache", "ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 60"));
-    let watch = Stopwatch::start();
-    let mut asked_at = Vec::new();
-    while watch.elapsed() < Duration::from_millis(6500) {
-        let before = directory.binds(ALICE);
-        assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-        if directory.binds(ALICE) > before {
-            asked_at.push(watch.elapsed().as_millis());
-        }
-        // A locked account would say the same, but its owner could not log in.
-        if directory.counted(ALICE) == 2 {
-            directory.unlock(ALICE);
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    println!("the directory was asked at {asked_at:?} ms");
-    // At 0, 1 and 3 s; the next would be at 7 s.
-    assert_eq!(asked_at.len(), 3, "{asked_at:?}");
-    assert!(asked_at[1] >= 1000 && asked_at[2] - asked_at[1] >= 2000, "{asked_at:?}");
+    assert_remembered_for("ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 60", [1, 2, 4]);
 }
 
 /// `maxTTLSeconds` is the ceiling.
 #[test]
 fn stops_growing_at_its_ceiling() {
-    let (directory, proxy) = stage_with(|c| c.section("cache", "ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 1"));
-    let watch = Stopwatch::start();
-    wait::until_true("the fourth attempt", Duration::from_secs(20), || {
-        assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-        directory.unlock(ALICE);
-        directory.binds(ALICE) == 4
-    });
-    assert!((2900..6000).contains(&watch.elapsed().as_millis()), "{:?}", watch.elapsed());
+    assert_remembered_for("ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 1", [1, 1, 1]);
 }
 
 #[test]
@@ -53,9 +54,13 @@ fn a_refusal_can_be_delayed() {
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
     // Twenty attempts over eight connections are three in a row, each delayed by 300 to 500 ms.
     assert!(watch.elapsed() >= Duration::from_millis(900), "{:?}", watch.elapsed());
-    let watch = Stopwatch::start();
+}
+
+#[test]
+fn only_refusals_from_memory_are_delayed() {
+    let (_directory, proxy) = stage_with(|c| c.section("cache", "answerDelayMilliseconds: 60000"));
+    assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
-    assert!(watch.elapsed() < Duration::from_millis(300), "only local refusals wait: {:?}", watch.elapsed());
 }
 
 /// The help desk's way: who is it, why is she refused, and forget it.

@@ -8,7 +8,7 @@ use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, PASSWORD_POLICY};
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::stage::{ALICE, stage, stage_with};
 
@@ -76,13 +76,15 @@ fn active_directory_sub_codes() {
 #[test]
 fn an_unknown_user_is_remembered_for_a_short_time() {
     let (directory, proxy) = stage_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));
-    assert_eq!(asked(&directory, &proxy, "created later", &active_directory("525")).0, 1);
-    let before = directory.binds(ALICE);
-    wait::until_true("the entry to expire", Duration::from_secs(10), || {
-        let code = proxy.endpoint().connect().bind(ALICE, "created later");
-        assert_eq!(code, 49);
-        directory.binds(ALICE) > before
+    directory.script(|script| {
+        script.when(Match::bind().named(ALICE), Behaviour::Result(active_directory("525")));
     });
+    let watch = Stopwatch::start();
+    wait::until_true("the entry to expire", PATIENCE, || {
+        assert_eq!(proxy.endpoint().connect().bind(ALICE, "created later"), 49);
+        directory.binds(ALICE) == 2
+    });
+    assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());
 }
 
 #[test]

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Match};
+use bindproxy_directory::{Behaviour, Match, Script};
 use bindproxy_tests::ldap::Security;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage, two};
+use crate::stage::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with, two};
 
 fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
     let mut ways = Vec::new();
@@ -24,16 +24,21 @@ fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
     ways
 }
 
+fn policy_for(behaviour: &Behaviour) -> &'static str {
+    if matches!(behaviour, Behaviour::Silence { .. }) { HASTY } else { PATIENT }
+}
+
 #[test]
 fn is_not_repeated_at_another_directory() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
-        let (first, second, proxy) = two();
+        let (first, second, proxy) = two(policy_for(&behaviour));
         first.script(|script| {
             script.when(Match::bind().named(ALICE), behaviour.clone());
         });
         for password in ["wrong", ALICE_PASSWORD] {
             let before = first.binds(ALICE);
             assert_eq!(login(&proxy.endpoint(), ALICE, password), 52, "{behaviour:?}");
+            received(&first, ALICE, before + 1);
             assert_eq!(first.binds(ALICE) - before, 1, "{behaviour:?}");
             assert_eq!(second.binds(ALICE), 0, "{behaviour:?}");
         }
@@ -44,11 +49,15 @@ fn is_not_repeated_at_another_directory() {
 #[test]
 fn teaches_nothing() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
-        let (directory, proxy) = stage();
+        let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
         directory.script(|script| {
             script.times(1, Match::bind().with_password("wrong"), behaviour.clone());
         });
         assert_eq!(login(&proxy.endpoint(), ALICE, "wrong"), 52, "{behaviour:?}");
+        received(&directory, ALICE, 1);
+        if policy_for(&behaviour) == HASTY {
+            proxy.reconfigure(&in_front_of(&directory, PATIENT));
+        }
         assert_eq!(login(&proxy.endpoint(), ALICE, "wrong"), 49, "{behaviour:?}");
         assert_eq!(directory.binds(ALICE), 2, "{behaviour:?}");
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{behaviour:?}");
@@ -59,14 +68,16 @@ fn teaches_nothing() {
 #[test]
 fn leaves_the_client_connected() {
     let (directory, proxy) = stage();
-    directory.script(|script| {
-        script.when(Match::bind().with_password("late"), Behaviour::Delay(Duration::from_millis(1500)));
-    });
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(matches!(front.security, Security::Clear | Security::Ldaps));
         let mut client = front.connect();
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
+        directory.script(Script::clear);
+        let hold = directory.hold(Match::bind().with_password("late"));
+        proxy.reconfigure(&in_front_of(&directory, HASTY));
         assert_eq!(client.bind(ALICE, "late"), 52);
+        proxy.reconfigure(&in_front_of(&directory, PATIENT));
+        hold.release();
         assert_eq!(client.who_am_i(), "");
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
         assert_eq!(client.who_am_i(), format!("dn:{ALICE}"));

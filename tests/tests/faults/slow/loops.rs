@@ -7,13 +7,12 @@ use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use serde_json::Value;
 
 use crate::stage::{ALICE, ALICE_PASSWORD, PEOPLE, directory, endpoint};
 
-const SOON: Duration = Duration::from_secs(20);
-const EVERY_SECOND: &str = "connectTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1}";
+const EVERY_SECOND: &str = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
 
 fn reason(proxy: &Proxy) -> String {
     let (_, body) = proxy.get("/statusz").expect("the admin port answers");
@@ -22,14 +21,14 @@ fn reason(proxy: &Proxy) -> String {
 }
 
 fn becomes(proxy: &Proxy, wanted: &str) {
-    wait::until_true(wanted, SOON, || reason(proxy) == wanted);
+    wait::until_true(wanted, PATIENCE, || reason(proxy) == wanted);
 }
 
 /// Asserts that nothing but one check a second comes to the balancer, although clients ask all the time.
 fn nothing_multiplies(balancer: &Balancer, front: &Endpoint) {
-    let (before, watch) = (balancer.connections(), Stopwatch::start());
+    let (watch, before) = (Stopwatch::start(), balancer.connections());
     let search = request::search(PEOPLE, Scope::Base, &request::present("objectClass"), &[], 0);
-    wait::until_true("four more checks", SOON, || {
+    wait::until_true("four more checks", PATIENCE, || {
         assert_eq!(front.connect().call(&search).last().map(|done| done.code()), Some(52));
         assert_eq!(login(front, ALICE, ALICE_PASSWORD), 52);
         balancer.connections() >= before + 4
@@ -53,8 +52,9 @@ fn a_balancer_that_leads_back_is_found_out_and_used_again_when_it_is_mended() {
     ] {
         println!("{upstream:?}");
         balancer.point_at(back.socket_address());
-        proxy.write(&Configuration::in_front_of(&upstream).section("upstreamPolicy", EVERY_SECOND));
-        proxy.reload();
+        if upstream.security != Security::Clear {
+            proxy.reconfigure(&Configuration::in_front_of(&upstream).section("upstreamPolicy", EVERY_SECOND));
+        }
         becomes(&proxy, "PointsAtItself");
         nothing_multiplies(&balancer, &front);
     }
@@ -78,7 +78,7 @@ fn two_proxies_that_are_each_others_directory() {
     let (first, second) = (behind(&to_second), behind(&to_first));
     // One in front of the other is as it should be.
     to_second.point_at(second.endpoint().socket_address());
-    wait::until_true("two checks through both", SOON, || to_first.connections() > 4);
+    wait::until_true("two checks through both", PATIENCE, || to_first.connections() > 4);
     assert_eq!((reason(&first), reason(&second)), ("Healthy".to_owned(), "Healthy".to_owned()));
     assert_eq!(login(&first.endpoint(), ALICE, ALICE_PASSWORD), 0);
 
