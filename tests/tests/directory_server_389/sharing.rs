@@ -4,7 +4,6 @@ use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::request::{self, Change};
 
-/// S5.
 #[test]
 fn a_user_who_must_change_the_password_shares_nothing() {
     let Some(server) = DirectoryServer389::shared() else { return };

@@ -95,8 +95,7 @@ fn explain_agrees_with_the_directory() {
     };
     assert_eq!(agrees(false), 0);
     assert_eq!(login(&directory.endpoint(), &dn, "wrong"), 49);
-    // 389 DS counts a failure after it has answered.
-    wait::until_true("the failure to count", PATIENCE, || directory.failures(&dn) == 1);
+    directory.assert_failures(&dn, 1);
     assert_eq!(agrees(false), 1);
     assert_eq!(login(&directory.endpoint(), &dn, "right"), 0);
     assert_eq!(agrees(false), 0);
@@ -131,8 +130,7 @@ fn a_wrong_password_of_the_reading_account_is_tried_once() {
     reading.proxy.reload();
     wait::until_true("the reload", PATIENCE, || reading.proxy.log().contains("configuration reloaded"));
     assert!(reading.explain(&reader)["error"].is_string());
-    wait::until_true("the failure to count", PATIENCE, || directory.failures(&reader) > 0);
-    assert_eq!(directory.failures(&reader), 1);
+    directory.assert_failures(&reader, 1);
     reading.files.write("directory.password", "right");
     wait::until_true("the new password to be used", PATIENCE, || reading.explain(&reader)["account"].is_object());
     wait::until_true("the status to follow", PATIENCE, || reading.has_access());

@@ -12,6 +12,7 @@ pub(crate) mod accounts;
 pub(crate) mod no_account;
 pub(crate) mod not_poisoned;
 pub(crate) mod people;
+pub(crate) mod settled;
 pub(crate) mod sharing;
 pub(crate) mod soft_lockout;
 pub(crate) mod stale_password;
@@ -58,7 +59,7 @@ fn the_directory_counts_and_locks() {
         for expected in 1..=3 {
             assert!(!directory.locked(&dn));
             assert_eq!(connection.bind(&dn, "wrong"), 49);
-            assert_eq!(directory.failures(&dn), expected);
+            directory.assert_failures(&dn, expected);
         }
         assert!(directory.locked(&dn));
         assert_eq!(directory.binds(&dn), 4);

@@ -91,6 +91,6 @@ fn version_2() {
     for _ in 0..3 {
         assert_eq!(bind("wrong"), 49);
     }
-    assert_eq!(directory.failures(&dn), 1);
+    directory.assert_failures(&dn, 1);
     assert_eq!(bind("right"), 0);
 }

@@ -68,5 +68,5 @@ fn one_sentence_says_why_somebody_cannot_log_in() {
 
     assert_eq!(run(&["flush", "moreau-phone"]).0, Some(0));
     assert_eq!(login(&reading.proxy.endpoint(), &phone, "old"), 49);
-    wait::until_true("the directory to be asked again", PATIENCE, || directory.failures(&phone) == 2);
+    directory.assert_failures(&phone, 2);
 }

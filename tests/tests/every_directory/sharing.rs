@@ -24,7 +24,7 @@ fn add_branch(directory: &dyn TestDirectory, name: &str, count: usize) -> String
     base
 }
 
-/// S5: with proxied authorization, directories refuse exactly these two.
+/// With proxied authorization, directories refuse exactly these two.
 #[test]
 fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
     let Some((directory, _)) = setting() else { return };
@@ -43,7 +43,6 @@ fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
     }
 }
 
-/// S6.
 #[test]
 fn twelve_paged_searches_at_once_are_complete() {
     let Some((directory, _)) = setting() else { return };

@@ -15,7 +15,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use super::until_changed::{SETTLED, reader, reset, start};
+use super::settled::{READER_PASSWORD, SETTLED, Settled, account, reset, start};
 
 const POLICY: (&str, &str) = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
 
@@ -24,17 +24,16 @@ const GUESSES: usize = 60;
 
 #[test]
 fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
-    let Some((directory, reading)) = start("reader-soft", &[("softLockout", "reserve: 1"), POLICY]) else { return };
+    let Some((directory, reading)) = start(&[("softLockout", "reserve: 1"), POLICY]) else { return };
     let front = reading.proxy.endpoint();
     for (user, is_known) in [("guessed", true), ("guessed-unknown", false)] {
-        let dn = directory.add_user(user, "right");
-        thread::sleep(SETTLED);
+        let dn = account(user);
         if is_known {
-            assert_eq!(login(&front, &dn, "right"), 0);
+            assert_eq!(login(&front, dn, "right"), 0);
         }
         thread::scope(|scope| {
             for guesser in 0..GUESSERS {
-                let (dn, front) = (&dn, &front);
+                let front = &front;
                 scope.spawn(move || {
                     for guess in (guesser..GUESSES).step_by(GUESSERS) {
                         assert_eq!(login(front, dn, &format!("guess-{guess}")), 49);
@@ -42,157 +41,158 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
                 });
             }
         });
-        // 389 DS counts a failure after it has answered.
-        wait::until_true("two failures", PATIENCE, || directory.failures(&dn) == 2);
-        assert!(!directory.locked(&dn));
-        let known = if is_known { login(&front, &dn, "right") } else { 0 };
+        directory.assert_failures(dn, 2);
+        assert!(!directory.locked(dn));
+        let known = if is_known { login(&front, dn, "right") } else { 0 };
         assert_eq!(known, 0, "the owner is let in while others guess");
-        assert_eq!(login(&directory.endpoint(), &dn, "right"), 0);
+        assert_eq!(login(&directory.endpoint(), dn, "right"), 0);
     }
     let held_back = reading.proxy.metric("bindproxy_binds_total", &[("decision", "lockout_refused")]);
     assert!(held_back >= (GUESSES * 2 - 10) as f64, "{held_back}");
     assert!(reading.proxy.log().contains("are held back"));
 }
 
-/// Somebody guesses all the time, and the owner works.
-#[test]
-fn the_owner_is_let_in_while_others_guess() {
-    let Some((directory, reading)) = start("reader-works", &[("softLockout", "reserve: 1"), POLICY]) else { return };
-    let dn = directory.add_user("works", "right");
-    thread::sleep(SETTLED);
-    let (front, ends) = (reading.proxy.endpoint(), AtomicBool::new(false));
-    // Otherwise guesses may use up the attempts before the proxy knows the right password.
-    assert_eq!(login(&front, &dn, "right"), 0);
-    let guesses = thread::scope(|scope| {
-        let guesser = scope.spawn(|| {
-            let mut guesses = 0;
-            while !ends.load(Ordering::Relaxed) {
-                assert_eq!(login(&front, &dn, &format!("guess-{guesses}")), 49);
-                guesses += 1;
-                thread::sleep(Duration::from_millis(20));
-            }
-            guesses
-        });
-        let logins: Vec<u32> = (0..20)
-            .map(|_| {
-                thread::sleep(Duration::from_millis(500));
-                login(&front, &dn, "right")
-            })
-            .collect();
-        ends.store(true, Ordering::Relaxed);
-        assert_eq!(logins, [0; 20]);
-        guesser.join().expect("the guesser's thread")
-    });
-    println!("{guesses} guesses beside 20 logins");
-    assert!(!directory.locked(&dn));
-}
-
 /// The proxy has never seen the right password, and guesses have used up the attempts.
 #[test]
 fn after_a_flush_the_next_password_is_tried() {
-    let Some((directory, reading)) = start("reader-flush", &[("softLockout", "reserve: 2"), POLICY]) else { return };
-    let dn = directory.add_user("flushed-owner", "right");
-    thread::sleep(SETTLED);
+    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let dn = account("flushed-owner");
     let front = reading.proxy.endpoint();
     for guess in ["one", "two", "three"] {
-        assert_eq!(login(&front, &dn, guess), 49);
+        assert_eq!(login(&front, dn, guess), 49);
     }
-    assert_eq!(login(&front, &dn, "right"), 49);
-    let said = reading.explain(&dn);
+    assert_eq!(login(&front, dn, "right"), 49);
+    let said = reading.explain(dn);
     assert_eq!((&said["account"]["failures"], &said["account"]["heldBackFrom"]), (&1.into(), &1.into()), "{said}");
-    let flush = || process::run(Command::new(binary()).args(["flush", &dn, "--admin"]).arg(reading.proxy.admin_url()));
+    let flush = || process::run(Command::new(binary()).args(["flush", dn, "--admin"]).arg(reading.proxy.admin_url()));
     flush();
-    assert_eq!(login(&front, &dn, "right"), 0);
+    assert_eq!(login(&front, dn, "right"), 0);
     flush();
     for guess in ["four", "five", "six"] {
-        assert_eq!(login(&front, &dn, guess), 49);
+        assert_eq!(login(&front, dn, guess), 49);
     }
-    assert!(!directory.locked(&dn));
+    assert!(!directory.locked(dn));
 }
 
 /// Devices keep all kinds of old passwords, and an administrator sets a new one.
 #[test]
 fn a_new_password_is_accepted_beside_six_old_devices() {
-    let Some((directory, reading)) = start("reader-devices", &[("softLockout", "reserve: 2"), POLICY]) else { return };
-    let dn = directory.add_user("six-devices", "old");
-    thread::sleep(SETTLED);
+    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let dn = account("six-devices");
     let front = reading.proxy.endpoint();
-    let devices = || (0..6).for_each(|device| assert_eq!(login(&front, &dn, &format!("device-{device}")), 49));
+    let devices = || (0..6).for_each(|device| assert_eq!(login(&front, dn, &format!("device-{device}")), 49));
     devices();
-    reset(directory, &dn, "new");
+    reset(directory, dn, "new");
     thread::sleep(SETTLED);
     devices();
-    assert_eq!(login(&front, &dn, "new"), 0, "at the first try");
+    assert_eq!(login(&front, dn, "new"), 0, "at the first try");
     devices();
-    assert!(directory.failures(&dn) <= 2 && !directory.locked(&dn));
+    assert!(directory.failures(dn) <= 2 && !directory.locked(dn));
 }
 
-/// Each pod tries so many other passwords, on two connections at the same time.
-fn guess(pods: &[&Pod], dn: &str, guesses: usize) {
-    thread::scope(|scope| {
-        for pod in pods {
-            for half in 0..2 {
-                scope.spawn(move || {
-                    for guess in 0..guesses / 2 {
-                        assert_eq!(login(&pod.endpoint(), dn, &format!("guess-{}-{half}-{guess}", pod.name())), 49);
-                    }
-                });
-            }
-        }
-    });
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn five_members_count_as_one() {
-    let Some((directory, reader)) = reader("reader-members") else { return };
-    let (balancer, files) =
-        (Balancer::start_everywhere(directory.endpoint().socket_address()), Scratch::new("members"));
-    let password = files.write("directory.password", "reader-password");
-    let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
-    let plan = Plan::new(5, balancer.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
-    let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2"));
-    let counted = |dn: &str, at_most: usize, when: &str| {
-        // 389 DS counts a failure after it has answered.
-        thread::sleep(Duration::from_millis(200));
-        let (failures, locked) = (directory.failures(dn), directory.locked(dn));
-        println!("{when}: {failures} of 3");
-        assert!((1..=at_most).contains(&failures) && !locked, "{when}: {failures} failures, locked: {locked}");
-    };
-    let users = ["together", "parted", "killed", "killed-too"].map(|user| directory.add_user(user, "right"));
-    let [together, parted, killed, killed_too] = users.each_ref().map(String::as_str);
-    thread::sleep(SETTLED);
-
-    let watch = Stopwatch::start();
-    guess(&lab.some(&[0, 1, 2, 3, 4]), together, 24);
-    watch.report("120 guesses");
-    counted(together, 1, "together");
-
-    lab.part(&[0, 1], &[2, 3, 4]);
-    wait::until_true("the partition to be noticed", PATIENCE, || lab.pods().iter().all(|pod| pod.peers("alive") < 4.0));
-    guess(&lab.some(&[0, 1, 2, 3, 4]), parted, 8);
-    counted(parted, 2, "parted");
-    lab.network().heal();
-    lab.wait_until_whole(PATIENCE);
-
-    thread::scope(|scope| {
-        let others = lab.some(&[1, 2, 3, 4]);
-        let guessers = [killed, killed_too].map(|dn| {
-            scope.spawn({
-                let others = others.clone();
-                move || guess(&others, dn, 12)
-            })
+    /// Somebody guesses all the time, and the owner works.
+    #[test]
+    fn the_owner_is_let_in_while_others_guess() {
+        let Some((directory, reading)) = start(&[("softLockout", "reserve: 1"), POLICY]) else { return };
+        let dn = account("works");
+        let (front, ends) = (reading.proxy.endpoint(), AtomicBool::new(false));
+        // Otherwise guesses may use up the attempts before the proxy knows the right password.
+        assert_eq!(login(&front, dn, "right"), 0);
+        let guesses = thread::scope(|scope| {
+            let guesser = scope.spawn(|| {
+                let mut guesses = 0;
+                while !ends.load(Ordering::Relaxed) {
+                    assert_eq!(login(&front, dn, &format!("guess-{guesses}")), 49);
+                    guesses += 1;
+                    thread::sleep(Duration::from_millis(20));
+                }
+                guesses
+            });
+            let logins: Vec<u32> = (0..20)
+                .map(|_| {
+                    thread::sleep(Duration::from_millis(500));
+                    login(&front, dn, "right")
+                })
+                .collect();
+            ends.store(true, Ordering::Relaxed);
+            assert_eq!(logins, [0; 20]);
+            guesser.join().expect("the guesser's thread")
         });
-        lab.pod(0).process().signal(rustix::process::Signal::KILL);
-        guessers.into_iter().for_each(|guesser| guesser.join().expect("a guesser's thread"));
-    });
-    counted(killed, 2, "a member is killed meanwhile");
-    counted(killed_too, 2, "a member is killed meanwhile");
-
-    for _ in 0..2 {
-        (0..5).for_each(|pod| lab.pod_mut(pod).kill());
-        lab.launch(&[0, 1, 2, 3, 4]);
-        lab.wait_until_whole(PATIENCE);
-        guess(&lab.some(&[0, 1, 2, 3, 4]), together, 4);
+        println!("{guesses} guesses beside 20 logins");
+        assert!(!directory.locked(dn));
     }
-    counted(together, 1, "after two restarts of all members");
+
+    /// Each pod tries so many other passwords, on two connections at the same time.
+    fn guess(pods: &[&Pod], dn: &str, guesses: usize) {
+        thread::scope(|scope| {
+            for pod in pods {
+                for half in 0..2 {
+                    scope.spawn(move || {
+                        for guess in 0..guesses / 2 {
+                            assert_eq!(login(&pod.endpoint(), dn, &format!("guess-{}-{half}-{guess}", pod.name())), 49);
+                        }
+                    });
+                }
+            }
+        });
+    }
+
+    #[test]
+    fn five_members_count_as_one() {
+        let Some(Settled { directory, reader, .. }) = Settled::shared() else { return };
+        let (balancer, files) =
+            (Balancer::start_everywhere(directory.endpoint().socket_address()), Scratch::new("members"));
+        let password = files.write("directory.password", READER_PASSWORD);
+        let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
+        let plan = Plan::new(5, balancer.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
+        let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2"));
+        let counted = |dn: &str, at_most: usize, when: &str| {
+            // 389 DS counts a failure after it has answered.
+            wait::until_true("a failure", PATIENCE, || directory.failures(dn) > 0);
+            thread::sleep(Duration::from_millis(200));
+            let (failures, locked) = (directory.failures(dn), directory.locked(dn));
+            println!("{when}: {failures} of 3");
+            assert!((1..=at_most).contains(&failures) && !locked, "{when}: {failures} failures, locked: {locked}");
+        };
+        let [together, parted, killed, killed_too] = ["together", "parted", "killed", "killed-too"].map(account);
+
+        let watch = Stopwatch::start();
+        guess(&lab.some(&[0, 1, 2, 3, 4]), together, 24);
+        watch.report("120 guesses");
+        counted(together, 1, "together");
+
+        lab.part(&[0, 1], &[2, 3, 4]);
+        wait::until_true("the partition to be noticed", PATIENCE, || {
+            lab.pods().iter().all(|pod| pod.peers("alive") < 4.0)
+        });
+        guess(&lab.some(&[0, 1, 2, 3, 4]), parted, 8);
+        counted(parted, 2, "parted");
+        lab.network().heal();
+        lab.wait_until_whole(PATIENCE);
+
+        thread::scope(|scope| {
+            let others = lab.some(&[1, 2, 3, 4]);
+            let guessers = [killed, killed_too].map(|dn| {
+                scope.spawn({
+                    let others = others.clone();
+                    move || guess(&others, dn, 12)
+                })
+            });
+            lab.pod(0).process().signal(rustix::process::Signal::KILL);
+            guessers.into_iter().for_each(|guesser| guesser.join().expect("a guesser's thread"));
+        });
+        counted(killed, 2, "a member is killed meanwhile");
+        counted(killed_too, 2, "a member is killed meanwhile");
+
+        for _ in 0..2 {
+            (0..5).for_each(|pod| lab.pod_mut(pod).kill());
+            lab.launch(&[0, 1, 2, 3, 4]);
+            lab.wait_until_whole(PATIENCE);
+            guess(&lab.some(&[0, 1, 2, 3, 4]), together, 4);
+        }
+        counted(together, 1, "after two restarts of all members");
+    }
 }

@@ -4,7 +4,6 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::stale_device::{hammer_expecting, login, one_stale_password_counts_once};
 use bindproxy_tests::test_directory::TestDirectory;
-use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::{endpoints, setting};
 use crate::WAYS;
@@ -54,10 +53,7 @@ fn is_changed(directory: &dyn TestDirectory, front: &Endpoint, dn: &str) {
     let before = directory.binds(dn);
     hammer_expecting(49, front, dn, OLD);
     assert_eq!(directory.binds(dn) - before, 1);
-    // 389 DS counts a failure after it has answered.
-    wait::until_true("the directory to count the former password", PATIENCE, || {
-        directory.failures(dn) == usize::from(WAYS.counts_former_password)
-    });
+    directory.assert_failures(dn, usize::from(WAYS.counts_former_password));
     assert_eq!(login(front, dn, NEW), 0);
 }
 

@@ -6,97 +6,44 @@ use std::time::Duration;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::test_directory::TestDirectory;
-use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+use bindproxy_tests::wait::Stopwatch;
 
-use super::accounts::Reading;
-use super::setting;
+use super::settled::{SETTLED, account, reset, start};
 use crate::WAYS;
-
-/// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.
-pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
-
-pub(crate) fn start(user: &str, sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
-    let (directory, reader) = reader(user)?;
-    Some((directory, Reading::with(directory, &reader, "reader-password", sections)))
-}
-
-/// The directory, and an account with the password `reader-password` that may read the others.
-pub(crate) fn reader(user: &str) -> Option<(&'static dyn TestDirectory, String)> {
-    let (directory, _) = setting()?;
-    let reader = directory.add_user(user, "reader-password");
-    (WAYS.let_read)(&reader);
-    // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset password
-    // may read nothing.
-    reset(directory, &directory.add_user(&format!("{user}-2"), "former"), "present");
-    Some((directory, reader))
-}
-
-pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {
-    let answer = directory.admin().ask(&(WAYS.password_resets)(dn, password)[0]);
-    assert_eq!(answer.code(), 0, "{answer:?}");
-}
-
-/// All TTLs are a second, so only the state of the account can keep the password refused.
-#[test]
-fn a_stale_device_costs_one_failure_for_good() {
-    let cache = ("cache", "ttlSeconds: 1, maxTTLSeconds: 1, firstTTLSeconds: 1");
-    let Some((directory, reading)) = start("reader-for-good", &[cache]) else { return };
-    let dn = directory.add_user("stale-for-good", "right");
-    sleep(SETTLED);
-    let front = reading.proxy.endpoint();
-    assert_eq!(login(&front, &dn, "stale"), 49);
-    println!("{}", reading.explain(&dn));
-    let watch = Stopwatch::start();
-    let mut attempts = 1;
-    while watch.elapsed() < Duration::from_secs(12) {
-        assert_eq!(login(&front, &dn, "stale"), 49);
-        attempts += 1;
-        sleep(Duration::from_millis(300));
-    }
-    println!("{attempts} attempts");
-    assert_eq!(directory.binds(&dn), 1, "one bind for {attempts} attempts");
-    assert_eq!(directory.failures(&dn), 1);
-    assert_eq!(login(&front, &dn, "right"), 0);
-}
 
 /// With the default TTLs, the proxy would refuse the new password for 15 minutes.
 #[test]
 fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
-    let Some((directory, reading)) = start("reader-elsewhere", &[]) else { return };
-    let dn = directory.add_user("changed-elsewhere", "old");
-    sleep(SETTLED);
+    let Some((directory, reading)) = start(&[]) else { return };
+    let dn = account("changed-elsewhere");
     let front = reading.proxy.endpoint();
-    assert_eq!(login(&front, &dn, "new"), 49);
-    assert_eq!(login(&front, &dn, "new"), 49);
-    assert_eq!(directory.binds(&dn), 1);
-    reset(directory, &dn, "new");
+    assert_eq!(login(&front, dn, "new"), 49);
+    assert_eq!(login(&front, dn, "new"), 49);
+    assert_eq!(directory.binds(dn), 1);
+    reset(directory, dn, "new");
     sleep(SETTLED);
-    assert_eq!(login(&front, &dn, "new"), 0, "at the first try");
+    assert_eq!(login(&front, dn, "new"), 0, "at the first try");
     for _ in 0..5 {
-        assert_eq!(login(&front, &dn, "old"), 49);
+        assert_eq!(login(&front, dn, "right"), 49);
     }
-    assert_eq!(directory.binds(&dn), 3, "the old password is asked about once");
-    wait::until_true("the failure to count", PATIENCE, || {
-        directory.failures(&dn) == usize::from(WAYS.counts_former_password)
-    });
+    assert_eq!(directory.binds(dn), 3, "the old password is asked about once");
+    directory.assert_failures(dn, usize::from(WAYS.counts_former_password));
 }
 
 /// The accounts are read on the connection that carries the bind. The client must never act as the reading account.
 #[test]
 fn nobody_becomes_the_reading_account() {
-    let Some((directory, reading)) = start("reader-alone", &[]) else { return };
-    let dn = directory.add_user("not-the-reader", "right");
-    sleep(SETTLED);
+    let Some((_, reading)) = start(&[]) else { return };
+    let dn = account("not-the-reader");
     let mut client = reading.proxy.endpoint().connect();
     for pause in [Duration::ZERO, Duration::ZERO, SETTLED] {
         sleep(pause);
-        assert_eq!(client.bind(&dn, "stale"), 49);
-        assert!(!is_somebody(&mut client, &dn), "after a failed bind");
+        assert_eq!(client.bind(dn, "stale"), 49);
+        assert!(!is_somebody(&mut client, dn), "after a failed bind");
     }
-    assert!(!is_somebody(&mut reading.proxy.endpoint().connect(), &dn), "a client that never bound");
-    assert_eq!(client.bind(&dn, "right"), 0);
-    assert!(is_somebody(&mut client, &dn), "otherwise this test shows nothing");
+    assert!(!is_somebody(&mut reading.proxy.endpoint().connect(), dn), "a client that never bound");
+    assert_eq!(client.bind(dn, "right"), 0);
+    assert!(is_somebody(&mut client, dn), "otherwise this test shows nothing");
 }
 
 /// Whether the directory takes the client for one of its users.
@@ -112,28 +59,23 @@ fn is_somebody(client: &mut Connection, dn: &str) -> bool {
 /// OpenLDAP gives the right password of a locked account the answer of a wrong one.
 #[test]
 fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
-    let Some((directory, reading)) = start("reader-unlock", &[]) else { return };
-    for (user, logs_in_first) in [("unlocked", false), ("unlocked-again", true)] {
-        let dn = directory.add_user(user, "right");
-        sleep(SETTLED);
-        let front = reading.proxy.endpoint();
-        if logs_in_first {
-            assert_eq!(login(&front, &dn, "right"), 0);
-        }
-        directory.lock(&dn);
-        for _ in 0..4 {
-            assert_ne!(login(&front, &dn, "right"), 0);
-            sleep(Duration::from_millis(700));
-        }
-        directory.unlock(&dn);
-        sleep(SETTLED);
-        assert_eq!(login(&front, &dn, "right"), 0, "{user}: at the first try");
+    let Some((directory, reading)) = start(&[]) else { return };
+    let front = reading.proxy.endpoint();
+    let accounts = ["unlocked", "unlocked-again"].map(account);
+    assert_eq!(login(&front, accounts[1], "right"), 0);
+    accounts.iter().for_each(|dn| directory.lock(dn));
+    for _ in 0..4 {
+        accounts.iter().for_each(|dn| assert_ne!(login(&front, dn, "right"), 0));
+        sleep(Duration::from_millis(700));
     }
+    accounts.iter().for_each(|dn| directory.unlock(dn));
+    sleep(SETTLED);
+    accounts.iter().for_each(|dn| assert_eq!(login(&front, dn, "right"), 0, "{dn}: at the first try"));
 }
 
 #[test]
 fn a_login_with_the_last_good_password_reads_nothing() {
-    let Some((directory, reading)) = start("reader-rests", &[]) else { return };
+    let Some((directory, reading)) = start(&[]) else { return };
     let dn = directory.add_user("logs-in-often", "right");
     let front = reading.proxy.endpoint();
     assert_eq!(login(&front, &dn, "right"), 0);
@@ -141,4 +83,30 @@ fn a_login_with_the_last_good_password_reads_nothing() {
     let before = reads();
     (0..10).for_each(|_| assert_eq!(login(&front, &dn, "right"), 0));
     assert!(before >= 1.0 && reads() == before, "{before}, then {}", reads());
+}
+
+mod slow {
+    use super::*;
+
+    /// All TTLs are a second, so only the state of the account can keep the password refused.
+    #[test]
+    fn a_stale_device_costs_one_failure_for_good() {
+        let cache = ("cache", "ttlSeconds: 1, maxTTLSeconds: 1, firstTTLSeconds: 1");
+        let Some((directory, reading)) = start(&[cache]) else { return };
+        let dn = account("stale-for-good");
+        let front = reading.proxy.endpoint();
+        assert_eq!(login(&front, dn, "stale"), 49);
+        println!("{}", reading.explain(dn));
+        let watch = Stopwatch::start();
+        let mut attempts = 1;
+        while watch.elapsed() < Duration::from_secs(12) {
+            assert_eq!(login(&front, dn, "stale"), 49);
+            attempts += 1;
+            sleep(Duration::from_millis(300));
+        }
+        println!("{attempts} attempts");
+        assert_eq!(directory.binds(dn), 1, "one bind for {attempts} attempts");
+        assert_eq!(directory.failures(dn), 1);
+        assert_eq!(login(&front, dn, "right"), 0);
+    }
 }

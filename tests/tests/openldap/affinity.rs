@@ -1,13 +1,12 @@
 //! `strategy: Affinity`: of two servers that each count failed binds, only one counts those of a name.
 
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::two_directories::TwoDirectories;
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 /// Enough for both servers to get some.
 const NAMES: usize = 41;
@@ -98,10 +97,10 @@ fn names_move_only_while_their_server_is_down() {
     let is_up = || proxy.metric("bindproxy_upstream_up", &[("upstream", "one")]) == 1.0;
     directories.0[0].stop();
     assert_eq!(homes(&directories, &proxy, &names), [1; NAMES], "before the proxy knows that it is down");
-    wait::until_true("the server to be down", Duration::from_secs(20), || !is_up());
+    wait::until_true("the server to be down", PATIENCE, || !is_up());
     assert_eq!(homes(&directories, &proxy, &names), [1; NAMES]);
     directories.0[0].start_again();
-    wait::until_true("the server to be up", Duration::from_secs(20), is_up);
+    wait::until_true("the server to be up", PATIENCE, is_up);
     assert_eq!(homes(&directories, &proxy, &names), before);
 }
 

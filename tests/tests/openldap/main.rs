@@ -8,7 +8,6 @@ mod audit;
 mod client_address;
 mod crowd;
 mod devices;
-mod discovery;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod hanging;
@@ -24,6 +23,7 @@ mod second_factor;
 mod session_identity;
 mod shadow;
 mod sharing;
+mod slow;
 mod stale_password;
 mod state_file;
 mod transparent;
@@ -59,7 +59,7 @@ const WAYS: Ways = Ways {
 /// Odd but legal LDAP is answered through the proxy as without it.
 #[test]
 fn differential() {
-    if let Some(directory) = Slapd::shared() {
-        bindproxy_tests::differential::compare(directory);
+    if let Some(directory) = Slapd::start(&Settings::default()) {
+        bindproxy_tests::differential::compare(&directory);
     }
 }

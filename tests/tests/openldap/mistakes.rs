@@ -3,7 +3,6 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
@@ -13,16 +12,16 @@ use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 /// Exit status and output of `check --connect` with one upstream.
-fn check(upstream: &str) -> (Option<i32>, String) {
+fn check(upstream: &str, timeout_seconds: u32) -> (Option<i32>, String) {
     let scratch = Scratch::new("check");
     let file = scratch.write(
         "bindproxy.yaml",
         format!(
             "listeners: [{{name: ldap, address: '127.0.0.1:3389'}}]\nupstreams: [{{name: dc1, {upstream}}}]\n\
-             upstreamPolicy: {{connectTimeoutSeconds: 2}}\n"
+             upstreamPolicy: {{connectTimeoutSeconds: {timeout_seconds}}}\n"
         ),
     );
     let (status, output) = process::outcome(Command::new(binary()).args(["check", "--connect", "--config"]).arg(file));
@@ -30,7 +29,11 @@ fn check(upstream: &str) -> (Option<i32>, String) {
 }
 
 fn fails(upstream: &str, told: &[&str]) {
-    let (status, output) = check(upstream);
+    fails_within(60, upstream, told);
+}
+
+fn fails_within(timeout_seconds: u32, upstream: &str, told: &[&str]) {
+    let (status, output) = check(upstream, timeout_seconds);
     println!("{}", output.lines().last().unwrap_or_default());
     assert_eq!(status, Some(1), "{output}");
     for part in told {
@@ -42,7 +45,7 @@ fn fails(upstream: &str, told: &[&str]) {
 }
 
 fn works(upstream: &str) {
-    let (status, output) = check(upstream);
+    let (status, output) = check(upstream, 60);
     assert!(status == Some(0) && output.contains("\nok    dc1 ("), "{output}");
 }
 
@@ -73,15 +76,15 @@ fn each_mistake_is_told_with_its_remedy() {
     fails(&tls(plain, &format!("mode: LDAPS, caFile: {ca}")), &["port: 636", "tls.mode: StartTLS"]);
     fails(&tls(secure, "mode: Disabled"), &["tls.mode: LDAPS"]);
     fails(&tls(secure, &format!("mode: StartTLS, caFile: {ca}")), &["tls.mode: LDAPS"]);
-    fails("host: dc1.invalid, tls: {mode: LDAPS}", &["cannot resolve dc1.invalid", "correct host"]);
+    fails_within(2, "host: dc1.invalid, tls: {mode: LDAPS}", &["cannot resolve dc1.invalid", "correct host"]);
 
     // Connections are completed by the kernel, and nobody reads them: some servers wait for the rest of a message.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = silent.local_addr().expect("its address").port();
     let at = |tls: &str| format!("host: 127.0.0.1, port: {port}, tls: {{{tls}}}");
-    fails(&at("mode: LDAPS"), &["does not answer when TLS begins", "port: 636", "tls.mode: StartTLS"]);
-    fails(&at("mode: Disabled"), &["no answer within 2 s", "tls.mode: LDAPS"]);
-    fails(&at("mode: StartTLS"), &["does not answer when TLS begins", "tls.mode: LDAPS"]);
+    fails_within(1, &at("mode: LDAPS"), &["does not answer when TLS begins", "port: 636", "tls.mode: StartTLS"]);
+    fails_within(1, &at("mode: Disabled"), &["no answer within 1 s", "tls.mode: LDAPS"]);
+    fails_within(1, &at("mode: StartTLS"), &["does not answer when TLS begins", "tls.mode: LDAPS"]);
 
     let copy = expired(&slapd);
     with_certificate(&mut slapd, &copy);
@@ -125,7 +128,7 @@ fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
     let file = folder.join("pinned.pem");
     with_certificate(&mut slapd, SELF_SIGNED);
     fails(&pinned(&renewed(&file)), &["which is not the pinned one", "as tls.pinnedCertificateFile"]);
-    let quick = "connectTimeoutSeconds: 1, healthCheck: {intervalSeconds: 1}";
+    let quick = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
     let upstream = Endpoint::tcp(secure);
     let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", quick).start();
     let text = std::fs::read_to_string(proxy.file()).expect("the configuration");
@@ -133,19 +136,17 @@ fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
     assert!(text.contains(&old), "{text}");
     proxy.write_text(&text.replace(&old, &pinned(&renewed(&file))));
     proxy.reload();
-    wait::until_true("the pinned certificate to count", Duration::from_secs(20), || {
+    wait::until_true("the pinned certificate to count", PATIENCE, || {
         proxy.get("/statusz").is_some_and(|(_, status)| status.contains("not the pinned one"))
     });
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
     std::fs::copy(folder.join("server.crt"), &file).expect("renew the pinned certificate");
-    wait::until_true("the renewed file to be read", Duration::from_secs(20), || {
-        login(&proxy.endpoint(), &dn, "right") == 0
-    });
+    wait::until_true("the renewed file to be read", PATIENCE, || login(&proxy.endpoint(), &dn, "right") == 0);
 }
 
 #[test]
 fn what_contradicts_itself_is_a_bad_configuration() {
-    let (status, output) = check("host: a, tls: {mode: LDAPS, caFile: ca.pem, pinnedCertificateFile: dc1.pem}");
+    let (status, output) = check("host: a, tls: {mode: LDAPS, caFile: ca.pem, pinnedCertificateFile: dc1.pem}", 60);
     assert_eq!(status, Some(2), "{output}");
     assert!(output.contains("upstreams[0].tls.pinnedCertificateFile: "), "{output}");
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change, PASSWORD_POLICY};
-use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Slapd};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::stale_device::{cached, login, never_from_the_cache};
 use bindproxy_tests::test_directory::TestDirectory as _;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::every_directory::not_poisoned::{State, ends_at_once};
 
@@ -57,11 +57,8 @@ fn locked_without_a_sign_and_unlocked_at_the_server() {
     slapd.lock(&dn);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
     slapd.unlock(&dn);
-    let watch = Stopwatch::start();
-    wait::until_true("the right password after the unlock", Duration::from_secs(10), || {
-        login(&proxy.endpoint(), &dn, "right") == 0
-    });
-    watch.report("the right password was refused after an unlock that the proxy could not see");
+    std::thread::sleep(Duration::from_millis(1_100));
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
 /// An unlock that passes through the proxy is seen.
@@ -132,7 +129,7 @@ fn malformed_name() {
 /// known about the password.
 #[test]
 fn unknown_critical_control() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
@@ -143,7 +140,7 @@ fn unknown_critical_control() {
         let unknown = request::control("1.2.3.4.5", true, None);
         let answer = proxy.endpoint().connect().ask_with(&request::bind(&dn, password), &[unknown]);
         assert_eq!(answer.code(), 12, "{answer:?}");
-        wait::until_true("the refusal in the log", Duration::from_secs(5), || refusals() - before == attempt + 1);
+        wait::until_true("the refusal in the log", PATIENCE, || refusals() - before == attempt + 1);
     }
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
     assert_eq!(slapd.failures(&dn), 0);
@@ -178,7 +175,7 @@ fn version_2_where_it_is_refused() {
 /// SASL PLAIN failures say 49, and are no simple bind.
 #[test]
 fn sasl_plain() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("plain-sasl", "right");
     let bind = |password: &str| {
@@ -203,7 +200,9 @@ fn sasl_external_never_lends_the_proxys_identity() {
     let Some(slapd) = Slapd::shared() else { return };
     let mut direct = slapd.unix().connect();
     assert_eq!(direct.ask(&request::bind_sasl("EXTERNAL", Some(b""))).code(), 0);
-    assert_eq!(direct.who_am_i(), "dn:gidNumber=0+uidNumber=0,cn=peercred,cn=external,cn=auth", "the premise");
+    let (group, user) = (rustix::process::getegid().as_raw(), rustix::process::geteuid().as_raw());
+    let own = format!("dn:gidNumber={group}+uidNumber={user},cn=peercred,cn=external,cn=auth");
+    assert_eq!(direct.who_am_i(), own, "the premise");
 
     let proxy = Configuration::in_front_of(&slapd.unix()).start();
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {

@@ -1,12 +1,10 @@
 //! A password that was changed, at the server or through the proxy, is accepted at once.
 
-use std::time::Duration;
-
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Slapd};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use super::every_directory::setting;
 use super::every_directory::stale_password::too_early;
@@ -20,11 +18,11 @@ fn changed_back_and_forth_at_the_server() {
     let front = proxy.endpoint();
     let dn = slapd.add_user("back-and-forth", "a");
     for (now, before) in [("b", "a"), ("a", "b"), ("b", "a")] {
-        wait::until_true("the right password", Duration::from_secs(10), || login(&front, &dn, before) == 0);
+        wait::until_true("the right password", PATIENCE, || login(&front, &dn, before) == 0);
         slapd.modify(&dn, &[(Change::Replace, "userPassword", &[now.as_bytes()])]);
         assert_eq!(login(&front, &dn, before), 49);
         let watch = Stopwatch::start();
-        wait::until_true("the right password", Duration::from_secs(10), || login(&front, &dn, now) == 0);
+        wait::until_true("the right password", PATIENCE, || login(&front, &dn, now) == 0);
         watch.report(&format!("{now} after {before}"));
     }
 }

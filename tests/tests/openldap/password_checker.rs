@@ -7,7 +7,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 const DISTRUSTED: &str = "bindproxy_upstream_distrusted";
 
@@ -63,7 +63,7 @@ fn nobody_is_shut_out_after_an_outage() {
     for dn in &users {
         set_password(&slapd, dn, if *dn == users[0] { "next" } else { "right" });
     }
-    wait::until_true("everybody to be let in", Duration::from_secs(10), || {
+    wait::until_true("everybody to be let in", PATIENCE, || {
         users.iter().all(|dn| login(&front, dn, if *dn == users[0] { "next" } else { "right" }) == 0)
     });
     assert!(!distrusted(&proxy));

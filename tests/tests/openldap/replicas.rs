@@ -38,7 +38,7 @@ fn a_new_password_is_right_soon_after_the_replica_has_it() {
         }
         assert_eq!(login(&front, &dn, "new"), 49, "the replica does not have it yet");
         replica.modify(&dn, &[(Change::Replace, "userPassword", &[b"new"])]);
-        wait::until_true("the new password to be accepted", Duration::from_secs(10), || login(&front, &dn, "new") == 0);
+        wait::until_true("the new password to be accepted", PATIENCE, || login(&front, &dn, "new") == 0);
     }
 }
 
@@ -56,7 +56,7 @@ fn a_wrong_password_is_asked_about_twice() {
     let front = proxy.endpoint();
     let (known, unknown) = (one.add_user("logs-in", "right"), one.add_user("never-logs-in", "right"));
     assert_eq!(login(&front, &known, "right"), 0);
-    wait::until_true("the second attempt", Duration::from_secs(10), || {
+    wait::until_true("the second attempt", PATIENCE, || {
         assert_eq!([&known, &unknown].map(|dn| login(&front, dn, "stale")), [49, 49]);
         one.failures(&known) == 2
     });
@@ -67,36 +67,40 @@ fn a_wrong_password_is_asked_about_twice() {
     assert_eq!([&known, &unknown].map(|dn| one.failures(dn)), [2, 1]);
 }
 
-/// The proxy refuses the new password because it came too early, but only until the replica has it.
-#[test]
-fn with_account_state_a_new_password_is_right_as_soon_as_the_replica_has_it() {
-    let Some(provider) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
-    let dn = provider.add_user("early", "old");
-    let follows = Some(provider.endpoint());
-    let Some(replica) = Slapd::start(&Settings { follows, ..Settings::default() }) else { return };
-    wait::until_true("the replica to have the account", PATIENCE, || login(&replica.endpoint(), &dn, "old") == 0);
-    // OpenLDAP shows that changes can be read only if there was one.
-    provider.modify(&provider.add_user("other", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
-    let proxy = Configuration::in_front_of(&replica.endpoint()).section("directory", "").start();
-    let front = proxy.endpoint();
-    // A failure is remembered only briefly if the password was changed a moment ago.
-    sleep(Duration::from_secs(2));
-    let changed = |server: &Slapd| server.admin().values(&dn, "pwdChangedTime");
-    for password in ["second", "third", "fourth"] {
-        // The times are in whole seconds.
-        sleep(Duration::from_secs(1));
-        provider.modify(&dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])]);
-        let mut refused = 0;
-        while login(&front, &dn, password) != 0 {
-            refused += 1;
-            sleep(Duration::from_millis(100));
-            if changed(&replica) == changed(&provider) {
-                sleep(CHECKED);
-                assert_eq!(login(&front, &dn, password), 0, "{password}, after it was refused {refused} times");
-                break;
+mod slow {
+    use super::*;
+
+    /// The proxy refuses the new password because it came too early, but only until the replica has it.
+    #[test]
+    fn with_account_state_a_new_password_is_right_as_soon_as_the_replica_has_it() {
+        let Some(provider) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+        let dn = provider.add_user("early", "old");
+        let follows = Some(provider.endpoint());
+        let Some(replica) = Slapd::start(&Settings { follows, ..Settings::default() }) else { return };
+        wait::until_true("the replica to have the account", PATIENCE, || login(&replica.endpoint(), &dn, "old") == 0);
+        // OpenLDAP shows that changes can be read only if there was one.
+        provider.modify(&provider.add_user("other", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
+        let proxy = Configuration::in_front_of(&replica.endpoint()).section("directory", "").start();
+        let front = proxy.endpoint();
+        // A failure is remembered only briefly if the password was changed a moment ago.
+        sleep(Duration::from_secs(2));
+        let changed = |server: &Slapd| server.admin().values(&dn, "pwdChangedTime");
+        for password in ["second", "third", "fourth"] {
+            // The times are in whole seconds.
+            sleep(Duration::from_secs(1));
+            provider.modify(&dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])]);
+            let mut refused = 0;
+            while login(&front, &dn, password) != 0 {
+                refused += 1;
+                sleep(Duration::from_millis(100));
+                if changed(&replica) == changed(&provider) {
+                    sleep(CHECKED);
+                    assert_eq!(login(&front, &dn, password), 0, "{password}, after it was refused {refused} times");
+                    break;
+                }
             }
+            println!("{password}: refused {refused} times");
+            assert!(!replica.locked(&dn), "{} failures", replica.failures(&dn));
         }
-        println!("{password}: refused {refused} times");
-        assert!(!replica.locked(&dn), "{} failures", replica.failures(&dn));
     }
 }

@@ -81,17 +81,18 @@ fn a_failover_keeps_answers_but_not_beyond_their_time() {
         .upstream("second", &second.endpoint(), "priority: 1")
         .section("searchCache", &rules("ttlSeconds: 3"))
         .start();
+    let asked = Stopwatch::start();
     assert_eq!(group.members(&mut proxy.endpoint().connect()), 1);
-    let watch = Stopwatch::start();
+    let answered = Stopwatch::start();
     first.stop();
     assert_eq!(second.admin().ask(&group.joining("second")).code(), 0);
     let mut client = proxy.endpoint().connect();
-    assert_eq!(group.members(&mut client), 1);
     wait::until_true("the new member", wait::PATIENCE, || {
-        let (age, members) = (watch.elapsed(), group.members(&mut client));
+        let (age, members) = (answered.elapsed(), group.members(&mut client));
         assert!(members == 2 || age < TTL, "{members} members after {age:?}");
         members == 2
     });
+    assert!(asked.has_reached(TTL), "forgotten after {:?}", asked.elapsed());
     assert_eq!((group.lookups(&first), group.lookups(second)), (1, 1));
     proxy.wait_for_metric("bindproxy_search_cache_removals_total", &[("rule", "groups"), ("reason", "expired")], 1.0);
 }
@@ -141,14 +142,8 @@ fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
         assert_eq!([group.members(client), group.members(client)], [1, 1]);
         group.lookups(slapd) - before
     };
-    let reload = |configuration: &Configuration| {
-        let before = proxy.metric("bindproxy_config_reloads_total", &[("result", "success")]);
-        proxy.write(configuration);
-        proxy.reload();
-        proxy.wait_for_metric("bindproxy_config_reloads_total", &[("result", "success")], before + 1.0);
-    };
     assert_eq!(cost_of_two(&mut reader), 2);
-    reload(&without.clone().section("searchCache", &rules(&fields)));
+    proxy.reconfigure(&without.clone().section("searchCache", &rules(&fields)));
     assert_eq!([cost_of_two(&mut reader), cost_of_two(&mut reader), cost_of_two(&mut anonymous)], [1, 0, 2]);
     let counted =
         |result| proxy.metric("bindproxy_search_cache_lookups_total", &[("rule", "groups"), ("result", result)]);
@@ -166,7 +161,7 @@ fn only_what_a_rule_takes_is_kept_and_explain_says_which() {
         let said = process::run(Command::new(proxy::binary()).args(arguments));
         assert!(said.contains(expected), "{said}");
     }
-    reload(&without);
+    proxy.reconfigure(&without);
     assert_eq!(cost_of_two(&mut reader), 2);
 }
 

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::process::Command;
-use std::time::Duration;
 
 use bindproxy_tests::crowd::log_in;
 use bindproxy_tests::group::{GROUPS, Group};
@@ -11,45 +10,10 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{process, wait};
 
 use crate::search_cache::{EVERYTHING, caching};
-
-/// `BINDPROXY_TESTS_FILTERS=1000000` is the full size, with 64 MB.
-#[test]
-fn a_spray_of_filters_neither_exceeds_the_memory_nor_displaces_a_lookup_in_use() {
-    const AT_ONCE: u32 = 50;
-    let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());
-    let max_bytes = u64::from(filters) * 64;
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
-    let (group, proxy) =
-        (Group::add(&slapd, "in-use"), caching(&slapd, &format!("maxBytes: {max_bytes}, {EVERYTHING}")));
-    let mut client = group.client(&proxy.endpoint());
-    group.until_cached(&mut client, &slapd);
-    let mut before = None;
-    for _ in 0..filters / AT_ONCE {
-        let search = |id: u32| {
-            request::message(
-                id,
-                &request::search(GROUPS, Scope::Base, &request::equals("uid", &id.to_string()), &[], 0),
-            )
-        };
-        let searches: Vec<u8> = (0..AT_ONCE).flat_map(|_| search(client.next_id())).collect();
-        client.send(&searches);
-        assert!((0..AT_ONCE).all(|_| client.frame().code() == 0));
-        before.get_or_insert_with(|| heap_bytes(&proxy));
-    }
-    let grown = heap_bytes(&proxy) - before.unwrap();
-    println!("{filters} filters: grown by {grown} bytes, maxBytes is {max_bytes}");
-    assert!((max_bytes / 2..max_bytes * 11 / 10).contains(&grown), "{grown} of {max_bytes}");
-    assert_eq!((group.members(&mut client), group.lookups(&slapd)), (1, 1));
-}
-
-/// Returns the resident memory without the pages of the program's file.
-fn heap_bytes(proxy: &Proxy) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", proxy.process().id())).unwrap();
-    status.split_once("RssAnon:").unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap() * 1024
-}
 
 /// Nothing follows the hashes that could overwrite them, and all connections stay open.
 #[test]
@@ -80,7 +44,7 @@ fn no_password_and_no_hash_stays_in_memory() {
         }
         assert_eq!(slapd.logged(" SRCH attr=userPassword") - before, 2 * users.len());
         let scratch = Scratch::new("core");
-        wait::until_true(&format!("wiped buffers; TLS: {tls}, shared: {shares}"), Duration::from_secs(5), || {
+        wait::until_true(&format!("wiped buffers; TLS: {tls}, shared: {shares}"), PATIENCE, || {
             let core = scratch.write("core", writable_memory(&proxy));
             let found = |text| process::outcome(Command::new("grep").args(["-aoF", text]).arg(&core)).1.lines().count();
             let [notes, hashes, passwords] = [NOTE, HASH, PASSWORD].map(found);
@@ -106,4 +70,44 @@ fn writable_memory(proxy: &Proxy) -> Vec<u8> {
     }
     proxy.process().thaw();
     all
+}
+
+mod slow {
+    use super::*;
+
+    /// `BINDPROXY_TESTS_FILTERS=1000000` is the full size, with 64 MB.
+    #[test]
+    fn a_spray_of_filters_neither_exceeds_the_memory_nor_displaces_a_lookup_in_use() {
+        const AT_ONCE: u32 = 50;
+        let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());
+        let max_bytes = u64::from(filters) * 64;
+        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let (group, proxy) =
+            (Group::add(&slapd, "in-use"), caching(&slapd, &format!("maxBytes: {max_bytes}, {EVERYTHING}")));
+        let mut client = group.client(&proxy.endpoint());
+        group.until_cached(&mut client, &slapd);
+        let mut before = None;
+        for _ in 0..filters / AT_ONCE {
+            let search = |id: u32| {
+                request::message(
+                    id,
+                    &request::search(GROUPS, Scope::Base, &request::equals("uid", &id.to_string()), &[], 0),
+                )
+            };
+            let searches: Vec<u8> = (0..AT_ONCE).flat_map(|_| search(client.next_id())).collect();
+            client.send(&searches);
+            assert!((0..AT_ONCE).all(|_| client.frame().code() == 0));
+            before.get_or_insert_with(|| heap_bytes(&proxy));
+        }
+        let grown = heap_bytes(&proxy) - before.unwrap();
+        println!("{filters} filters: grown by {grown} bytes, maxBytes is {max_bytes}");
+        assert!((max_bytes / 2..max_bytes * 11 / 10).contains(&grown), "{grown} of {max_bytes}");
+        assert_eq!((group.members(&mut client), group.lookups(&slapd)), (1, 1));
+    }
+
+    /// Returns the resident memory without the pages of the program's file.
+    fn heap_bytes(proxy: &Proxy) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", proxy.process().id())).unwrap();
+        status.split_once("RssAnon:").unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap() * 1024
+    }
 }

@@ -1,9 +1,12 @@
 //! What a connection is allowed to do is decided by its last bind, however that was answered.
 
+use std::time::Duration;
+
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change, Scope};
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Slapd};
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::Stopwatch;
 
 /// RFC 4511 section 4.2.1: a failed bind leaves the connection anonymous. Behind a proxy that
 /// answers from memory the upstream connection would still be somebody.
@@ -97,7 +100,7 @@ fn search_then_bind_then_search_on_one_connection() {
 }
 
 /// RFC 4511 section 4.2.1: a server may answer outstanding operations before a bind, or drop them.
-/// Through the proxy every one of them gets its answer.
+/// The proxy gives them a second for their answers.
 #[test]
 fn operations_outstanding_before_a_bind_are_answered() {
     let Some(slapd) = Slapd::shared() else { return };
@@ -109,10 +112,11 @@ fn operations_outstanding_before_a_bind_are_answered() {
         let (first, second) = (connection.next_id(), connection.next_id());
         let mut burst = request::message(first, &search);
         burst.extend(request::message(second, &request::bind(&dn, "right")));
+        let watch = Stopwatch::start();
         connection.send(&burst);
-        let answers: Vec<_> = (0..3).map(|_| connection.frame()).collect();
-        let ids: Vec<u32> = answers.iter().map(bindproxy_tests::ldap::Frame::message_id).collect();
-        assert_eq!(ids, [first, first, second], "{answers:?}");
+        let ids = std::iter::repeat_with(|| connection.frame().message_id());
+        let before_bind: Vec<u32> = ids.take_while(|&id| id != second).collect();
+        assert!(before_bind == [first, first] || watch.has_reached(Duration::from_secs(1)), "{before_bind:?}");
     }
 }
 

@@ -10,7 +10,7 @@ use bindproxy_tests::stale_device::{ATTEMPTS, hammer_expecting, login};
 use bindproxy_tests::wait::{self, PATIENCE};
 use serde_json::{Value, json};
 
-use super::every_directory::until_changed;
+use super::every_directory::settled;
 
 /// A directory that locks after 100 failures, so that it goes on counting.
 fn patient_directory() -> Option<Slapd> {
@@ -59,7 +59,7 @@ fn an_old_password_reaches_the_directory_each_time() {
 /// slapd locks after three failures.
 #[test]
 fn the_report_says_which_lockouts_would_not_have_happened() {
-    let Some((directory, reading)) = until_changed::start("reader-in-shadow", &[("cache", "mode: Shadow")]) else {
+    let Some((directory, reading)) = settled::start(&[("cache", "mode: Shadow")]) else {
         return;
     };
     let lockouts = || report(&reading.proxy)["shadow"]["lockouts"].clone();

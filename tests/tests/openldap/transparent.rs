@@ -341,7 +341,8 @@ fn abandon_and_unbind() {
 #[test]
 fn persistent_search() {
     let Some((slapd, _alone)) = slapd() else { return };
-    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("limits", "idleTimeoutSeconds: 1").start();
+    let configuration = Configuration::in_front_of(&slapd.endpoint());
+    let proxy = configuration.start();
     let mut connection = proxy.endpoint().connect();
     as_admin(&mut connection);
     let persist = request::control(SYNC, true, Some(&[0x30, 3, 10, 1, 3]));
@@ -350,6 +351,7 @@ fn persistent_search() {
     connection.send(&request::message_with(id, &search, &[persist]));
     let refreshed = connection.frame();
     assert_eq!((refreshed.message_id(), refreshed.op()), (id, 0x79), "the intermediate response: {refreshed:?}");
+    proxy.reconfigure(&configuration.section("limits", "idleTimeoutSeconds: 1"));
     for number in 0..3 {
         // Longer than the idle time-out: a client that waits for a directory is not idle.
         std::thread::sleep(std::time::Duration::from_millis(700));

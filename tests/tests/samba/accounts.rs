@@ -8,7 +8,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::accounts::{Reading, ask, check, explain};
-use crate::every_directory::until_changed::SETTLED;
+use crate::every_directory::settled::SETTLED;
 
 #[test]
 fn anonymous_clients_see_nothing() {

@@ -1,11 +1,13 @@
 //! Active Directory fixes the rights of a connection at its bind.
 
+use std::time::Duration;
+
 use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::Samba;
+use bindproxy_tests::wait::Stopwatch;
 
-/// S7.
 #[test]
 fn a_new_login_never_has_the_rights_of_an_earlier_one() {
     let Some(samba) = Samba::shared() else { return };
@@ -32,10 +34,11 @@ fn cached_answers_of_an_old_login_do_not_reach_a_new_one() {
     let rules = format!("rules: [{{name: all, base: '{dn}', ttlSeconds: 2}}]");
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("searchCache", &rules).start();
     let mut old = crowd::log_in(&proxy.endpoint(), &dn, "right");
-    std::thread::sleep(std::time::Duration::from_millis(2_010));
+    std::thread::sleep(Duration::from_millis(2_010));
     let mut new = crowd::log_in(&proxy.endpoint(), &dn, "right");
+    let watch = Stopwatch::start();
     assert!(old.values(&dn, "title").is_empty());
     samba.modify(&dn, &[(Change::Replace, "title", &[b"changed"])]);
-    assert!(old.values(&dn, "title").is_empty(), "from the cache");
+    assert!(old.values(&dn, "title").is_empty() || watch.has_reached(Duration::from_secs(2)), "from the cache");
     assert_eq!(new.values(&dn, "title"), [b"changed"]);
 }

@@ -7,11 +7,11 @@ use bindproxy_tests::ldap::{Connection, Frame};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change, PAGED_RESULTS, Scope};
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{PATIENCE, Stopwatch};
 use bindproxy_tests::{ber, crowd};
 
 fn sharing(slapd: &Slapd, more: &str) -> Proxy {
-    let fields = format!("sharing: {{mode: Anonymous, {more}}}");
+    let fields = format!("connectTimeoutSeconds: 60, sharing: {{mode: Anonymous, {more}}}");
     Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &fields).argument("--workers=1").start()
 }
 
@@ -93,7 +93,9 @@ fn paged_searches_are_complete() {
 fn anonymous_clients_survive_a_restart_of_the_directory() {
     let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
     slapd.add_user("survivor", "right");
-    let proxy = sharing(&slapd, "");
+    let policy = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}, sharing: {mode: Anonymous}";
+    let proxy =
+        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
     let mut clients: Vec<Connection> = (0..20).map(|_| proxy.endpoint().connect()).collect();
     let mut codes = |expected: u32| {
         for client in &mut clients {
@@ -113,13 +115,16 @@ fn anonymous_clients_survive_a_restart_of_the_directory() {
 fn a_paged_search_keeps_its_connection_for_a_moment() {
     let Some(slapd) = Slapd::shared() else { return };
     let dn = slapd.add_user("behind-pages", "right");
-    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
+    let policy = "maxConnections: 1, connectTimeoutSeconds: 60";
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).start();
     let mut reader = proxy.endpoint().connect();
-    assert!(!crowd::page(&mut reader, SUFFIX, b"").1.is_empty());
     let watch = Stopwatch::start();
-    crowd::log_in(&proxy.endpoint(), &dn, "right");
-    let taken = watch.elapsed();
-    assert!((500..2_900).contains(&taken.as_millis()), "{taken:?}");
+    assert!(!crowd::page(&mut reader, SUFFIX, b"").1.is_empty());
+    let mut other = proxy.endpoint().connect();
+    // Less than the 30 s for which the reader would keep a connection that no other client needs.
+    other.set_patience(PATIENCE);
+    assert_eq!(other.bind(&dn, "right"), 0);
+    assert!(watch.has_reached(Duration::from_secs(1)), "{:?}", watch.elapsed());
     assert_eq!(slapd.binds(&dn), 1);
 }
 

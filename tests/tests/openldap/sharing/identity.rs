@@ -1,45 +1,15 @@
 //! Many clients need few connections, and each stays who it is.
 
-use std::thread;
-use std::time::Duration;
-
 use bindproxy_tests::crowd::{self, eager_proxy, log_in};
 use bindproxy_tests::ldap::Connection;
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{Settings, Slapd};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use bindproxy_tests::wait::{self, PATIENCE};
 
-/// S3.
-#[test]
-fn five_thousand_clients_of_one_account() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
-    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
-    let dn = slapd.add_user("mail", "right");
-    let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=2").start();
-    let mut clients = Vec::new();
-    for number in 0..5_000 {
-        clients.push(log_in(&proxy.endpoint(), &dn, "right"));
-        if number % 2 == 0 {
-            assert_eq!(crowd::search(&mut clients[number], &dn), 0);
-        }
-    }
-    thread::sleep(Duration::from_secs(2));
-    let log = slapd.log();
-    let open = log.matches(" ACCEPT from ").count() - log.matches(" closed").count();
-    println!("{open} connections are open");
-    assert!(open <= 20, "{open} connections");
-    // All at once, which is far more than may be in flight.
-    let who = request::message(9, &request::extended(request::WHO_AM_I, None));
-    clients.iter_mut().for_each(|client| client.send(&who));
-    for client in &mut clients {
-        assert_eq!(client.frame().extended_value(), Some(format!("dn:{dn}").as_bytes()));
-    }
-    assert_eq!(slapd.binds(&dn), 5_000);
-    drop(clients);
-    proxy.wait_for_metric("bindproxy_upstream_connections", &[("state", "shared")], 0.0);
-    proxy.wait_for_metric("bindproxy_shared_identities", &[], 0.0);
+fn patient_proxy(slapd: &Slapd) -> Proxy {
+    let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
+    Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=2").start()
 }
 
 /// Clients that come faster than they would share by themselves.
@@ -47,7 +17,7 @@ fn five_thousand_clients_of_one_account() {
 fn a_shortage_of_connections_makes_clients_share_at_once() {
     let Some(slapd) = Slapd::shared() else { return };
     let dn = slapd.add_user("hurried", "right");
-    let policy = "maxConnections: 4, sharing: {connections: 2, afterMilliseconds: 3600000}";
+    let policy = "maxConnections: 4, connectTimeoutSeconds: 60, sharing: {connections: 2, afterMilliseconds: 3600000}";
     let proxy =
         Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
     let mut clients: Vec<_> = (0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")).collect();
@@ -57,7 +27,7 @@ fn a_shortage_of_connections_makes_clients_share_at_once() {
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 }
 
-/// S4. All clients use the same message IDs, and all accounts the same password.
+/// All clients use the same message IDs, and all accounts the same password.
 #[test]
 fn every_client_gets_its_own_answers_with_its_own_rights() {
     let access = ["to attrs=mobile by self read by * none", "to * by * read"].map(str::to_owned).into();
@@ -65,7 +35,7 @@ fn every_client_gets_its_own_answers_with_its_own_rights() {
     let entries = (0..300).map(entry).collect();
     let Some(slapd) = Slapd::start(&Settings { access, entries, ..Settings::default() }) else { return };
     let accounts = ["owner", "other", "service"].map(|uid| slapd.add_user_with(uid, "right", &[("mobile", "123")]));
-    let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=2").start();
+    let proxy = patient_proxy(&slapd);
     let mut clients: Vec<Connection> = accounts.iter().flat_map(|dn| crowd::sharing(&proxy, dn, "right", 75)).collect();
     clients.extend((0..75).map(|_| proxy.endpoint().connect()));
     for _ in 0..10 {
@@ -83,7 +53,6 @@ fn every_client_gets_its_own_answers_with_its_own_rights() {
     }
 }
 
-/// S5.
 #[test]
 fn a_user_who_must_change_the_password_shares_nothing() {
     let Some(slapd) = Slapd::shared() else { return };
@@ -99,7 +68,6 @@ fn a_user_who_must_change_the_password_shares_nothing() {
     assert_eq!(proxy.metric("bindproxy_own_connection_total", &[("reason", "restricted")]), 1.0);
 }
 
-/// S11.
 #[test]
 fn a_wrong_password_ends_the_login_of_its_client_only() {
     let Some(slapd) = Slapd::shared() else { return };
@@ -122,12 +90,40 @@ fn open_sessions_go_on_when_sharing_is_turned_off() {
     let proxy = eager_proxy(&slapd.endpoint(), 1);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 3);
     let off = "sharing: {mode: Off, connections: 1, afterMilliseconds: 0}";
-    proxy.write(&Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", off));
-    proxy.reload();
-    bindproxy_tests::wait::until_true("the reload", Duration::from_secs(5), || {
-        proxy.log().contains("configuration reloaded")
-    });
+    proxy.reconfigure(&Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", off));
     clients.extend((0..3).map(|_| log_in(&proxy.endpoint(), &dn, "right")));
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
     assert_eq!(proxy.metric("bindproxy_shared_sessions", &[]), 3.0);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn five_thousand_clients_of_one_account() {
+        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let dn = slapd.add_user("mail", "right");
+        let proxy = patient_proxy(&slapd);
+        let mut clients = Vec::new();
+        for number in 0..5_000 {
+            clients.push(log_in(&proxy.endpoint(), &dn, "right"));
+            if number % 2 == 0 {
+                assert_eq!(crowd::search(&mut clients[number], &dn), 0);
+            }
+        }
+        wait::until_true("at most 20 open connections", PATIENCE, || {
+            let log = slapd.log();
+            log.matches(" ACCEPT from ").count() - log.matches(" closed").count() <= 20
+        });
+        // All at once, which is far more than may be in flight.
+        let who = request::message(9, &request::extended(request::WHO_AM_I, None));
+        clients.iter_mut().for_each(|client| client.send(&who));
+        for client in &mut clients {
+            assert_eq!(client.frame().extended_value(), Some(format!("dn:{dn}").as_bytes()));
+        }
+        assert_eq!(slapd.binds(&dn), 5_000);
+        drop(clients);
+        proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "shared")], 0.0);
+        proxy.wait_for_gauge("bindproxy_shared_identities", &[], 0.0);
+    }
 }

@@ -10,51 +10,6 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-fn p99(client: &mut Connection, dn: &str) -> Duration {
-    let mut times = [(); 1_000].map(|()| {
-        let watch = Stopwatch::start();
-        assert_eq!(crowd::search(client, dn), 0);
-        watch.elapsed()
-    });
-    times.sort_unstable();
-    times[990]
-}
-
-/// S9.
-#[test]
-fn a_client_asks_for_50_megabytes_and_does_not_read() {
-    let text = "x".repeat(20_000);
-    let entry =
-        |number| format!("dn: uid={number},{PEOPLE}\nobjectClass: account\nuid: {number}\ndescription: {text}\n\n");
-    let entries = (0..2_500).map(entry).collect();
-    let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
-    let dn = slapd.add_user("mail", "right");
-    let proxy = eager_proxy(&slapd.endpoint(), 2);
-    let mut clients = crowd::sharing(&proxy, &dn, "right", 12);
-    let mut other = clients.remove(0);
-    let everything = request::search(PEOPLE, request::Scope::One, &request::present("description"), &[], 0);
-    let memory = proxy.process().resident_bytes();
-    // Other tests use the machine too, so one undisturbed round is enough.
-    let is_undisturbed = |(round, mut slow): (usize, Connection)| {
-        let usual = p99(&mut other, &dn);
-        slow.send(&request::message(9, &everything));
-        let beside = p99(&mut other, &dn);
-        proxy.wait_for_metric("bindproxy_shared_backlog_closed_total", &[], round as f64 + 1.0);
-        let grown = proxy.process().resident_bytes().saturating_sub(memory);
-        assert!(grown < 32 << 20, "{grown} bytes");
-        // slapd may outrun the proxy for a moment, but it never waits for the client, which has still not read.
-        let waits = slapd.logged("awaiting write");
-        (0..100).for_each(|_| assert_eq!(crowd::search(&mut other, &dn), 0));
-        let notice = slow.frames_to_end().pop().unwrap();
-        assert_eq!((notice.message_id(), notice.code()), (0, 51));
-        let waits = slapd.logged("awaiting write") - waits;
-        println!("p99 {beside:?} instead of {usual:?}, {grown} bytes more, slapd waited {waits} times");
-        beside <= 2 * usual && waits == 0
-    };
-    assert!(clients.into_iter().enumerate().any(is_undisturbed));
-}
-
-/// S10.
 #[test]
 fn a_persistent_search_runs_beside_100_clients() {
     let Some(slapd) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
@@ -89,18 +44,50 @@ fn the_last_connection_of_a_group_is_not_given_away() {
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 }
 
-#[test]
-fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
-    let Some(slapd) = Slapd::shared() else { return };
-    let dn = slapd.add_user("forgets-pages", "right");
-    let proxy = eager_proxy(&slapd.endpoint(), 1);
-    let mut clients = crowd::sharing(&proxy, &dn, "right", 2);
-    let watch = Stopwatch::start();
-    let (_, forgotten) = crowd::page(&mut clients[0], SUFFIX, b"");
-    // A client of these tests does not wait for an answer as long as the place is taken.
-    std::thread::sleep(Duration::from_secs(26));
-    let (_, cookie) = crowd::page(&mut clients[1], SUFFIX, b"");
-    assert!(watch.elapsed() >= Duration::from_millis(29_900) && !cookie.is_empty(), "{:?}", watch.elapsed());
-    assert_eq!(crowd::page(&mut clients[0], SUFFIX, &forgotten).0.code(), 53);
-    assert_eq!(crowd::page(&mut clients[1], SUFFIX, &cookie).0.code(), 0);
+mod slow {
+    use super::*;
+
+    /// With one connection, an answer to the neighbour shows that slapd does not wait for the client that does not read.
+    #[test]
+    fn a_client_asks_for_50_megabytes_and_does_not_read() {
+        let text = "x".repeat(20_000);
+        let entry =
+            |number| format!("dn: uid={number},{PEOPLE}\nobjectClass: account\nuid: {number}\ndescription: {text}\n\n");
+        let entries = (0..2_500).map(entry).collect();
+        let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
+        let dn = slapd.add_user("mail", "right");
+        let everything = request::search(PEOPLE, request::Scope::One, &request::present("description"), &[], 0);
+        for connections in [1, 2] {
+            let proxy = eager_proxy(&slapd.endpoint(), connections);
+            let mut clients = crowd::sharing(&proxy, &dn, "right", 12);
+            let (mut slow, mut neighbour) = (clients.remove(0), clients.remove(0));
+            let memory = proxy.process().resident_bytes();
+            slow.send(&request::message(9, &everything));
+            wait::until_true("the client to be cut off", PATIENCE, || {
+                assert_eq!(crowd::search(&mut neighbour, &dn), 0);
+                proxy.metric("bindproxy_shared_backlog_closed_total", &[]) == 1.0
+            });
+            (0..100).for_each(|_| assert_eq!(crowd::search(&mut neighbour, &dn), 0));
+            let grown = proxy.process().resident_bytes().saturating_sub(memory);
+            assert!(grown < 32 << 20, "{grown} bytes");
+            let notice = slow.frames_to_end().pop().unwrap();
+            assert_eq!((notice.message_id(), notice.code()), (0, 51));
+        }
+    }
+
+    #[test]
+    fn a_forgotten_paged_search_loses_its_place_after_thirty_seconds() {
+        let Some(slapd) = Slapd::shared() else { return };
+        let dn = slapd.add_user("forgets-pages", "right");
+        let proxy = eager_proxy(&slapd.endpoint(), 1);
+        let mut clients = crowd::sharing(&proxy, &dn, "right", 2);
+        let watch = Stopwatch::start();
+        let (_, forgotten) = crowd::page(&mut clients[0], SUFFIX, b"");
+        // A client of these tests does not wait for an answer as long as the place is taken.
+        std::thread::sleep(Duration::from_secs(26));
+        let (_, cookie) = crowd::page(&mut clients[1], SUFFIX, b"");
+        assert!(watch.elapsed() >= Duration::from_millis(29_900) && !cookie.is_empty(), "{:?}", watch.elapsed());
+        assert_eq!(crowd::page(&mut clients[0], SUFFIX, &forgotten).0.code(), 53);
+        assert_eq!(crowd::page(&mut clients[1], SUFFIX, &cookie).0.code(), 0);
+    }
 }

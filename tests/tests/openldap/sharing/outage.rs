@@ -24,13 +24,12 @@ fn assert_dismissed(client: &mut Connection) {
     assert_eq!(frames.iter().map(|frame| (frame.message_id(), frame.code())).collect::<Vec<_>>(), [(0, 52)]);
 }
 
-/// S8.
 #[test]
 fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
     let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
     let dn = slapd.add_user("mail", "right");
     let network = Balancer::start(slapd.endpoint().socket_address());
-    let policy = "sharing: {connections: 3, maxInFlight: 10}";
+    let policy = "requestTimeoutSeconds: 60, sharing: {connections: 3, maxInFlight: 10}";
     let proxy = Configuration::in_front_of(&Endpoint::tcp(network.address()))
         .section("upstreamPolicy", policy)
         .argument("--workers=1")
@@ -45,7 +44,7 @@ fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
         assert_eq!(client.ask(&request::extended(request::START_TLS, None)).code(), 1);
     }
     network.cut(port_of_bind(&slapd, &dn, 2));
-    proxy.wait_for_metric("bindproxy_upstream_connections", &[("state", "shared")], 2.0);
+    proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "shared")], 2.0);
     slapd.process().thaw();
     let mut codes: Vec<u32> = clients[..30].iter_mut().map(|client| client.frame().code()).collect();
     codes.sort_unstable();

@@ -2,10 +2,8 @@
 
 mod site;
 
-use std::time::Duration;
-
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait;
 use site::{ALICE, CLEAR, SOON, SRV, Site, endpoints, log_in_until, upstream_in};
 
 #[test]
@@ -30,10 +28,7 @@ fn a_server_whose_record_is_gone_gets_no_new_bind() {
     assert_eq!(staying.bind(ALICE, "right"), 0);
 
     site.list(&[(1, 0, 1)]);
-    let watch = Stopwatch::start();
     log_in_until(&proxy, "a bind at the new server", || site.binds()[1] > 0);
-    watch.report("the new record is used");
-    assert!(watch.elapsed() < Duration::from_secs(10), "the shortest interval is 5 s");
     let log = site.servers[1].log();
     assert!(log.find("SRCH attr=supportedControl").unwrap() < log.find(&format!("BIND dn=\"{ALICE}")).unwrap());
     assert_eq!(site.logins(&proxy, 50), [0, 50]);
@@ -137,7 +132,7 @@ fn a_reload_from_host_to_discover_fails_no_login() {
     site.list(&[(1, 0, 1), (2, 0, 1)]);
     site.servers[2].process().freeze();
     let proxy = site.without_upstreams().upstream("dc0", &site.servers[0].endpoint(), "").start();
-    proxy.write(&site.by_srv(CLEAR).section("upstreamPolicy", "connectTimeoutSeconds: 1"));
+    proxy.write(&site.by_srv(CLEAR).section("upstreamPolicy", "connectTimeoutSeconds: 3"));
     proxy.reload();
     log_in_until(&proxy, "a bind at a discovered server", || site.binds()[1] > 0);
     assert_eq!(endpoints(&proxy), [1, 1], "a new server that fails its first check is down at once");

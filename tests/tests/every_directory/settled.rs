@@ -1,0 +1,72 @@
+//! Accounts whose password is no longer fresh. They are created together, so that one wait ages them all.
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use bindproxy_tests::test_directory::TestDirectory;
+
+use super::accounts::Reading;
+use crate::WAYS;
+
+/// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.
+pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
+pub(crate) const READER_PASSWORD: &str = "reader-password";
+
+/// Each belongs to one test, and has the password `right`.
+const USERS: [&str; 14] = [
+    "changed-elsewhere",
+    "flushed-owner",
+    "guessed",
+    "guessed-unknown",
+    "killed",
+    "killed-too",
+    "not-the-reader",
+    "parted",
+    "six-devices",
+    "stale-for-good",
+    "together",
+    "unlocked",
+    "unlocked-again",
+    "works",
+];
+
+pub(crate) struct Settled {
+    pub(crate) directory: &'static dyn TestDirectory,
+    /// The DN of an account that may read the others.
+    pub(crate) reader: String,
+    users: BTreeMap<&'static str, String>,
+}
+
+impl Settled {
+    pub(crate) fn shared() -> Option<&'static Self> {
+        static SHARED: OnceLock<Settled> = OnceLock::new();
+        let directory = crate::directory()?;
+        Some(SHARED.get_or_init(|| {
+            let reader = directory.add_user("settled-reader", READER_PASSWORD);
+            (WAYS.let_read)(&reader);
+            // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset
+            // password may read nothing.
+            reset(directory, &directory.add_user("changed-once", "former"), "present");
+            let users = USERS.map(|user| (user, directory.add_user(user, "right"))).into();
+            std::thread::sleep(SETTLED);
+            Self { directory, reader, users }
+        }))
+    }
+}
+
+/// Returns the DN of one of [`USERS`].
+pub(crate) fn account(user: &str) -> &'static str {
+    &Settled::shared().expect("the directory runs").users[user]
+}
+
+/// The directory, and a proxy with these further `sections` that reads its accounts.
+pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
+    let Settled { directory, reader, users: _ } = Settled::shared()?;
+    Some((*directory, Reading::with(*directory, reader, READER_PASSWORD, sections)))
+}
+
+pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {
+    let answer = directory.admin().ask(&(WAYS.password_resets)(dn, password)[0]);
+    assert_eq!(answer.code(), 0, "{answer:?}");
+}

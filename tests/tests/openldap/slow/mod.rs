@@ -1,0 +1,3 @@
+//! Tests that need root, wait long or need much CPU. `make test` skips every module of this name.
+
+mod discovery;
