@@ -71,6 +71,9 @@ fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_ca
     // promtool sees that an expression is written right; whether its sides can be matched only the series tell.
     wait::until_true("every rule was evaluated", SOON, || prometheus.rule_errors().is_some());
     assert_eq!(prometheus.rule_errors(), Some([].into()));
+    wait::until_true("two samples, which a rate needs", SOON, || {
+        prometheus.query("count_over_time(bindproxy_build_info[1m]) >= 2").len() == 2
+    });
     let mut silent = BTreeSet::new();
     for (title, query) in dashboard::queries(&dashboard::read()) {
         let query = ["$namespace", "$bindproxy", "$pod"].iter().fold(query, |query, name| query.replace(name, ".+"));

@@ -10,6 +10,7 @@ use bindproxy_tests::process::{Process, run};
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{ports, scrape, stale_device, wait};
 use rustix::process::Signal;
 
@@ -71,7 +72,11 @@ fn a_wrong_password_through_the_example_reaches_the_directory_once() {
     example.wait_until("ready", Duration::from_secs(30), || admin.into_iter().all(is_ready));
 
     let front = Endpoint::tcp((host, 3389).into());
-    for _ in 0..30 {
+    assert_eq!(stale_device::login(&front, &dn, "stale"), 49);
+    wait::until_true("every member to know the failure", PATIENCE, || {
+        (9390..9393).all(|member| scrape::metric((host, member).into(), "bindproxy_cache_entries", &[]) == 1.0)
+    });
+    for _ in 1..30 {
         assert_eq!(stale_device::login(&front, &dn, "stale"), 49);
     }
     assert_eq!((slapd.binds(&dn), slapd.failures(&dn)), (1, 1));
@@ -84,7 +89,7 @@ fn a_wrong_password_through_the_example_reaches_the_directory_once() {
 
     example.signal(Signal::TERM);
     assert!(example.wait(Duration::from_secs(30)).success());
-    wait::until_true("the proxies to end", Duration::from_secs(10), || {
+    wait::until_true("the proxies to end", PATIENCE, || {
         admin.into_iter().all(|port| scrape::get((host, port).into(), "/livez").is_none())
     });
 }

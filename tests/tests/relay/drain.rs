@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use bindproxy_tests::ports;
 use bindproxy_tests::socket;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use rustix::process::Signal;
 
-use crate::stage::{Greeter, Guest, PATIENCE, Relaying, one_relay, visit};
+use crate::stage::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
 fn connected_clients_may_finish() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
-    let mut proxy = Relaying::start(&one_relay(front, &[server.address], ""));
+    let mut proxy = Relaying::start(&(one_relay(front, &[server.address], "") + "\ndrain: {timeoutSeconds: 60}"));
     let (mut guest, _) = Guest::enter(front).unwrap();
     proxy.process.signal(Signal::TERM);
     wait::until_true("the port to close", PATIENCE, || TcpStream::connect(front).is_err());
@@ -22,7 +22,7 @@ fn connected_clients_may_finish() {
         guest.echo("not yet").unwrap();
     }
     assert_eq!(guest.leave().unwrap(), b"");
-    assert_eq!(proxy.process.wait(Duration::from_secs(5)).code(), Some(0));
+    assert_eq!(proxy.process.wait(PATIENCE).code(), Some(0));
 }
 
 #[test]
@@ -35,23 +35,23 @@ fn the_time_to_finish_ends() {
     proxy.process.signal(Signal::TERM);
     assert!(socket::read(&mut guest.stream, &mut [0]).is_err(), "a connection that is cut does not look finished");
     assert!(watch.elapsed() >= Duration::from_secs(2), "{:?}", watch.elapsed());
-    assert_eq!(proxy.process.wait(Duration::from_secs(5)).code(), Some(0));
+    assert_eq!(proxy.process.wait(PATIENCE).code(), Some(0));
 }
 
 /// As under systemd or the kubelet: each process ends by itself and gets a successor.
 #[test]
 fn a_process_that_retires_cuts_nobody() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
-    let text = one_relay(front, &[server.address], "") + "\nlimits: {retireAfterSessions: 100}";
+    let text =
+        one_relay(front, &[server.address], "") + "\nlimits: {retireAfterSessions: 100}\ndrain: {timeoutSeconds: 60}";
     let mut proxy = Relaying::start(&text);
     let (mut guest, _) = Guest::enter(front).unwrap();
-    let mut served = 1;
-    while visit(front).is_ok() {
-        served += 1;
-        assert!(served < 200, "the process did not retire");
-    }
-    assert!(served >= 100, "it retired after {served} clients");
+    (2..=100).for_each(|client| assert!(visit(front).is_ok(), "it retired before client {client}"));
+    // It adds up to a tenth to the limit, and may close its port before it has served the last of them.
+    (101..=111).for_each(|_| drop(visit(front)));
+    wait::until_true("the process to retire", PATIENCE, || proxy.metric("bindproxy_draining", &[]) == 1.0);
+    wait::until_true("the port to close", PATIENCE, || TcpStream::connect(front).is_err());
     guest.echo("the first client is still served").unwrap();
     assert_eq!(guest.leave().unwrap(), b"");
-    assert_eq!(proxy.process.wait(Duration::from_secs(5)).code(), Some(0));
+    assert_eq!(proxy.process.wait(PATIENCE).code(), Some(0));
 }

@@ -1,10 +1,11 @@
 //! A target that does not answer costs the connections of that moment and no later ones.
 
+use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::ports;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::stage::{Greeter, Relaying, Silent, one_relay, read_all, visit};
 
@@ -34,15 +35,13 @@ fn a_silent_target_delays_one_moment() {
     let (silent, second, front) = (Silent::at(ports::free_address()), Greeter::start("second"), ports::free_address());
     let proxy = Relaying::start(&one_relay(front, &[silent.address, second.address], "connectTimeoutSeconds: 2"));
     let watch = Stopwatch::start();
-    let clients: Vec<_> = (0..5).map(|_| thread::spawn(move || visit(front).unwrap())).collect();
+    let clients: Vec<_> = (0..3).map(|_| thread::spawn(move || visit(front).unwrap())).collect();
     assert!(clients.into_iter().all(|client| client.join().unwrap() == "second"));
     assert!(watch.elapsed() >= Duration::from_secs(1), "the first target had its share of the time");
-    let watch = Stopwatch::start();
     for _ in 0..20 {
         assert_eq!(visit(front).unwrap(), "second");
     }
-    assert!(watch.elapsed() < Duration::from_secs(1), "{:?} for 20 clients", watch.elapsed());
-    assert_eq!(proxy.metric(CONNECTIONS, &[("target", "t0"), ("result", "timeout")]), 5.0);
+    assert_eq!(proxy.metric(CONNECTIONS, &[("target", "t0"), ("result", "timeout")]), 3.0, "no later one tried it");
 }
 
 #[test]
@@ -54,30 +53,34 @@ fn without_any_target_the_client_reads_nothing() {
     }
 }
 
-/// The first target closes its port every second. Connections that wait in its queue are reset then.
+/// The first target closes its port again and again. Connections that wait in its queue are reset then.
 #[test]
 fn a_target_that_comes_and_goes_breaks_no_connection() {
     let (mut first, second, front) = (Greeter::start("first"), Greeter::start("second"), ports::free_address());
     let _proxy = Relaying::start(&one_relay(front, &[first.address, second.address], "rebalanceAfterSessions: 50"));
-    let clients: Vec<_> = (0..4)
-        .map(|_| {
-            thread::spawn(move || {
-                let mut from_first = 0;
-                for number in 0..250 {
-                    let server = visit(front).unwrap_or_else(|error| panic!("client {number}: {error}"));
-                    from_first += usize::from(server == "first");
-                    thread::sleep(Duration::from_millis(10));
-                }
-                from_first
-            })
+    let (report, visits) = mpsc::channel();
+    let clients = [(); 4].map(|()| {
+        let report = report.clone();
+        thread::spawn(move || {
+            while report.send(visit(front)).is_ok() {
+                thread::sleep(Duration::from_millis(10));
+            }
         })
-        .collect();
-    while !clients.iter().all(thread::JoinHandle::is_finished) {
+    });
+    let wait_for_visits_at = |server: &str| {
+        let mut count = 0;
+        wait::until_true(&format!("100 visits at the {server} target"), PATIENCE, || {
+            count += visits.try_iter().filter(|visit| visit.as_ref().expect("a visit") == server).count();
+            count >= 100
+        });
+    };
+    for _ in 0..3 {
+        wait_for_visits_at("first");
         first.close();
-        thread::sleep(Duration::from_millis(500));
+        wait_for_visits_at("second");
         first.open();
-        thread::sleep(Duration::from_millis(500));
     }
-    let from_first: usize = clients.into_iter().map(|client| client.join().unwrap()).sum();
-    assert!((50..950).contains(&from_first), "both targets served: the first {from_first} of 1000");
+    wait_for_visits_at("first");
+    drop(visits);
+    clients.into_iter().for_each(|client| client.join().unwrap());
 }

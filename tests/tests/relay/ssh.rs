@@ -1,14 +1,15 @@
 //! Logins by ssh through a relay, to real servers.
 
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 
 use bindproxy_tests::process::{Process, run};
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{packages, ports};
 
-use crate::stage::{PATIENCE, Relaying};
+use crate::stage::Relaying;
 
 const PROGRAMS: [&str; 4] = ["/usr/sbin/sshd", "/usr/bin/ssh", "/usr/bin/ssh-keygen", "/usr/bin/openssl"];
 
@@ -93,12 +94,12 @@ fn logins_through_a_relay() {
     let said = run(&mut client.command(tls, &["-o", &wrapped], "echo $SERVER"));
     assert!(said.starts_with("old\n"), "TLS in front of sshd: {said}");
 
-    let session = client.start(plain, "for i in $(seq 30); do echo $SERVER; sleep 0.1; done", Stdio::null());
-    bindproxy_tests::wait::until_true("the session", PATIENCE, || {
-        proxy.metric("bindproxy_relay_connections_active", &[]) == 1.0
-    });
+    let mut session = client.start(plain, "echo $SERVER; read line; echo $SERVER", Stdio::piped());
+    let mut lines = BufReader::new(session.stdout.take().expect("a pipe")).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "old");
     proxy.reload(&configuration(new), "success");
     assert_eq!(client.say(plain, "echo $SERVER"), "new");
-    let lines = String::from_utf8(session.wait_with_output().unwrap().stdout).unwrap();
-    assert_eq!(lines, "old\n".repeat(30), "the session from before runs on");
+    session.stdin.take().expect("a pipe").write_all(b"go on\n").unwrap();
+    assert_eq!(lines.next().unwrap().unwrap(), "old", "the session from before runs on");
+    assert!(session.wait().unwrap().success());
 }

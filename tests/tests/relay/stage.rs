@@ -14,10 +14,9 @@ use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::process::{Process, run};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::socket;
+use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{ports, proxy, scrape, wait};
 use rustix::process::Signal;
-
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A running proxy. Its folder has `server.crt`, `server.key` and `ca.crt`.
 pub(crate) struct Relaying {
@@ -47,7 +46,8 @@ impl Relaying {
     pub(crate) fn reload(&self, configuration: &str, result: &str) {
         let reloads = || self.metric("bindproxy_config_reloads_total", &[("result", result)]);
         let before = reloads();
-        self.scratch.write("bindproxy.yaml", with_admin(configuration, self.admin));
+        let new = self.scratch.write("bindproxy.yaml.new", with_admin(configuration, self.admin));
+        std::fs::rename(new, self.scratch.join("bindproxy.yaml")).expect("replace the configuration");
         self.process.signal(Signal::HUP);
         wait::until_true("the reload", PATIENCE, || reloads() > before);
     }
@@ -123,6 +123,8 @@ impl Greeter {
                     Err(error) => panic!("accept: {error}"),
                 }
             }
+            // Closing is not enough: a child process that another test starts has a copy of the socket for a moment.
+            socket2::SockRef::from(&listener).shutdown(Shutdown::Both).expect("stop listening");
         });
         self.open = Some((stopped, accepting));
     }

@@ -6,12 +6,12 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use bindproxy::proxy_protocol::{Ends, header};
+use bindproxy_tests::idle;
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::ports;
-use bindproxy_tests::socket;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::PATIENCE;
 
-use crate::stage::{Greeter, Guest, PATIENCE, Relaying, one_relay, read_all, visit};
+use crate::stage::{Greeter, Guest, Relaying, one_relay, read_all, visit};
 
 #[test]
 fn octets_come_through_whole_at_the_pace_of_the_reader() {
@@ -34,22 +34,16 @@ fn octets_come_through_whole_at_the_pace_of_the_reader() {
     writing.join().unwrap();
     assert!(echoed == octets, "{} octets came back", echoed.len());
     let bytes = "bindproxy_relay_bytes_total";
-    assert_eq!(proxy.metric(bytes, &[("direction", "in")]), 20_000_000.0);
-    assert_eq!(proxy.metric(bytes, &[("direction", "out")]), 20_000_000.0 + "server 127.0.0.1\n".len() as f64);
+    proxy.wait_for_metric(bytes, &[("direction", "in")], 20_000_000.0);
+    proxy.wait_for_metric(bytes, &[("direction", "out")], 20_000_000.0 + "server 127.0.0.1\n".len() as f64);
 }
 
 #[test]
 fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let _proxy = Relaying::start(&one_relay(front, &[server.address], "idleTimeoutSeconds: 2"));
-    let (mut guest, _) = Guest::enter(front).unwrap();
-    for _ in 0..8 {
-        std::thread::sleep(Duration::from_millis(500));
-        guest.echo("still here").unwrap();
-    }
-    let watch = Stopwatch::start();
-    assert_eq!(socket::read(&mut guest.stream, &mut [0]).unwrap(), 0, "closed by the proxy");
-    assert!((1..10).contains(&watch.elapsed().as_secs()), "{:?}", watch.elapsed());
+    let enter = || Guest::enter(front).unwrap().0.stream.into_inner();
+    idle::assert_closed_only_when_idle(enter, b"still here", Duration::from_secs(2));
 }
 
 #[test]
