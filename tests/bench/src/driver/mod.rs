@@ -6,6 +6,7 @@
 
 mod cluster;
 pub mod figure;
+mod neighbours;
 mod relay;
 pub mod rounds;
 pub mod running;
@@ -39,6 +40,8 @@ pub enum Work {
     Search,
     /// Searches of clients that share connections.
     Sharing,
+    /// Searches, logins and probes beside clients that take much.
+    Neighbours,
     /// Connect, bind, unbind with TLS on both sides.
     Login,
     /// Connections that do nothing.
@@ -125,6 +128,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Cached => bench.cached(),
             Work::Search => bench.search(),
             Work::Sharing => bench.sharing(),
+            Work::Neighbours => bench.neighbours(),
             Work::Login => bench.login(),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),

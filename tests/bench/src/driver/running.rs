@@ -22,6 +22,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub struct Running {
     pub name: &'static str,
     pub address: SocketAddr,
+    /// Only the proxy has one.
+    pub admin: Option<SocketAddr>,
     child: Child,
 }
 
@@ -36,7 +38,7 @@ impl Running {
             .stderr(out)
             .spawn()
             .with_context(|| format!("cannot start {name}: {}", command.get_program().display()))?;
-        let mut running = Self { name, address, child };
+        let mut running = Self { name, address, admin: None, child };
         let deadline = Instant::now() + START_DEADLINE;
         while TcpStream::connect(address).is_err() {
             let ended = running.child.try_wait()?;

@@ -32,7 +32,7 @@ impl Bench {
         let behind = Behind { address: directory.address, tls: false };
         let shared = self.sharing_proxy(SHARED, false, behind, "")?;
         let haproxy = systems::haproxy(&self.yard, false, behind)?;
-        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind)?;
+        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind, "")?;
         let subjects = [&shared, &haproxy, &single].map(|front| Subject { front, behind: Some(&directory) });
         let beside = |other| [&shared, other].map(|front| Subject { front, behind: Some(&directory) });
         for (name, who) in [("one account", "--users=1"), ("anonymous", "--anonymous")] {
@@ -70,7 +70,7 @@ impl Bench {
         let slapd = systems::slapd(&self.yard, "ldap")?;
         let behind = Behind { address: slapd.address, tls: false };
         let shared = self.sharing_proxy(SHARED, false, behind, "")?;
-        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind)?;
+        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind, "")?;
         let lloadd = self.lloadd(&slapd)?;
         let mut subjects = vec![Subject { front: &slapd, behind: None }];
         subjects

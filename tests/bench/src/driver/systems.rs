@@ -56,9 +56,9 @@ pub fn bindproxy_with(yard: &Yard, name: &'static str, tls: bool, behind: Behind
     start_bindproxy(yard, name, tls, behind, sections, &[])
 }
 
-/// The proxy in clear text, with default settings and one thread for all clients.
-pub fn bindproxy_with_one_worker(yard: &Yard, name: &'static str, behind: Behind) -> Result<Running> {
-    start_bindproxy(yard, name, false, behind, "", &["--workers=1"])
+/// The proxy in clear text, with further sections and one thread for all clients.
+pub fn bindproxy_with_one_worker(yard: &Yard, name: &'static str, behind: Behind, sections: &str) -> Result<Running> {
+    start_bindproxy(yard, name, false, behind, sections, &["--workers=1"])
 }
 
 fn start_bindproxy(
@@ -96,7 +96,11 @@ fn start_bindproxy(
         ),
     )?;
     let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| yard.program("bindproxy"), Into::into);
-    Running::start(yard, name, address, Command::new(program).arg("run").arg("--config").arg(config).args(arguments))
+    let mut command = Command::new(program);
+    let mut proxy =
+        Running::start(yard, name, address, command.arg("run").arg("--config").arg(config).args(arguments))?;
+    proxy.admin = Some(admin);
+    Ok(proxy)
 }
 
 /// The proxy as a relay.

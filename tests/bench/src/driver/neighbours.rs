@@ -1,0 +1,97 @@
+//! What one client notices of others that take much: a large answer, many connections, or bursts of them.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use bindproxy_testkit::ldap::{Connection, Endpoint};
+use bindproxy_testkit::probes::{self, FAILURE_THRESHOLD};
+use bindproxy_testkit::request::{self, Scope};
+use bindproxy_testkit::wait::Stopwatch;
+
+use super::figure::{Figure, Target};
+use super::systems::{self, Behind};
+use super::works::{Bench, SETTLE};
+
+const WORK: &str = "neighbours";
+const PEOPLE: &str = "ou=people,dc=example,dc=org";
+const USER: &str = "uid=u00000,ou=people,dc=example,dc=org";
+const PASSWORD: &str = "pw00000";
+/// `timeoutSeconds` of a probe, unless a pod says otherwise.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Bench {
+    pub fn neighbours(&mut self) -> Result<()> {
+        let slapd = systems::slapd_for_searches(&self.yard)?;
+        let behind = Behind { address: slapd.address, tls: false };
+        self.beside_a_client_that_does_not_read(behind)?;
+
+        let proxy = systems::bindproxy_with(&self.yard, "bindproxy", false, behind, "")?;
+        let front = Endpoint::tcp(proxy.address);
+        let mut bound = (0..200).map(|_| log_in(&front)).collect::<Result<Vec<_>>>()?;
+        self.sample("login beside 200 bound clients, ms", 100.0, || login_time(&front, &mut bound))?;
+        drop(bound);
+        let mut anonymous: Vec<Connection> = (0..300).map(|_| front.connect()).collect();
+        self.sample("login beside 300 anonymous clients, ms", 100.0, || login_time(&front, &mut anonymous))?;
+        drop(anonymous);
+
+        let admin = proxy.admin.context("the admin address")?;
+        self.sample("late probes in a row beside bursts", (FAILURE_THRESHOLD - 1) as f64, || {
+            Ok(probes::failures_in_a_row(admin, PROBE_TIMEOUT).len() as f64)
+        })
+    }
+
+    fn beside_a_client_that_does_not_read(&mut self, behind: Behind) -> Result<()> {
+        let sharing = "upstreamPolicy: {sharing: {connections: 2, afterMilliseconds: 0}}";
+        let proxy = systems::bindproxy_with_one_worker(&self.yard, "bindproxy", behind, sharing)?;
+        let front = Endpoint::tcp(proxy.address);
+        // All users are 4 MB, so these are about 50 MB.
+        let everybody = request::search(PEOPLE, Scope::One, &request::present("uid"), &[], 0);
+        let greedy: Vec<u8> = (100..112).flat_map(|id| request::message(id, &everybody)).collect();
+        self.sample("p99 beside a client that does not read / alone", 2.0, || {
+            let mut clients = (0..12).map(|_| log_in(&front)).collect::<Result<Vec<_>>>()?;
+            std::thread::sleep(SETTLE);
+            let alone = p99(&mut clients[0])?;
+            clients[1].send(&greedy);
+            Ok(p99(&mut clients[0])?.div_duration_f64(alone))
+        })
+    }
+
+    /// Adds a figure with one sample of each round.
+    fn sample(&mut self, what: &str, most: f64, mut measure: impl FnMut() -> Result<f64>) -> Result<()> {
+        let samples = (0..self.rounds).map(|_| measure()).collect::<Result<_>>()?;
+        let (work, what) = (WORK.to_owned(), what.to_owned());
+        self.figures.push(Figure { work, what, target: Target::AtMost(most), samples, seen: String::new() });
+        Ok(())
+    }
+}
+
+fn log_in(front: &Endpoint) -> Result<Connection> {
+    let mut client = front.connect();
+    let code = client.bind(USER, PASSWORD);
+    ensure!(code == 0, "the bind got result code {code}");
+    Ok(client)
+}
+
+fn search(client: &mut Connection) -> Result<()> {
+    let answers = client.call(&request::search(USER, Scope::Base, &request::present("objectClass"), &["cn"], 0));
+    ensure!(answers.len() == 2, "a search got {answers:?}");
+    Ok(())
+}
+
+/// Returns the milliseconds of a login right after every client of `crowd` was busy.
+fn login_time(front: &Endpoint, crowd: &mut [Connection]) -> Result<f64> {
+    crowd.iter_mut().try_for_each(search)?;
+    let watch = Stopwatch::start();
+    log_in(front)?;
+    Ok(watch.elapsed().as_secs_f64() * 1_000.0)
+}
+
+fn p99(client: &mut Connection) -> Result<Duration> {
+    let time = |_| {
+        let watch = Stopwatch::start();
+        search(client).map(|()| watch.elapsed())
+    };
+    let mut times = (0..1_000).map(time).collect::<Result<Vec<_>>>()?;
+    times.sort_unstable();
+    Ok(times[990])
+}
