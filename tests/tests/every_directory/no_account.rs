@@ -3,12 +3,12 @@
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use super::until_changed::start;
+use super::settled::start;
 
 #[test]
 fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
     let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
-    let Some((directory, reading)) = start("reader-entries", &[("softLockout", "reserve: 1"), policy]) else { return };
+    let Some((directory, reading)) = start(&[("softLockout", "reserve: 1"), policy]) else { return };
     let (front, dn) = (reading.proxy.endpoint(), directory.add_user("beside-entries", "right"));
     let schema = directory.admin().values("", "subschemaSubentry").remove(0);
     let (_, parent) = dn.split_once(',').unwrap();
