@@ -19,6 +19,10 @@ fn quoted(text: &str) -> impl Iterator<Item = &str> {
     text.lines().flat_map(|line| line.split('`').skip(1).step_by(2))
 }
 
+fn without_quoted(text: &str) -> String {
+    text.split_inclusive('\n').flat_map(|line| line.split('`').step_by(2)).collect()
+}
+
 #[test]
 fn every_file_that_the_architecture_names_exists() {
     let text = document("ARCHITECTURE.md");
@@ -77,42 +81,34 @@ fn the_sources_of_every_application_are_good() {
     }
 }
 
+/// Returns the Markdown files in and below `folder`, without those of builds and of git.
+fn documents_below(folder: &Path) -> Vec<PathBuf> {
+    let mut documents = Vec::new();
+    for entry in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry")) {
+        let path = entry.path();
+        if entry.file_type().expect("its type").is_dir() && !path.ends_with("target") && !path.ends_with(".git") {
+            documents.extend(documents_below(&path));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            documents.push(path);
+        }
+    }
+    documents
+}
+
 #[test]
 fn every_file_that_a_document_links_to_exists() {
-    for name in [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CONTRIBUTING.md",
-        "SECURITY.md",
-        "docs/account-state.md",
-        "docs/applications/README.md",
-        "docs/applications/postfix.md",
-        "docs/audit.md",
-        "docs/help-desk.md",
-        "docs/operations.md",
-        "docs/bench.md",
-        "docs/cluster.md",
-        "docs/configuration.md",
-        "docs/features.md",
-        "docs/try/kubernetes.md",
-        "docs/install.md",
-        "docs/relay.md",
-        "docs/search-cache.md",
-        "docs/operations-kubernetes.md",
-        "docs/shadow.md",
-        "docs/sidecar.md",
-        "docs/status-page.md",
-        "docs/threat-model.md",
-        "docs/troubleshooting.md",
-    ] {
-        let text = document(name);
-        let folder = root().join(name).parent().expect("a folder").to_owned();
+    let documents = documents_below(&root());
+    assert!(documents.contains(&root().join("docs/applications/README.md")), "{documents:?}");
+    for document in documents {
+        let name = document.display();
+        let text = without_quoted(&fs::read_to_string(&document).expect("a document"));
+        let folder = document.parent().expect("a folder");
         for target in text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target) {
             let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
             if target.starts_with("http") {
                 continue;
             }
-            let path = if file.is_empty() { root().join(name) } else { folder.join(file) };
+            let path = if file.is_empty() { document.clone() } else { folder.join(file) };
             assert!(path.exists(), "{name}: {target}");
             if !anchor.is_empty() {
                 let linked = fs::read_to_string(&path).expect("a document");
