@@ -158,7 +158,7 @@ impl Simulation {
             directory,
             rotates,
             refuses_version_2: random.random_bool(0.5),
-            report: Report::default(),
+            report: Report { seeds: 1, ..Report::default() },
             random,
         };
         simulation.populate(names);

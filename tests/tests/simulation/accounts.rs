@@ -1,35 +1,26 @@
 //! Members that read the state of accounts.
 
+use bindproxy_tests::simulation::Report;
 use bindproxy_tests::simulation::accounts::{Fault, run};
 
-use super::{number, run_all, seeds};
+use super::{FIRST_SEEDS, run_first_seeds};
 
-const SEEDS: u64 = 1_000;
-
-#[test]
-fn promises_hold_with_account_state_for_every_seed() {
-    if let Some(seed) = number("BINDPROXY_SIMULATION_SEED") {
-        match run(seed, None) {
-            Ok(report) => println!("seed {seed}: {report:?}"),
-            Err(violation) => panic!("{violation}"),
-        }
+/// Runs in which nothing of interest happens would prove nothing.
+fn is_eventful(sum: &Report) {
+    if sum.seeds < FIRST_SEEDS {
         return;
     }
-    let sum = match run_all(seeds(SEEDS), |seed| run(seed, None)) {
-        Ok(sum) => sum,
-        Err(violation) => panic!("{violation}"),
-    };
-    println!("{sum:?}");
-    if sum.seeds < SEEDS {
-        return;
-    }
-    // Runs in which nothing of interest happens would prove nothing.
     let each = |count: u64, of_seeds: u64| assert!(count * of_seeds > sum.seeds, "{sum:?}");
     each(sum.cached, 1);
     each(sum.received, 1);
     each(sum.held_back, 1);
     each(sum.right_refused, 5);
     each(sum.locks, 5);
+}
+
+#[test]
+fn promises_hold_with_account_state_for_every_seed() {
+    is_eventful(&run_first_seeds(|seed| run(seed, None)));
 }
 
 #[test]
@@ -47,4 +38,14 @@ fn faults_in_the_rules_for_accounts_are_found() {
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));
+}
+
+mod slow {
+    use super::*;
+    use crate::run_other_seeds;
+
+    #[test]
+    fn no_other_fixed_seed_breaks_a_promise() {
+        is_eventful(&run_other_seeds(1_000, |seed| run(seed, None)));
+    }
 }

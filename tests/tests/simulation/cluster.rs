@@ -1,28 +1,15 @@
 //! A cluster, in a network that breaks.
 
+use bindproxy_tests::simulation::Report;
 use bindproxy_tests::simulation::cluster::{Fault, run};
 
-use super::{number, run_all, seeds};
+use super::{FIRST_SEEDS, run_first_seeds};
 
-const SEEDS: u64 = 5_000;
-#[test]
-fn promises_hold_in_a_cluster_for_every_seed() {
-    if let Some(seed) = number("BINDPROXY_SIMULATION_SEED") {
-        match run(seed, None) {
-            Ok(report) => println!("seed {seed}: {report:?}"),
-            Err(violation) => panic!("{violation}"),
-        }
+/// Runs in which nothing of interest happens would prove nothing.
+fn is_eventful(sum: &Report) {
+    if sum.seeds < FIRST_SEEDS {
         return;
     }
-    let sum = match run_all(seeds(SEEDS), |seed| run(seed, None)) {
-        Ok(sum) => sum,
-        Err(violation) => panic!("{violation}"),
-    };
-    println!("{sum:?}");
-    if sum.seeds < 1000 {
-        return;
-    }
-    // Runs in which nothing of interest happens would prove nothing.
     let each = |count: u64, of_seeds: u64| assert!(count * of_seeds > sum.seeds, "{sum:?}");
     each(sum.cached_elsewhere, 1);
     each(sum.waited_elsewhere, 1);
@@ -34,8 +21,15 @@ fn promises_hold_in_a_cluster_for_every_seed() {
     each(sum.right_refused, 20);
     each(sum.acknowledged, 20);
     each(sum.agreed, 20);
-    each(sum.jumped, 200);
-    each(sum.distrusted, 500);
+    if sum.seeds >= 1_000 {
+        each(sum.jumped, 200);
+        each(sum.distrusted, 500);
+    }
+}
+
+#[test]
+fn promises_hold_in_a_cluster_for_every_seed() {
+    is_eventful(&run_first_seeds(|seed| run(seed, None)));
 }
 
 /// Tries seeds until one fails, for a fault that is built in.
@@ -66,4 +60,14 @@ fn faults_that_are_built_in_are_found() {
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));
+}
+
+mod slow {
+    use super::*;
+    use crate::run_other_seeds;
+
+    #[test]
+    fn no_other_fixed_seed_breaks_a_promise() {
+        is_eventful(&run_other_seeds(5_000, |seed| run(seed, None)));
+    }
 }

@@ -1,5 +1,7 @@
 //! Thousands of seeded runs, of one pod, of a cluster and of accounts, against a model directory that locks accounts.
 //!
+//! Each simulation runs its first seeds in a quick test, and the other fixed ones in a module `slow`.
+//!
 //! `BINDPROXY_SIMULATION_SEED=N` replays one run; `BINDPROXY_SIMULATION_SEEDS=N` runs that many, from
 //! `BINDPROXY_SIMULATION_FIRST=N` on (`make simulation SEEDS=N FROM=N`).
 
@@ -17,21 +19,37 @@ use bindproxy_tests::simulation::{Report, Violation};
 
 /// What a test machine has at least.
 const THREADS: usize = 2;
+const FIRST_SEEDS: u64 = 300;
+
+type Run = fn(u64) -> Result<Report, Violation>;
 
 fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|text| text.parse().expect("the variable is a number"))
 }
 
-/// The seeds to run: as many as usual, from 0 on, unless the environment says otherwise.
-fn seeds(usual: u64) -> Range<u64> {
-    let first = number("BINDPROXY_SIMULATION_FIRST").unwrap_or_default();
-    let seeds = first..first + number("BINDPROXY_SIMULATION_SEEDS").unwrap_or(usual);
-    println!("seeds {} to {}", seeds.start, seeds.end - 1);
-    seeds
+/// Returns the seeds that the environment asks for.
+fn chosen_seeds() -> Option<Range<u64>> {
+    if let Some(seed) = number("BINDPROXY_SIMULATION_SEED") {
+        return Some(seed..seed + 1);
+    }
+    let (first, count) = (number("BINDPROXY_SIMULATION_FIRST"), number("BINDPROXY_SIMULATION_SEEDS"));
+    let start = first.unwrap_or_default();
+    first.or(count).map(|_| start..start + count.unwrap_or(FIRST_SEEDS))
+}
+
+/// Runs the first fixed seeds, or those that the environment asks for.
+fn run_first_seeds(run: Run) -> Report {
+    run_all(chosen_seeds().unwrap_or(0..FIRST_SEEDS), run)
+}
+
+/// Runs the other fixed seeds below `end`, or none if the environment asks for its own.
+fn run_other_seeds(end: u64, run: Run) -> Report {
+    if chosen_seeds().is_some() { Report::default() } else { run_all(FIRST_SEEDS..end, run) }
 }
 
 /// Runs seeds on two threads, up to the first violation; past it if `BINDPROXY_SIMULATION_ALL` is set.
-fn run_all(seeds: Range<u64>, run: fn(u64) -> Result<Report, Violation>) -> Result<Report, Violation> {
+fn run_all(seeds: Range<u64>, run: Run) -> Report {
+    println!("seeds {} to {}", seeds.start, seeds.end - 1);
     let goes_on = number("BINDPROXY_SIMULATION_ALL").is_some();
     let next = AtomicU64::new(seeds.start);
     let work = || {
@@ -51,10 +69,13 @@ fn run_all(seeds: Range<u64>, run: fn(u64) -> Result<Report, Violation>) -> Resu
             }
         }
     };
-    std::thread::scope(|scope| {
+    let sum = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(work)).collect();
         threads
             .into_iter()
             .try_fold(Report::default(), |sum, thread| Ok(sum.plus(thread.join().expect("a run does not panic")?)))
-    })
+    });
+    let sum = sum.unwrap_or_else(|violation: Violation| panic!("{violation}"));
+    println!("{sum:?}");
+    sum
 }

@@ -2,41 +2,45 @@
 
 use bindproxy_tests::simulation::{Report, run};
 
-use super::{number, seeds};
+use super::{FIRST_SEEDS, run_first_seeds};
 
-const SEEDS: u64 = 2000;
+/// Runs in which nothing of interest happens would prove nothing.
+fn is_eventful(sum: &Report) {
+    if sum.seeds < FIRST_SEEDS {
+        return;
+    }
+    let in_2000_seeds = |count: u64, least: u64| assert!(count * 2_000 > least * sum.seeds, "{sum:?}");
+    in_2000_seeds(sum.cached, 100_000);
+    in_2000_seeds(sum.received, 100_000);
+    in_2000_seeds(sum.waited, 1_000);
+    in_2000_seeds(sum.faults, 1_000);
+    in_2000_seeds(sum.unchecked, 1_000);
+    in_2000_seeds(sum.locks, 100);
+    in_2000_seeds(sum.right_refused, 100);
+    in_2000_seeds(sum.others_purged, 100);
+    if sum.seeds >= 1_000 {
+        in_2000_seeds(sum.distrusted, 20);
+        in_2000_seeds(sum.late, 10);
+    }
+}
 
 #[test]
 fn promises_hold_for_every_seed() {
-    if let Some(seed) = number("BINDPROXY_SIMULATION_SEED") {
-        match run(seed) {
-            Ok(report) => println!("seed {seed}: {report:?}"),
-            Err(violation) => panic!("{violation}"),
-        }
-        return;
-    }
-    let mut sum = Report::default();
-    let seeds = seeds(SEEDS);
-    let count = seeds.end - seeds.start;
-    for seed in seeds {
-        match run(seed) {
-            Ok(report) => sum = sum.plus(report),
-            Err(violation) => panic!("{violation}"),
-        }
-    }
-    println!("{sum:?}");
-    if count < SEEDS {
-        return;
-    }
-    // Runs in which nothing of interest happens would prove nothing.
-    assert!(sum.cached > 100_000 && sum.received > 100_000, "{sum:?}");
-    assert!(sum.waited > 1000 && sum.locks > 100 && sum.faults > 1000, "{sum:?}");
-    assert!(sum.right_refused > 100 && sum.others_purged > 100 && sum.late > 10, "{sum:?}");
-    assert!(sum.unchecked > 1000 && sum.distrusted > 20, "{sum:?}");
+    is_eventful(&run_first_seeds(run));
 }
 
 #[test]
 fn a_seed_replays_the_same_run() {
     assert_eq!(run(42), run(42));
     assert_ne!(run(42), run(43));
+}
+
+mod slow {
+    use super::*;
+    use crate::run_other_seeds;
+
+    #[test]
+    fn no_other_fixed_seed_breaks_a_promise() {
+        is_eventful(&run_other_seeds(2_000, run));
+    }
 }

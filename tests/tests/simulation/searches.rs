@@ -2,18 +2,14 @@
 
 use bindproxy_tests::simulation::searches::{Fault, run};
 
-use super::{number, run_all, seeds};
-
-const SEEDS: u64 = 300;
+use super::{FIRST_SEEDS, run_first_seeds};
 
 #[test]
 fn promises_hold_for_searches_for_every_seed() {
-    let seeds = number("BINDPROXY_SIMULATION_SEED").map_or_else(|| seeds(SEEDS), |seed| seed..seed + 1);
-    let sum = run_all(seeds, |seed| run(seed, None)).unwrap_or_else(|violation| panic!("{violation}"));
-    println!("{sum:?}");
+    let sum = run_first_seeds(|seed| run(seed, None));
     // Runs in which nothing of interest happens would prove nothing.
     let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];
-    assert!(sum.seeds < SEEDS || counts.iter().all(|&count| count > sum.seeds), "{sum:?}");
+    assert!(sum.seeds < FIRST_SEEDS || counts.iter().all(|&count| count > sum.seeds), "{sum:?}");
 }
 
 #[test]
@@ -24,7 +20,7 @@ fn faults_in_the_rules_for_searches_are_found() {
         Fault::CopiesCountFromArrival,
         Fault::AbandonedWritesAreOver,
     ] {
-        let found = (0..SEEDS).find_map(|seed| run(seed, Some(fault)).err());
+        let found = (0..FIRST_SEEDS).find_map(|seed| run(seed, Some(fault)).err());
         let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
         assert_eq!(run(violation.seed, Some(fault)).as_ref(), Err(&violation), "a seed replays the same run");
         println!("{fault:?}: {violation}");
