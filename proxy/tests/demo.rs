@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bindproxy::demo::{Options, run};
 use bindproxy_directory::client::Client;
+use bindproxy_testkit::wait::eventually;
 
 fn options() -> Options {
     let any = "127.0.0.1:0".parse().unwrap();
@@ -52,14 +53,9 @@ impl std::io::Write for Paper {
 
 impl Paper {
     async fn shows(&self, text: &str) -> String {
-        for _ in 0..500 {
-            let shown = String::from_utf8(self.0.lock().clone()).unwrap();
-            if shown.contains(text) {
-                return shown;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-        panic!("{text:?} was not shown: {}", String::from_utf8_lossy(&self.0.lock()));
+        let shown = || String::from_utf8(self.0.lock().clone()).unwrap();
+        eventually(text, || shown().contains(text)).await;
+        shown()
     }
 }
 

@@ -72,9 +72,11 @@ mod tests {
         let cluster = ClusterClock::seeded(clock);
         assert!(cluster.now().0 > clock.now().0, "the seed counts from 2026");
         for wanted in [5_u64, 1 << 40, 1_000] {
+            let before = clock.now();
             cluster.set(Tick(wanted));
-            let now = cluster.now().0;
-            assert!((wanted..wanted + 5_000).contains(&now), "{now}");
+            let now = cluster.now();
+            let latest = Tick(wanted).after(clock.now().since(before));
+            assert!((Tick(wanted)..=latest).contains(&now), "{now:?}");
         }
     }
 }

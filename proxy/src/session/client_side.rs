@@ -70,3 +70,42 @@ impl ClientSide {
         self.outbox.poll_flush(cx, &mut self.transport)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::time::Duration;
+
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::UnixStream;
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    /// Sends an answer to a new client, and returns the other end of its connection.
+    async fn answer(hold: Option<Hold>) -> UnixStream {
+        let (ours, theirs) = UnixStream::pair().unwrap();
+        let mut client = ClientSide::new(Transport::Unix(ours));
+        client.hold(hold);
+        poll_fn(|cx| {
+            client.send(cx, b"!");
+            Poll::Ready(())
+        })
+        .await;
+        tokio::task::spawn_local(async move { poll_fn(|cx| client.poll_flush(cx)).await });
+        theirs
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_hold_delays_only_its_own_client() {
+        let on_one_event_loop = async {
+            let (release, released) = oneshot::channel();
+            let mut held = answer(Some(Box::pin(async { released.await.unwrap() }))).await;
+            assert_eq!(answer(None).await.read_u8().await.unwrap(), b'!');
+            assert!(tokio::time::timeout(Duration::from_secs(60), held.read_u8()).await.is_err());
+            release.send(()).unwrap();
+            assert_eq!(held.read_u8().await.unwrap(), b'!');
+        };
+        tokio::task::LocalSet::new().run_until(on_one_event_loop).await;
+    }
+}

@@ -24,7 +24,7 @@ use bindproxy::worker::settings::{self, Settings};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::{Server, run};
+use super::{Server, Time, run};
 
 const ALICE: &str = "cn=Alice Secretname,dc=example";
 const CONFIGURATION: &str =
@@ -181,7 +181,7 @@ impl Cluster {
         let members = others.iter().map(|(name, manner)| (*name, *manner, Member::new(1))).collect();
         let others = Arc::new(Others { members, frames: Mutex::default(), barriers: Mutex::default() });
         let api = Api::new(own.shared.clone(), own.settings.clone(), Arc::default(), Vec::new(), others.clone());
-        let server = Server::serving(Some(Arc::new(api)));
+        let server = Server::serving(Some(Arc::new(api)), Time::Real);
         Self { own, others, server }
     }
 

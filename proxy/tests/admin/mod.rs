@@ -1,13 +1,11 @@
 //! The admin address over real connections: every path, who may ask, limits, and the commands.
 
-#![allow(clippy::disallowed_methods, reason = "limits are measured in real time, over real connections")]
-
 use std::future::ready;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use bindproxy::admin::api::{
@@ -18,7 +16,7 @@ use bindproxy::admin::pod_status::{
     Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason,
 };
 use bindproxy::admin::reach::{CheckReport, CheckResult, Finding};
-use bindproxy::admin::{AdminState, SharedToken, listen, serve};
+use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, listen, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
 use bindproxy::clock::{Clock, Tick};
@@ -27,8 +25,10 @@ use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
 use bindproxy_testkit::socket;
+use bindproxy_testkit::wait::{PATIENCE, Stopwatch, until_true};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 mod cluster;
@@ -181,15 +181,29 @@ struct Server {
     token: SharedToken,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
+    runtime: Handle,
+    /// While it exists, the server's timers run only by [`Server::advance`].
+    standstill: Option<mpsc::Sender<()>>,
+}
+
+/// The time by which a server's timers go.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Time {
+    Real,
+    Given,
 }
 
 impl Server {
     fn start() -> Self {
-        Self::serving(None)
+        Self::serving(None, Time::Real)
+    }
+
+    fn with_given_time() -> Self {
+        Self::serving(None, Time::Given)
     }
 
     /// With another API than the stand-in.
-    fn serving(other: Option<Arc<dyn AdminApi>>) -> Self {
+    fn serving(other: Option<Arc<dyn AdminApi>>, time: Time) -> Self {
         let clock = Clock::start();
         let metrics = Arc::new(Metrics::new(&["ldap".to_owned()], &["dc1".to_owned()]));
         let status = Arc::new(Status::new(clock.now()));
@@ -200,20 +214,62 @@ impl Server {
         let api = other.unwrap_or_else(|| guard.clone());
         let state = AdminState { status: status.clone(), metrics, api, token: token.clone(), clock };
         let (stop, stopped) = oneshot::channel::<()>();
-        let (tell, told) = std::sync::mpsc::channel();
+        let (tell, told) = mpsc::channel();
+        let (standstill, over) = mpsc::channel::<()>();
         let thread = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+            let mut builder = tokio::runtime::Builder::new_current_thread();
+            let runtime = builder.enable_all().start_paused(time == Time::Given).build().expect("a runtime");
+            // A paused clock jumps to the next timer whenever the runtime is idle, unless a blocking task runs.
+            runtime.spawn_blocking(move || over.recv());
             runtime.block_on(async {
                 let listener = tokio::net::TcpListener::from_std(
                     listen("admin.address", SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0))).expect("a port"),
                 )
                 .expect("a reactor");
-                tell.send(listener.local_addr().expect("an address").port()).expect("told");
+                tell.send((listener.local_addr().expect("an address").port(), Handle::current())).expect("told");
                 serve(listener, state, stopped).await;
             });
+            runtime.shutdown_background();
         });
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, told.recv().expect("started")));
-        Self { address, guard, status, heartbeat, clock, token, stop: Some(stop), thread: Some(thread) }
+        let (port, runtime) = told.recv().expect("started");
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        Self {
+            address,
+            guard,
+            status,
+            heartbeat,
+            clock,
+            token,
+            stop: Some(stop),
+            thread: Some(thread),
+            runtime,
+            standstill: Some(standstill),
+        }
+    }
+
+    fn advance(&self, time: Duration) {
+        let (done, ended) = mpsc::channel::<()>();
+        self.runtime.spawn(async move {
+            tokio::time::advance(time).await;
+            drop(done);
+        });
+        let _nothing_is_sent = ended.recv();
+    }
+
+    /// Returns when the server has dealt with what was sent before, and with the timers that are due.
+    fn catch_up(&self) {
+        for _ in 0..2 {
+            assert_eq!(self.get("/livez").status, 200);
+        }
+    }
+
+    /// Lets nearly `limit` pass, sees that `streams` still wait, and lets the rest pass.
+    fn let_wait_for(&self, limit: Duration, streams: &[TcpStream]) {
+        self.catch_up();
+        self.advance(limit - MOMENT);
+        self.catch_up();
+        assert!(streams.iter().all(waits), "a connection was cut off before {limit:?}");
+        self.advance(2 * MOMENT);
     }
 
     fn set_token(&self, token: &str) {
@@ -222,7 +278,7 @@ impl Server {
 
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.address).expect("connected");
-        stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
+        stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
         stream
     }
 
@@ -257,10 +313,21 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         drop(self.stop.take());
+        drop(self.standstill.take());
         if let Some(thread) = self.thread.take() {
             thread.join().expect("the server ended without a panic");
         }
     }
+}
+
+const MOMENT: Duration = Duration::from_millis(10);
+
+/// Returns whether the server has neither written to the stream nor closed it.
+fn waits(stream: &TcpStream) -> bool {
+    stream.set_nonblocking(true).expect("a stream that does not block");
+    let waits = stream.peek(&mut [0]).is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock);
+    stream.set_nonblocking(false).expect("a stream that blocks");
+    waits
 }
 
 struct Answer {
@@ -483,24 +550,26 @@ fn own_address() -> Option<std::net::IpAddr> {
 
 #[test]
 fn clients_that_hold_connections_keep_no_health_check_out() {
-    let server = Server::start();
+    let server = Server::with_given_time();
+    let since = Stopwatch::start();
     let mut silent: Vec<TcpStream> = (0..64).map(|_| server.connect()).collect();
     for stream in &mut silent {
         stream.write_all(b"GET /livez HT").expect("half a request");
     }
-    let asked = Instant::now();
-    silent[0].set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout");
-    let waits = |stream: &mut TcpStream| {
-        let read = socket::read(stream, &mut [0]);
-        assert!(!matches!(read, Ok(1..)), "an answer to half a request");
-        read.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
-    };
-    while waits(&mut silent[0]) {
-        assert_eq!(server.get("/livez").status, 200);
-    }
-    // Not at once, because its request may have been on the way; and not after the 10 s that a head may take.
-    let taken = asked.elapsed();
-    assert!(taken > Duration::from_millis(900) && taken < Duration::from_secs(5), "{taken:?}");
+    // Far less time is given than a head may take. The age of a connection goes by the real clock.
+    until_true("the oldest connection to be closed", PATIENCE, || {
+        let mut check = server.connect();
+        check.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").expect("sent");
+        until_true("an answer to the health check", PATIENCE, || {
+            server.advance(MOMENT);
+            !waits(&check)
+        });
+        assert_eq!(Answer::read(&mut check).status, 200);
+        !waits(&silent[0])
+    });
+    assert!(!matches!(socket::read(&mut silent[0], &mut [0]), Ok(1..)), "an answer to half a request");
+    // Not at once, because its request may have been on the way.
+    assert!(since.elapsed() > Duration::from_millis(900), "{:?}", since.elapsed());
     // The oldest made room, the newest is still there.
     silent[63].write_all(b"TP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").expect("the other half");
     assert_eq!(Answer::read(&mut silent[63]).status, 200);
@@ -508,33 +577,27 @@ fn clients_that_hold_connections_keep_no_health_check_out() {
 
 #[test]
 fn a_head_that_does_not_end_is_cut_off() {
-    let server = Server::start();
-    let started = Instant::now();
-    let mut slow = server.connect();
+    let server = Server::with_given_time();
+    let [mut slow, idle, mut kept] = [(); 3].map(|()| server.connect());
     slow.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\n").expect("half a request");
-    let mut idle = server.connect();
-    let mut kept = server.connect();
     kept.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n").expect("a whole request, and no more");
-    let mut rest = Vec::new();
-    for stream in [&mut slow, &mut idle, &mut kept] {
-        let _ = stream.read_to_end(&mut rest);
+    assert!(socket::read(&mut kept, &mut [0; 4096]).expect("an answer") > 0);
+    let streams = [slow, idle, kept];
+    server.let_wait_for(Duration::from_secs(10), &streams);
+    for mut stream in streams {
+        stream.read_to_end(&mut Vec::new()).expect("the end of the connection");
     }
-    let taken = started.elapsed();
-    assert!(taken > Duration::from_secs(8) && taken < Duration::from_secs(14), "{taken:?}");
 }
 
 #[test]
 fn a_body_that_does_not_arrive_is_cut_off() {
-    let server = Server::start();
-    let started = Instant::now();
+    let server = Server::with_given_time();
     let mut slow = server.connect();
     let head = "POST /api/v1/flush HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 13\r\n\r\n";
-    slow.write_all(head.as_bytes()).expect("a head");
-    slow.write_all(b"{\"all").expect("a part of the body");
+    slow.write_all(format!("{head}{{\"all").as_bytes()).expect("a head and a part of the body");
+    server.let_wait_for(Duration::from_secs(15), std::slice::from_ref(&slow));
     let answer = Answer::read(&mut slow);
     assert_eq!(answer.status, 408, "{}", answer.body);
-    let taken = started.elapsed();
-    assert!(taken > Duration::from_secs(13) && taken < Duration::from_secs(19), "{taken:?}");
     assert_eq!(*server.guard.flushed.lock(), []);
 }
 
@@ -554,17 +617,16 @@ fn a_head_that_is_too_long_is_refused() {
 
 #[test]
 fn shutdown_ends_idle_connections_and_closes_the_port() {
-    let mut server = Server::start();
+    let mut server = Server::with_given_time();
     let _idle = server.connect();
     let mut kept = server.connect();
     kept.write_all(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n").expect("sent");
     let mut first = [0; 12];
     kept.read_exact(&mut first).expect("an answer");
-    let asked = Instant::now();
     drop(server.stop.take());
-    server.thread.take().expect("running").join().expect("ended");
-    assert!(asked.elapsed() < Duration::from_secs(7), "{:?}", asked.elapsed());
-    assert!(TcpStream::connect(server.address).is_err());
+    until_true("the port to be closed", PATIENCE, || TcpStream::connect(server.address).is_err());
+    server.advance(LAST_ANSWERS + MOMENT);
+    until_true("the server to end", PATIENCE, || server.thread.as_ref().is_some_and(JoinHandle::is_finished));
 }
 
 #[tokio::test]

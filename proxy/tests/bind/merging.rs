@@ -235,32 +235,6 @@ proptest! {
             prop_assert_eq!(stored.map(|fact| (fact.stamp, fact.expires)), Some((stamp, expires)));
         }
     }
-
-    #[test]
-    fn leaves_hold_what_the_tree_sums(
-        facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
-    ) {
-        let guard = merged(&facts);
-        let cut = Tick(NOW.0 - SPAN + cut);
-        let tree = guard.tree(cut, NOW);
-        let all: Vec<u16> = (0..=u16::MAX).collect();
-        let mut sums: HashMap<u16, u64> = HashMap::new();
-        for (leaf, fingerprint, fact) in guard.on_leaves(&all, cut, NOW) {
-            let sum = sums.entry(leaf).or_default();
-            *sum = sum.wrapping_add(fingerprint);
-            // Another guard with this fact alone sums the same.
-            prop_assert_eq!(merged(std::slice::from_ref(&fact)).tree(cut, NOW).leaf(leaf), fingerprint);
-        }
-        for leaf in all {
-            prop_assert_eq!(tree.leaf(leaf), sums.get(&leaf).copied().unwrap_or(0));
-        }
-        let branches = (0..=u8::MAX).fold(0_u64, |sum, branch| sum.wrapping_add(tree.branch(branch)));
-        prop_assert_eq!(tree.root(), branches);
-        let leaf = u16::from_be_bytes([leaf, leaf]);
-        let one = guard.on_leaves(&[leaf], cut, NOW);
-        prop_assert!(one.iter().all(|(of, _, _)| *of == leaf));
-        prop_assert_eq!(one.iter().fold(0_u64, |sum, (_, of, _)| sum.wrapping_add(*of)), tree.leaf(leaf));
-    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -437,5 +411,38 @@ proptest! {
         prop_assert_eq!(all_on_leaves(one, pair.now), all_on_leaves(other, pair.now));
         prop_assert_eq!(one.tree(pair.now, pair.now).root(), other.tree(pair.now, pair.now).root());
         prop_assert!(one.stats().waiting + other.stats().waiting + one.stats().in_flight + other.stats().in_flight == 0);
+    }
+}
+
+/// Each case walks the whole tree.
+mod slow {
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn leaves_hold_what_the_tree_sums(
+            facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
+        ) {
+            let guard = merged(&facts);
+            let cut = Tick(NOW.0 - SPAN + cut);
+            let tree = guard.tree(cut, NOW);
+            let all: Vec<u16> = (0..=u16::MAX).collect();
+            let mut sums: HashMap<u16, u64> = HashMap::new();
+            for (leaf, fingerprint, fact) in guard.on_leaves(&all, cut, NOW) {
+                let sum = sums.entry(leaf).or_default();
+                *sum = sum.wrapping_add(fingerprint);
+                // Another guard with this fact alone sums the same.
+                prop_assert_eq!(merged(std::slice::from_ref(&fact)).tree(cut, NOW).leaf(leaf), fingerprint);
+            }
+            for leaf in all {
+                prop_assert_eq!(tree.leaf(leaf), sums.get(&leaf).copied().unwrap_or(0));
+            }
+            let branches = (0..=u8::MAX).fold(0_u64, |sum, branch| sum.wrapping_add(tree.branch(branch)));
+            prop_assert_eq!(tree.root(), branches);
+            let leaf = u16::from_be_bytes([leaf, leaf]);
+            let one = guard.on_leaves(&[leaf], cut, NOW);
+            prop_assert!(one.iter().all(|(of, _, _)| *of == leaf));
+            prop_assert_eq!(one.iter().fold(0_u64, |sum, (_, of, _)| sum.wrapping_add(*of)), tree.leaf(leaf));
+        }
     }
 }

@@ -21,10 +21,6 @@ impl Member {
         assert_eq!(code, 200, "{body}");
         serde_json::from_str(&body).unwrap()
     }
-
-    fn entries(&self) -> usize {
-        self.server.shared.gate.guard.stats().live
-    }
 }
 
 #[tokio::test(flavor = "current_thread")]
@@ -75,7 +71,8 @@ async fn any_member_answers_for_all() {
     assert_eq!(members[1].bind(ALICE, "stale").await, 49);
     eventually("the entry is everywhere", || members.iter().all(|member| member.entries() == 1)).await;
     members.remove(2).stop();
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    eventually("it is known to have left", || members[0].metric("bindproxy_cluster_peers{state=\"left\"}") == 1.0)
+        .await;
     let flushed = members[0].flush(alice["shortHash"].as_str().unwrap());
     assert_eq!(flushed["acknowledged"], json!(["corp-0", "corp-1"]));
     assert_eq!(flushed["unreachable"], json!([]), "it said goodbye");

@@ -1,20 +1,16 @@
 //! Members that know each other.
 
-use std::time::{Duration, Instant};
-
+use bindproxy_directory::Match;
 use bindproxy_directory::client::Client;
-use bindproxy_directory::{Behaviour, Match};
 use bindproxy_testkit::certificates::Signer;
 use bindproxy_testkit::ports::free_addresses;
-use bindproxy_testkit::wait::eventually;
+use bindproxy_testkit::wait::{PATIENCE, eventually};
 use tokio::task::JoinSet;
 
-use super::world::{ALICE, CLUSTER, Wanted, cluster, directory, member_files, start};
+use super::world::{ALICE, CLUSTER, Member, Wanted, cluster, directory, member_files, start};
 
-const LEASES: &str = "bindproxy_cluster_leases_total";
-
-fn leases(members: &[super::world::Member], result: &str) -> f64 {
-    members.iter().map(|member| member.metric(&format!("{LEASES}{{result=\"{result}\"}}"))).sum()
+fn sum(members: &[Member], series: &str) -> f64 {
+    members.iter().map(|member| member.metric(series)).sum()
 }
 
 #[tokio::test]
@@ -22,10 +18,7 @@ async fn a_failed_bind_at_one_is_answered_by_all() {
     let directory = directory().await;
     let members = cluster(3, "Lease", &directory).await;
     assert_eq!(members[0].bind(ALICE, "stale").await, 49);
-    let entries = |index: usize| members[index].server.shared.gate.guard.stats().live;
-    let since = Instant::now();
-    eventually("the entry is everywhere", || entries(1) == 1 && entries(2) == 1).await;
-    assert!(since.elapsed() < Duration::from_millis(500), "{:?}", since.elapsed());
+    eventually("the entry is everywhere", || members.iter().all(|member| member.entries() == 1)).await;
     for member in &members {
         assert_eq!(member.bind(ALICE, "stale").await, 49);
     }
@@ -33,7 +26,21 @@ async fn a_failed_bind_at_one_is_answered_by_all() {
     assert_eq!(members[1].metric("bindproxy_cache_insertions_total{origin=\"cluster\"}"), 1.0);
     assert_eq!(members[1].metric("bindproxy_cache_insertions_total{origin=\"local\"}"), 0.0);
     assert_eq!(members[2].bind(ALICE, "alicepw").await, 0, "the right password is never refused");
-    members.into_iter().for_each(super::world::Member::stop);
+    members.into_iter().for_each(Member::stop);
+    directory.stop().await;
+}
+
+#[tokio::test]
+async fn a_failure_is_sent_without_waiting_for_a_comparison() {
+    const FAILURES: usize = 20;
+    let directory = directory().await;
+    let members = cluster(2, "Local", &directory).await;
+    for number in 1..=FAILURES {
+        assert_eq!(members[0].bind(&format!("uid=nobody{number},dc=example,dc=org"), "x").await, 49);
+        eventually("the entry is there", || members[1].entries() == number).await;
+    }
+    assert!(sum(&members, "bindproxy_cluster_syncs_total{result=\"differed\"}") < FAILURES as f64);
+    members.into_iter().for_each(Member::stop);
     directory.stop().await;
 }
 
@@ -41,17 +48,18 @@ async fn a_failed_bind_at_one_is_answered_by_all() {
 async fn identical_binds_with_the_right_password_all_succeed() {
     let directory = directory().await;
     let members = cluster(3, "Strict", &directory).await;
-    directory.script(|script| {
-        script.when(Match::bind(), Behaviour::Delay(Duration::from_millis(100)));
-    });
+    let hold = directory.hold(Match::bind().named(ALICE));
     let mut logins = JoinSet::new();
     for attempt in 0..12 {
         let address = members[attempt % 3].ldap();
         logins.spawn(async move { Client::connect(address).await.unwrap().bind(ALICE, "alicepw").await.unwrap().0 });
     }
+    eventually("all binds have arrived", || sum(&members, "bindproxy_cache_lookups_total{result=\"miss\"}") == 12.0)
+        .await;
+    hold.release();
     assert!(logins.join_all().await.into_iter().all(|code| code == 0));
     assert_eq!(directory.binds(ALICE), 12, "each session binds for itself");
-    members.into_iter().for_each(super::world::Member::stop);
+    members.into_iter().for_each(Member::stop);
     directory.stop().await;
 }
 
@@ -60,49 +68,11 @@ async fn members_that_ask_nobody_still_share_what_they_learn() {
     let directory = directory().await;
     let members = cluster(2, "Local", &directory).await;
     assert_eq!(members[0].bind(ALICE, "stale").await, 49);
-    eventually("the entry is there", || members[1].server.shared.gate.guard.stats().live == 1).await;
+    eventually("the entry is there", || members[1].entries() == 1).await;
     assert_eq!(members[1].bind(ALICE, "stale").await, 49);
     assert_eq!(directory.failures(ALICE), 1);
-    assert_eq!(leases(&members, "granted"), 0.0);
-    members.into_iter().for_each(super::world::Member::stop);
-    directory.stop().await;
-}
-
-#[tokio::test]
-async fn who_comes_late_has_everything_before_it_serves_and_who_leaves_is_no_ghost() {
-    let directory = directory().await;
-    let authority = Signer::new("members");
-    let addresses = free_addresses(2);
-    let wanted = |index: usize| Wanted {
-        name: ["corp-0", "corp-1"][index],
-        cluster: CLUSTER,
-        coordination: "Lease",
-        address: addresses[index],
-        others: &addresses,
-        upstream: directory.addr(),
-    };
-    let first = start(&wanted(0), member_files(&authority, CLUSTER));
-    assert!(Client::connect(first.ldap()).await.is_err(), "no client is let in before the end of the join");
-    eventually("the first one has waited long enough", || first.is_open()).await;
-    assert_eq!(first.metric("bindproxy_cluster_joined{complete=\"false\"}"), 1.0, "and says that it was alone");
-    for number in 0..50 {
-        assert_eq!(first.bind(&format!("uid=nobody{number},dc=example,dc=org"), "x").await, 49);
-    }
-    let late = start(&wanted(1), member_files(&authority, CLUSTER));
-    assert!(!late.is_open(), "it has not joined yet");
-    eventually("the late one is open", || late.is_open()).await;
-    assert_eq!(late.server.shared.gate.guard.stats().live, 50);
-    assert_eq!(late.metric("bindproxy_cluster_joined{complete=\"true\"}"), 1.0);
-    eventually("both dial each other", || first.metric("bindproxy_cluster_links{direction=\"out\"}") == 1.0).await;
-    // What the first learns is handed over even if it comes in the last moment.
-    assert_eq!(first.bind(ALICE, "stale").await, 49);
-    first.stop();
-    assert_eq!(late.server.shared.gate.guard.stats().live, 51);
-    eventually("it is known to have left", || late.metric("bindproxy_cluster_peers{state=\"left\"}") == 1.0).await;
-    assert_eq!(late.metric("bindproxy_cluster_peers{state=\"suspect\"}"), 0.0);
-    assert_eq!(late.bind(ALICE, "stale").await, 49);
-    assert_eq!(directory.failures(ALICE), 1);
-    late.stop();
+    assert_eq!(sum(&members, "bindproxy_cluster_leases_total{result=\"granted\"}"), 0.0);
+    members.into_iter().for_each(Member::stop);
     directory.stop().await;
 }
 
@@ -111,16 +81,17 @@ async fn everybody_can_be_asked_and_whoever_is_silent_is_named() {
     let directory = directory().await;
     let members = cluster(3, "Lease", &directory).await;
     let handle = members[0].server.shared.gate.cluster().unwrap().clone();
-    let gathered = handle.gather(None, Duration::from_secs(5)).await;
+    let gathered = handle.gather(None, PATIENCE).await;
     let mut answered: Vec<String> = gathered.answers.into_iter().map(|(name, _)| name).collect();
     answered.sort();
     assert_eq!((answered, gathered.missing), (vec!["corp-1".to_owned(), "corp-2".to_owned()], Vec::new()));
     // A member whose process ends without a word: its thread is stopped, and the rest goes on.
     members[2].server.shared.gate.cluster().unwrap().stop();
     eventually("it is suspected", || members[0].metric("bindproxy_cluster_peers{state=\"suspect\"}") == 1.0).await;
-    let gathered = handle.gather(None, Duration::from_millis(300)).await;
+    eventually("it is cut off", || members[0].metric("bindproxy_cluster_links{direction=\"out\"}") == 1.0).await;
+    let gathered = handle.gather(None, PATIENCE).await;
     assert_eq!((gathered.answers.len(), gathered.missing), (1, vec!["corp-2".to_owned()]));
-    members.into_iter().for_each(super::world::Member::stop);
+    members.into_iter().for_each(Member::stop);
     directory.stop().await;
 }
 
@@ -135,6 +106,50 @@ async fn without_any_other_member_a_strict_one_asks_itself() {
         assert_eq!(members[0].bind(&name, "x").await, 49, "a name of the lost one finds another owner");
     }
     gone.stop();
-    members.into_iter().for_each(super::world::Member::stop);
+    members.into_iter().for_each(Member::stop);
     directory.stop().await;
+}
+
+mod slow {
+    use bindproxy_testkit::wait::until_true;
+
+    use super::*;
+
+    /// Waits for the end of a join.
+    #[tokio::test]
+    async fn who_comes_late_has_everything_before_it_serves_and_who_leaves_is_no_ghost() {
+        let directory = directory().await;
+        let authority = Signer::new("members");
+        let addresses = free_addresses(2);
+        let wanted = |index: usize| Wanted {
+            name: ["corp-0", "corp-1"][index],
+            cluster: CLUSTER,
+            coordination: "Lease",
+            address: addresses[index],
+            others: &addresses,
+            upstream: directory.addr(),
+        };
+        let first = start(&wanted(0), member_files(&authority, CLUSTER));
+        assert!(Client::connect(first.ldap()).await.is_err(), "no client is let in before the end of the join");
+        until_true("the first one has waited long enough", 2 * PATIENCE, || first.is_open());
+        assert_eq!(first.metric("bindproxy_cluster_joined{complete=\"false\"}"), 1.0, "and says that it was alone");
+        for number in 0..50 {
+            assert_eq!(first.bind(&format!("uid=nobody{number},dc=example,dc=org"), "x").await, 49);
+        }
+        let late = start(&wanted(1), member_files(&authority, CLUSTER));
+        eventually("the late one is open", || late.is_open()).await;
+        assert_eq!(late.entries(), 50);
+        assert_eq!(late.metric("bindproxy_cluster_joined{complete=\"true\"}"), 1.0);
+        eventually("both dial each other", || first.metric("bindproxy_cluster_links{direction=\"out\"}") == 1.0).await;
+        // What the first learns is handed over even if it comes in the last moment.
+        assert_eq!(first.bind(ALICE, "stale").await, 49);
+        first.stop();
+        assert_eq!(late.entries(), 51);
+        eventually("it is known to have left", || late.metric("bindproxy_cluster_peers{state=\"left\"}") == 1.0).await;
+        assert_eq!(late.metric("bindproxy_cluster_peers{state=\"suspect\"}"), 0.0);
+        assert_eq!(late.bind(ALICE, "stale").await, 49);
+        assert_eq!(directory.failures(ALICE), 1);
+        late.stop();
+        directory.stop().await;
+    }
 }

@@ -16,7 +16,7 @@ use bindproxy::tls::peer_server_name;
 use bindproxy::worker::Shared;
 use bindproxy_testkit::certificates::Signer;
 use bindproxy_testkit::ports::free_addresses;
-use bindproxy_testkit::wait::eventually;
+use bindproxy_testkit::wait::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc;
@@ -71,7 +71,7 @@ async fn a_member_that_does_not_read_costs_nobody_anything_and_is_compared_with_
     assert_eq!(honest.bind(ALICE, "stale").await, 49, "clients notice nothing");
     assert_eq!(honest.metric("bindproxy_cluster_links{direction=\"out\"}"), 1.0, "it is still a member");
     // It reads again: what fitted comes, and then the question whether that is all.
-    let told = tokio::time::timeout(Duration::from_secs(20), async {
+    let told = tokio::time::timeout(2 * PATIENCE, async {
         let mut told = 0;
         loop {
             match hear(&mut reading, &mut unread).await {
@@ -83,7 +83,7 @@ async fn a_member_that_does_not_read_costs_nobody_anything_and_is_compared_with_
             }
         }
     });
-    let told = told.await.expect("a comparison within twenty seconds");
+    let told = told.await.expect("a comparison");
     assert!((1..FACTS).contains(&told), "{told} of {FACTS}");
     speaking.abort();
     drop(reading);
@@ -116,7 +116,7 @@ async fn a_member_that_is_stopped_is_suspected_though_its_connections_stay_open(
     eventually("it is a member", || honest.metric("bindproxy_cluster_links{direction=\"in\"}") == 1.0).await;
     assert_eq!(honest.metric("bindproxy_cluster_peers{state=\"alive\"}"), 0.0, "it cannot be told anything");
     eventually("its silence ends that", || honest.metric("bindproxy_cluster_links{direction=\"in\"}") == 0.0).await;
-    assert_eq!(honest.metric("bindproxy_cluster_peers{state=\"suspect\"}"), 1.0);
+    eventually("it is suspected", || honest.metric("bindproxy_cluster_peers{state=\"suspect\"}") == 1.0).await;
     drop(stream);
     honest.stop();
     directory.stop().await;

@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use bindproxy::config;
 use bindproxy::server::Server;
@@ -11,7 +10,7 @@ use bindproxy_directory::{Directory, Options, RunningDirectory};
 use bindproxy_testkit::certificates::{self, Signer};
 use bindproxy_testkit::ports::free_addresses;
 use bindproxy_testkit::scratch::Scratch;
-use bindproxy_testkit::wait::eventually;
+use bindproxy_testkit::wait::{PATIENCE, eventually};
 
 pub(crate) const CLUSTER: &str = "mail/corp";
 pub(crate) const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
@@ -58,6 +57,7 @@ pub(crate) fn write(wanted: &Wanted<'_>, papers: &Scratch) -> PathBuf {
     let text = format!(
         "listeners: [{{name: ldap, address: '127.0.0.1:0'}}]\n\
          upstreams: [{{name: a, host: 127.0.0.1, port: {port}}}]\n\
+         upstreamPolicy: {{requestTimeoutSeconds: 60}}\n\
          admin: {{address: '127.0.0.1:0'}}\n\
          cache: {{keyFile: hash.key}}\n\
          cluster:\n  name: {cluster}\n  address: '{address}'\n  nodeName: {name}\n  coordination: {coordination}\n  \
@@ -85,12 +85,16 @@ impl Member {
         line.unwrap_or_else(|| panic!("{series} is missing")).parse().unwrap()
     }
 
+    pub(crate) fn entries(&self) -> usize {
+        self.server.shared.gate.guard.stats().live
+    }
+
     pub(crate) fn is_open(&self) -> bool {
         self.server.shared.status.started()
     }
 
     pub(crate) fn stop(self) {
-        assert!(self.server.drain(Duration::from_secs(5)));
+        assert!(self.server.drain(PATIENCE));
     }
 }
 

@@ -201,23 +201,6 @@ proptest! {
             prop_assert_eq!(wire::decode(&out[LENGTH_OCTETS..]), Ok(message));
         }
     }
-
-    /// As many as fit and not one more, whatever the facts are.
-    #[test]
-    fn facts_are_cut_where_the_frame_ends(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
-        let facts = facts.concat();
-        let fitting = wire::facts_that_fit(&facts, budget);
-        let length = |count: usize| {
-            let mut out = Vec::new();
-            let next = Some(1);
-            let part = Message::SnapshotPart { sent: Tick(0), facts: facts[..count].to_vec(), next };
-            wire::encode(&part, &mut out).map(|()| out.len())
-        };
-        prop_assert!(length(fitting).unwrap() <= budget);
-        if fitting < facts.len() {
-            prop_assert!(length(fitting + 1).unwrap() > budget);
-        }
-    }
 }
 
 #[test]
@@ -273,4 +256,30 @@ fn what_is_too_long_to_travel() {
     assert!(encoded(&Message::Hello(hello.clone())).is_ok());
     hello.name.push('n');
     assert_eq!(encoded(&Message::Hello(hello)), Err(EncodeError::LongText));
+}
+
+/// Fills whole frames.
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
+
+        /// As many as fit and not one more, whatever the facts are.
+        #[test]
+        fn facts_are_cut_where_the_frame_ends(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
+            let facts = facts.concat();
+            let fitting = wire::facts_that_fit(&facts, budget);
+            let length = |count: usize| {
+                let mut out = Vec::new();
+                let next = Some(1);
+                let part = Message::SnapshotPart { sent: Tick(0), facts: facts[..count].to_vec(), next };
+                wire::encode(&part, &mut out).map(|()| out.len())
+            };
+            prop_assert!(length(fitting).unwrap() <= budget);
+            if fitting < facts.len() {
+                prop_assert!(length(fitting + 1).unwrap() > budget);
+            }
+        }
+    }
 }

@@ -178,48 +178,6 @@ proptest! {
         }
         load_anything(&text)?;
     }
-
-    /// Whatever one value is replaced by, the shape check finds it before serde would: a problem
-    /// without a path would be serde's.
-    #[test]
-    fn any_wrong_value_is_reported_with_its_path(place in any::<prop::sample::Index>(), value in any_value()) {
-        let mut tree = full();
-        let mut places = Vec::new();
-        pointers(&tree, String::new(), &mut places);
-        *tree.pointer_mut(place.get(&places).as_str()).unwrap() = value;
-        let text = serde_saphyr::to_string(&tree).unwrap();
-        if let Some(problems) = load_anything(&text)? {
-            prop_assert!(problems.0.iter().all(|problem| !problem.path.is_empty()), "{}\n{}", problems, text);
-        }
-    }
-
-    #[test]
-    fn the_hash_does_not_see_order_or_comments(seed in any::<u64>()) {
-        let text = shuffled(&full(), seed);
-        let loaded = folder().load(&text).unwrap();
-        prop_assert_eq!(loaded.hash, ConfigHash::of(&serde_json::from_value(full()).unwrap()));
-    }
-
-    /// Texts that YAML could take for something else come back as they were.
-    #[test]
-    fn written_and_read_again(
-        diagnostic in prop_oneof!["\\PC{1,20}", prop::sample::select(vec!["yes", "null", "~", "0x10", "1e3", "- a", "a: b", "#", " x ", "'", "\"", "[", "true", "0660"]).prop_map(str::to_owned)],
-        code in 1_u32..14,
-        ttl in 10_u32..86_400,
-        weight in 0_u32..1000,
-        redact in any::<bool>(),
-    ) {
-        let mut config: Config = serde_json::from_value(full()).unwrap();
-        config.cache.verdicts.rules[0].diagnostic_contains = Some(diagnostic);
-        config.cache.verdicts.rules[0].code = code;
-        config.cache.ttl_seconds = config::Seconds(ttl);
-        config.upstreams[1].weight = weight;
-        config.logging.redact_names = redact;
-        let text = serde_saphyr::to_string(&config).unwrap();
-        let loaded = folder().load(&text).map_err(|problems| TestCaseError::fail(format!("{problems}\n{text}")))?;
-        prop_assert_eq!(&loaded.config, &config, "{}", text);
-        prop_assert_eq!(loaded.hash, ConfigHash::of(&config));
-    }
 }
 
 const SMALL: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: dc1.example, tls: {mode: LDAPS, caFile: ca.crt}}]\n";
@@ -273,4 +231,55 @@ fn the_hash_sees_every_change_but_not_the_folder() {
 #[test]
 fn the_hash_of_a_known_configuration_is_pinned() {
     assert_eq!(hash(SMALL).as_str(), "f38a67ce13a5af56");
+}
+
+/// Each case loads a full configuration with all its certificates.
+mod slow {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
+
+        /// Whatever one value is replaced by, the shape check finds it before serde would: a problem
+        /// without a path would be serde's.
+        #[test]
+        fn any_wrong_value_is_reported_with_its_path(place in any::<prop::sample::Index>(), value in any_value()) {
+            let mut tree = full();
+            let mut places = Vec::new();
+            pointers(&tree, String::new(), &mut places);
+            *tree.pointer_mut(place.get(&places).as_str()).unwrap() = value;
+            let text = serde_saphyr::to_string(&tree).unwrap();
+            if let Some(problems) = load_anything(&text)? {
+                prop_assert!(problems.0.iter().all(|problem| !problem.path.is_empty()), "{}\n{}", problems, text);
+            }
+        }
+
+        #[test]
+        fn the_hash_does_not_see_order_or_comments(seed in any::<u64>()) {
+            let text = shuffled(&full(), seed);
+            let loaded = folder().load(&text).unwrap();
+            prop_assert_eq!(loaded.hash, ConfigHash::of(&serde_json::from_value(full()).unwrap()));
+        }
+
+        /// Texts that YAML could take for something else come back as they were.
+        #[test]
+        fn written_and_read_again(
+            diagnostic in prop_oneof!["\\PC{1,20}", prop::sample::select(vec!["yes", "null", "~", "0x10", "1e3", "- a", "a: b", "#", " x ", "'", "\"", "[", "true", "0660"]).prop_map(str::to_owned)],
+            code in 1_u32..14,
+            ttl in 10_u32..86_400,
+            weight in 0_u32..1000,
+            redact in any::<bool>(),
+        ) {
+            let mut config: Config = serde_json::from_value(full()).unwrap();
+            config.cache.verdicts.rules[0].diagnostic_contains = Some(diagnostic);
+            config.cache.verdicts.rules[0].code = code;
+            config.cache.ttl_seconds = config::Seconds(ttl);
+            config.upstreams[1].weight = weight;
+            config.logging.redact_names = redact;
+            let text = serde_saphyr::to_string(&config).unwrap();
+            let loaded = folder().load(&text).map_err(|problems| TestCaseError::fail(format!("{problems}\n{text}")))?;
+            prop_assert_eq!(&loaded.config, &config, "{}", text);
+            prop_assert_eq!(loaded.hash, ConfigHash::of(&config));
+        }
+    }
 }

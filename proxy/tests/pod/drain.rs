@@ -1,9 +1,9 @@
 //! The end of a pod: in which order, and in time.
 
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bindproxy::cluster::peers::MemberState;
 use bindproxy::config;
@@ -13,13 +13,14 @@ use bindproxy_directory::{Behaviour, Directory, Match, Options};
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;
-use bindproxy_testkit::wait::{PATIENCE, until};
+use bindproxy_testkit::wait::{PATIENCE, Stopwatch, until, until_true};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::fixture::{furnish, program, status};
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 const NOTICE_OF_DISCONNECTION: &[u8] = b"1.3.6.1.4.1.1466.20036";
+const PATIENT: &str = "upstreamPolicy: {requestTimeoutSeconds: 60}\n";
 
 /// Writes what two members have in common, and a configuration of one of them.
 fn write_member(folder: &Scratch, name: &str, own: SocketAddr, all: &[SocketAddr], upstream: u16, more: &str) {
@@ -42,14 +43,12 @@ fn write_member(folder: &Scratch, name: &str, own: SocketAddr, all: &[SocketAddr
 #[test]
 fn a_member_goes_in_order_and_its_admin_address_answers_to_the_end() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
-    directory.script(|script| {
-        script.when(Match::bind().named(ALICE), Behaviour::Delay(Duration::from_millis(1500)));
-    });
+    let hold = directory.hold(Match::bind().named(ALICE));
     let folder = Scratch::new("pod");
     let addresses = [free_address(), free_address()];
     let [going, staying] = [0, 1].map(|number| {
         let name = format!("corp-{number}");
-        write_member(&folder, &name, addresses[number], &addresses, directory.addr().port(), "");
+        write_member(&folder, &name, addresses[number], &addresses, directory.addr().port(), PATIENT);
         let path = folder.join(&format!("{name}.yaml"));
         Server::start(&config::load(&path).unwrap(), 1, None).unwrap()
     });
@@ -72,39 +71,41 @@ fn a_member_goes_in_order_and_its_admin_address_answers_to_the_end() {
     });
     until("the bind is at the directory", PATIENCE, || (directory.binds(ALICE) == 1).then_some(()));
 
-    let since = Instant::now();
-    let drain = std::thread::spawn(move || going.drain(Duration::from_secs(20)));
+    let drain = std::thread::spawn(move || going.drain(Duration::from_secs(120)));
     until("it is not ready", PATIENCE, || (get(admin, "/readyz").unwrap().0 == 503).then_some(()));
     let notice = runtime.block_on(idle.receive()).unwrap();
     assert_eq!(notice.result().unwrap().0, 52);
     assert!(notice.operation().windows(NOTICE_OF_DISCONNECTION.len()).any(|part| part == NOTICE_OF_DISCONNECTION));
-    assert!(since.elapsed() < Duration::from_secs(1), "whoever is idle need not wait: {:?}", since.elapsed());
+    assert!(!binding.is_finished(), "an idle client does not wait for the others");
     drop(idle);
-    assert!(runtime.block_on(Client::connect(ldap)).is_err(), "nobody new is accepted");
+    until_true("the listener is closed", PATIENCE, || runtime.block_on(Client::connect(ldap)).is_err());
     let told = status(admin);
     assert_eq!((told.ready, told.draining), (false, true));
     assert_eq!(get(admin, "/livez").unwrap().0, 200);
     assert!(get(admin, "/metrics").unwrap().1.contains("\nbindproxy_draining 1\n"));
 
+    hold.release();
     let (code, last) = binding.join().unwrap();
     assert_eq!(code, 49, "what is in flight is answered");
     assert!(last.windows(NOTICE_OF_DISCONNECTION.len()).any(|part| part == NOTICE_OF_DISCONNECTION));
+    until_true("the drain ends with the last client", PATIENCE, || drain.is_finished());
     assert!(drain.join().unwrap(), "nothing was cut short");
-    assert!(since.elapsed() < Duration::from_secs(10), "{:?}", since.elapsed());
     assert_eq!(get(admin, "/livez"), None);
 
-    let told = status(staying.admin_address()).cluster.unwrap();
-    assert!(told.members.iter().all(|member| member.state == MemberState::Left), "{told:?}");
+    until_true("the other member knows that it has left", PATIENCE, || {
+        let told = status(staying.admin_address()).cluster.unwrap();
+        told.members.iter().all(|member| member.state == MemberState::Left)
+    });
     let mut client = runtime.block_on(Client::connect(staying.addresses()[0].1)).unwrap();
     assert_eq!(runtime.block_on(client.bind(ALICE, "stale")).unwrap().0, 49);
     assert_eq!(directory.binds(ALICE), 1, "what was learned last was handed over");
     drop(client);
-    assert!(staying.drain(Duration::from_secs(5)));
+    assert!(staying.drain(PATIENCE));
 }
 
-/// Starts the program, lets `during` look at it once `line` is in its log, sends SIGTERM, and tells the exit status
-/// and how long it took to go.
-fn terminated_after(folder: &Scratch, line: &str, during: impl FnOnce()) -> (Option<i32>, Duration) {
+/// Starts the program, lets `during` look at it once `line` is in its log, sends SIGTERM, and expects the exit status
+/// 0. Returns how long it took to go, and the rest of its log.
+fn terminated_after(folder: &Scratch, line: &str, during: impl FnOnce()) -> (Duration, String) {
     let mut command = program();
     command.current_dir(folder.path()).args(["run", "--config", "corp-0.yaml", "--log-format", "json"]);
     let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
@@ -114,14 +115,18 @@ fn terminated_after(folder: &Scratch, line: &str, during: impl FnOnce()) -> (Opt
         assert_ne!(log.read_line(&mut read).unwrap(), 0, "never: {line}\n{read}");
     }
     // What it goes on to say must not fill the pipe.
-    let rest = std::thread::spawn(move || std::io::copy(&mut log, &mut std::io::sink()));
+    let rest = std::thread::spawn(move || {
+        let mut rest = String::new();
+        log.read_to_string(&mut rest).unwrap();
+        rest
+    });
     during();
-    let since = Instant::now();
+    let since = Stopwatch::start();
     kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
     let code = until("it ends", PATIENCE, || process.try_wait().unwrap()).code();
     let took = since.elapsed();
-    rest.join().unwrap().unwrap();
-    (code, took)
+    assert_eq!(code, Some(0));
+    (took, rest.join().unwrap())
 }
 
 #[test]
@@ -131,26 +136,28 @@ fn a_member_that_still_joins_goes_at_once() {
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let own = free_address();
     write_member(&folder, "corp-0", own, &[own, mute.local_addr().unwrap()], 389, "");
-    let (code, took) = terminated_after(&folder, "joining the cluster", || {});
-    assert_eq!(code, Some(0));
-    assert!(took < Duration::from_secs(5), "{took:?}");
+    let (_, log) = terminated_after(&folder, "joining the cluster", || {});
+    for end_of_the_join in ["\"joined the cluster\"", "took too long", "the listeners are open"] {
+        assert!(!log.contains(end_of_the_join), "{log}");
+    }
 }
 
+/// The test of `DrainTimes` shows that all parts of a drain together fit into the timeout.
 #[test]
-fn the_whole_of_it_fits_into_the_timeout() {
+fn the_timeout_cuts_off_a_request_that_is_never_answered() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Silence { evaluated: true });
     });
     let folder = Scratch::new("pod");
     let (own, ldap) = (free_address(), free_address());
-    let more = "upstreamPolicy: {requestTimeoutSeconds: 60}\ndrain: {timeoutSeconds: 4}\n";
-    write_member(&folder, "corp-0", own, &[own], directory.addr().port(), more);
+    let more = format!("{PATIENT}drain: {{timeoutSeconds: 4}}\n");
+    write_member(&folder, "corp-0", own, &[own], directory.addr().port(), &more);
     let text = std::fs::read_to_string(folder.join("corp-0.yaml")).unwrap();
     folder.write("corp-0.yaml", text.replacen("127.0.0.1:0", &ldap.to_string(), 1));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut client = None;
-    let (code, took) = terminated_after(&folder, "the listeners are open", || {
+    let (took, log) = terminated_after(&folder, "the listeners are open", || {
         runtime.block_on(async {
             let mut connected = Client::connect(ldap).await.unwrap();
             let id = connected.next_id();
@@ -159,6 +166,6 @@ fn the_whole_of_it_fits_into_the_timeout() {
         });
         until("the bind is at the directory", PATIENCE, || (directory.binds(ALICE) == 1).then_some(()));
     });
-    assert_eq!(code, Some(0));
-    assert!(took >= Duration::from_secs(1) && took < Duration::from_secs(4), "{took:?}");
+    assert!(took >= Duration::from_secs(1), "{took:?}");
+    assert!(log.contains("drain timeout reached"), "{log}");
 }

@@ -1,8 +1,6 @@
 //! What a pod needs: a process that tells how it is, that is told who it is, that takes over what the kubelet
 //! swaps, and that goes in order.
 
-#![allow(clippy::disallowed_methods, reason = "limits are measured in real time, over real connections")]
-
 mod descriptors;
 mod drain;
 mod fixture;

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::process::Output;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bindproxy::config::{self, Overrides, Peers};
 use bindproxy::server::Server;
@@ -88,12 +88,11 @@ fn member(folder: &Scratch, dns: &str) -> Server {
 fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it_is() {
     let port = free_address().port();
     let (folder, text) = furnished(&format!("[::]:{port}"), "{static: ['192.0.2.1:7946']}");
-    let since = Instant::now();
     // Both addresses of this name are its own.
     let server = member(&folder, "localhost");
     let admin = server.admin_address();
     until("it has joined", PATIENCE, || status(admin).ready.then_some(()));
-    assert!(since.elapsed() < Duration::from_secs(8), "it waited for itself: {:?}", since.elapsed());
+    assert_eq!(server.shared.gate.cluster().unwrap().has_joined(), Some(true), "it waited for itself");
     let before = status(admin);
     assert_eq!(before.cluster.as_ref().unwrap().node, "corp-0");
     assert!(before.cluster.unwrap().members.is_empty());
@@ -107,7 +106,7 @@ fn a_member_at_all_addresses_knows_itself_among_those_of_a_name_and_stays_who_it
     assert_eq!((after.config_error, after.cluster.unwrap().node.as_str()), (None, "corp-0"));
     assert_ne!(before.config_hash, after.config_hash);
     assert_eq!(server.reloader.drain_timeout(), Duration::from_secs(7));
-    assert!(server.drain(Duration::from_secs(5)));
+    assert!(server.drain(PATIENCE));
 }
 
 #[test]
@@ -133,6 +132,6 @@ fn two_members_at_all_ipv4_addresses_meet() {
         });
     }
     for server in servers {
-        assert!(server.drain(Duration::from_secs(5)));
+        assert!(server.drain(PATIENCE));
     }
 }

@@ -1,18 +1,25 @@
 //! `bindproxy probe`, through a proxy and to nobody.
 
 use std::net::TcpListener;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bindproxy_directory::{Directory, Options};
 use bindproxy_testkit::certificates::Authority;
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scratch::Scratch;
+use bindproxy_testkit::wait::{PATIENCE, Stopwatch};
 
 use super::fixture::{program, start};
 
 /// The exit status, and the one line that was printed where it belongs.
 fn probe(folder: &Scratch, arguments: &[&str]) -> (Option<i32>, String) {
-    let output = program().current_dir(folder.path()).arg("probe").args(arguments).output().unwrap();
+    probe_within(PATIENCE, folder, arguments)
+}
+
+fn probe_within(limit: Duration, folder: &Scratch, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = program();
+    command.current_dir(folder.path()).args(["probe", "--timeout-seconds", &limit.as_secs().to_string()]);
+    let output = command.args(arguments).output().unwrap();
     let (said, unsaid) =
         if output.status.success() { (output.stdout, output.stderr) } else { (output.stderr, output.stdout) };
     let line = String::from_utf8(said).unwrap();
@@ -44,7 +51,7 @@ fn it_reads_the_root_of_the_directory_behind_a_proxy() {
 
     for (arguments, cause) in [
         (vec!["--ldap", &ldaps, "--tls", "--ca", "other/ca.crt"], "which this proxy does not trust"),
-        (vec!["--ldap", &ldap, "--tls", "--ca", "ca.crt", "--timeout-seconds", "1"], "TLS with the server failed: "),
+        (vec!["--ldap", &ldap, "--tls", "--ca", "ca.crt"], "TLS with the server failed: "),
         (vec!["--ldap", &ldaps, "--tls", "--ca", "none.crt"], "--ca none.crt: No such file"),
         (vec!["--ldap", &ldaps, "--tls", "--ca", "tls.key"], "--ca tls.key: it holds no certificate"),
         (vec!["--ldap", "a b"], "--ldap: a b is not a host name"),
@@ -58,7 +65,7 @@ fn it_reads_the_root_of_the_directory_behind_a_proxy() {
     let (status, line) = probe(&folder, &["--ldap", &ldap]);
     assert_eq!(status, Some(1), "{line}");
     assert!(line.ends_with("the rootDSE read was answered with result 52\n"), "{line}");
-    assert!(server.drain(Duration::from_secs(2)));
+    assert!(server.drain(PATIENCE));
 }
 
 #[test]
@@ -70,8 +77,8 @@ fn nobody_there_is_told_in_time() {
     assert!(line.starts_with(&format!("bindproxy: {nobody}: cannot connect to {nobody}: ")), "{line}");
     // Connections are completed by the kernel, and nobody reads them.
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    let since = Instant::now();
-    let (status, line) = probe(&folder, &["--ldap", &mute.local_addr().unwrap().to_string(), "--timeout-seconds", "1"]);
+    let (limit, since) = (Duration::from_secs(1), Stopwatch::start());
+    let (status, line) = probe_within(limit, &folder, &["--ldap", &mute.local_addr().unwrap().to_string()]);
     assert!(status == Some(1) && line.contains("no answer within 1 s"), "{line}");
-    assert!(since.elapsed() < Duration::from_secs(4), "{:?}", since.elapsed());
+    assert!((limit..PATIENCE).contains(&since.elapsed()), "{:?}", since.elapsed());
 }

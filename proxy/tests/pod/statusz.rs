@@ -92,58 +92,63 @@ fn each_directory_has_the_reason_why_it_is_not_used() {
         ("mute", UpstreamReason::Unavailable),
         ("busy", UpstreamReason::Unavailable),
     ];
-    let told = || -> Vec<(String, UpstreamReason)> {
-        status(admin).upstreams.into_iter().map(|upstream| (upstream.name, upstream.reason)).collect()
-    };
-    let expected = expected.map(|(name, reason)| (name.to_owned(), reason));
-    until("every reason is known", PATIENCE, || {
-        let told = told();
-        (!told[1..].iter().any(|(_, reason)| *reason == UpstreamReason::Healthy)).then_some(())
+    // On a busy machine a check may end by the short timeout first, which the black hole needs.
+    let known = until("every reason is known", PATIENCE, || {
+        let upstreams = status(admin).upstreams;
+        let reasons: Vec<_> = upstreams.iter().map(|upstream| (upstream.name.as_str(), upstream.reason)).collect();
+        println!("{reasons:?}");
+        (reasons == expected).then_some(upstreams)
     });
-    assert_eq!(told(), expected, "{:#?}", status(admin).upstreams);
-    for upstream in status(admin).upstreams {
+    for upstream in known {
         assert_eq!(upstream.up, upstream.reason == UpstreamReason::Healthy, "{}", upstream.name);
         assert_eq!(upstream.message.is_some(), !upstream.up, "{upstream:?}");
     }
     assert!(!get(admin, "/statusz").unwrap().1.contains("alice"));
     busy.script(|script| script.clear());
-    until("it is used again", PATIENCE, || (told()[7].1 == UpstreamReason::Healthy).then_some(()));
-    assert!(server.drain(Duration::from_secs(1)));
+    until("it is used again", PATIENCE, || {
+        (status(admin).upstreams[7].reason == UpstreamReason::Healthy).then_some(())
+    });
+    assert!(server.drain(PATIENCE));
 }
 
-#[test]
-fn it_tells_which_configuration_serves_until_which_certificate_ends() {
-    let folder = Scratch::new("pod");
-    furnish(&folder);
-    Signer::new("servers").sign(&ending(2099, server(&[]))).write(folder.path(), "server");
-    let good = format!(
-        "cache: {{keyFile: hash.key}}\nlisteners: [{{name: ldap, address: '127.0.0.1:0', tls: StartTLS}}]\nadmin: {{address: '127.0.0.1:0'}}\n\
+mod slow {
+    use super::*;
+
+    /// Waits for the end of a join.
+    #[test]
+    fn it_tells_which_configuration_serves_until_which_certificate_ends() {
+        let folder = Scratch::new("pod");
+        furnish(&folder);
+        Signer::new("servers").sign(&ending(2099, server(&[]))).write(folder.path(), "server");
+        let good = format!(
+            "cache: {{keyFile: hash.key}}\nlisteners: [{{name: ldap, address: '127.0.0.1:0', tls: StartTLS}}]\nadmin: {{address: '127.0.0.1:0'}}\n\
          serverTLS: {{certificateFile: server.crt, keyFile: server.key}}\n\
          upstreams: [{{name: dc1, host: 127.0.0.1, port: {port}, tls: {{mode: Disabled}}}}]\n\
          cluster: {{name: mail/corp, address: '127.0.0.1:0', nodeName: corp-0, discovery: {{static: ['{nobody}']}},\n\
          certificateFile: member.crt, keyFile: member.key, caFile: ca.crt}}\n",
-        port = free_address().port(),
-        nobody = free_address(),
-    );
-    let path = folder.write("bindproxy.yaml", &good);
-    let server = start(&path);
-    let admin = server.admin_address();
-    let before = status(admin);
-    assert_eq!((before.ready, before.draining, before.config_error), (false, false, None));
-    let cluster = before.cluster.unwrap();
-    assert_eq!((cluster.node.as_str(), cluster.joined, cluster.members.len()), ("corp-0", false, 0));
-    let end = |role: &str| PodCertificate { role: role.to_owned(), not_after: "2099-01-01T00:00:00Z".to_owned() };
-    for role in ["server", "cluster"] {
-        assert!(before.certificates.contains(&end(role)), "{role}: {:?}", before.certificates);
-    }
-    until("the join is over", PATIENCE, || status(admin).cluster.unwrap().joined.then_some(()));
-    until("the listeners are open", PATIENCE, || status(admin).ready.then_some(()));
+            port = free_address().port(),
+            nobody = free_address(),
+        );
+        let path = folder.write("bindproxy.yaml", &good);
+        let server = start(&path);
+        let admin = server.admin_address();
+        let before = status(admin);
+        assert_eq!((before.ready, before.draining, before.config_error), (false, false, None));
+        let cluster = before.cluster.unwrap();
+        assert_eq!((cluster.node.as_str(), cluster.joined, cluster.members.len()), ("corp-0", false, 0));
+        let end = |role: &str| PodCertificate { role: role.to_owned(), not_after: "2099-01-01T00:00:00Z".to_owned() };
+        for role in ["server", "cluster"] {
+            assert!(before.certificates.contains(&end(role)), "{role}: {:?}", before.certificates);
+        }
+        until("the join is over", 2 * PATIENCE, || status(admin).cluster.unwrap().joined.then_some(()));
+        until("the listeners are open", PATIENCE, || status(admin).ready.then_some(()));
 
-    folder.write("bindproxy.yaml", good.replace("mode: Disabled", "mode: Perhaps"));
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(server.reloader.reload());
-    let refused = status(admin);
-    assert_eq!(refused.config_hash, before.config_hash);
-    let told = refused.config_error.unwrap();
-    assert!(told.starts_with("upstreams[0].tls.mode:"), "{told}");
-    assert!(server.drain(Duration::from_secs(5)));
+        folder.write("bindproxy.yaml", good.replace("mode: Disabled", "mode: Perhaps"));
+        tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(server.reloader.reload());
+        let refused = status(admin);
+        assert_eq!(refused.config_hash, before.config_hash);
+        let told = refused.config_error.unwrap();
+        assert!(told.starts_with("upstreams[0].tls.mode:"), "{told}");
+        assert!(server.drain(PATIENCE));
+    }
 }

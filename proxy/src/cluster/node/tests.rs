@@ -587,6 +587,24 @@ fn who_vanishes_is_suspected_and_its_successor_takes_its_place() {
 }
 
 #[test]
+fn a_member_that_vanishes_is_forgotten_after_a_minute() {
+    let mut network = Network::of(2);
+    network.cut(0, 1);
+    network.beat(119);
+    assert_eq!(network.pods[0].node.members().count(), 1);
+    network.beat(1);
+    assert_eq!(network.pods[0].node.members().count(), 0);
+}
+
+#[test]
+fn a_node_that_discovers_no_other_waits_for_nothing() {
+    let mut network = Network::new();
+    network.add("corp-0", 0);
+    network.handle(0, Event::Discovered { others: 0 });
+    assert_eq!(network.pods[0].joined, Some(true));
+}
+
+#[test]
 fn a_flush_is_acknowledged_after_it_was_taken_in() {
     let mut network = Network::of(3);
     network.fails(1, "cn=alice", "old");
