@@ -4,18 +4,19 @@ use std::sync::Barrier;
 use std::thread;
 use std::time::Duration;
 
+use crate::ldap::Connection;
 use crate::request;
 use crate::stale_device::{ATTEMPTS, CONNECTIONS};
 use crate::wait::Stopwatch;
 
 use super::pod::Pod;
 
-/// Every answer's code, and the longest that one took.
+/// Every answer's code, and the longest that one took at each pod.
 #[derive(Clone, Debug)]
 pub struct Answers {
     pub codes: Vec<u32>,
     /// From sending to the answer.
-    pub slowest: Duration,
+    pub slowest: Vec<Duration>,
 }
 
 impl Answers {
@@ -29,7 +30,7 @@ impl Answers {
 /// [`ATTEMPTS`] binds on each of [`CONNECTIONS`] connections to each of `pods`, all from the same moment on.
 pub fn storm(pods: &[&Pod], name: &str, password: &str) -> Answers {
     let barrier = Barrier::new(pods.len() * CONNECTIONS);
-    let answers: Vec<(u32, Duration)> = thread::scope(|scope| {
+    let answers: Vec<(usize, u32, Duration)> = thread::scope(|scope| {
         let devices: Vec<_> = (0..pods.len() * CONNECTIONS)
             .map(|device| {
                 let (barrier, pod) = (&barrier, pods[device % pods.len()]);
@@ -39,7 +40,11 @@ pub fn storm(pods: &[&Pod], name: &str, password: &str) -> Answers {
                     (0..ATTEMPTS)
                         .map(|_| {
                             let watch = Stopwatch::start();
-                            (connection.ask(&request::bind(name, password)).code(), watch.elapsed())
+                            (
+                                device % pods.len(),
+                                connection.ask(&request::bind(name, password)).code(),
+                                watch.elapsed(),
+                            )
                         })
                         .collect::<Vec<_>>()
                 })
@@ -47,9 +52,10 @@ pub fn storm(pods: &[&Pod], name: &str, password: &str) -> Answers {
             .collect();
         devices.into_iter().flat_map(|device| device.join().expect("a device's thread")).collect()
     });
+    let slowest_at = |pod| answers.iter().filter(|(at, ..)| *at == pod).map(|(.., took)| *took).max();
     Answers {
-        codes: answers.iter().map(|(code, _)| *code).collect(),
-        slowest: answers.iter().map(|(_, took)| *took).max().unwrap_or_default(),
+        codes: answers.iter().map(|(_, code, _)| *code).collect(),
+        slowest: (0..pods.len()).filter_map(slowest_at).collect(),
     }
 }
 
@@ -59,4 +65,11 @@ pub fn login(pod: &Pod, name: &str, password: &str) -> (u32, Duration) {
     let watch = Stopwatch::start();
     let code = connection.bind(name, password);
     (code, watch.elapsed())
+}
+
+/// Sends one bind on a connection of its own, and leaves the answer to be read.
+pub fn begin_login(pod: &Pod, name: &str, password: &str) -> Connection {
+    let mut connection = pod.endpoint().connect();
+    connection.send(&request::message(1, &request::bind(name, password)));
+    connection
 }

@@ -18,9 +18,10 @@ use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use crate::certificates;
 use crate::socket;
+use crate::wait::{self, PATIENCE};
 
-/// How long the other end may be silent before it is taken to have said everything.
-const SILENCE: Duration = Duration::from_millis(700);
+/// A member answers this after everything that was said before it.
+const LAST_WORD: Message = Message::Barrier { number: 0 };
 /// How soon the listening thread sees that it is to end.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -107,19 +108,17 @@ impl Impostor {
         self
     }
 
-    /// Connects to a member, greets, says `more`, and listens until it is silent.
+    /// Connects to a member, greets, says `more`, and listens until it has answered that or closed the connection.
     pub fn dial(&self, address: SocketAddr, more: &[Message]) -> Heard {
-        let stream = TcpStream::connect(address).expect("connect to the member");
         let session =
             ClientConnection::new(Arc::clone(&self.tls.client), tls::peer_server_name()).expect("a TLS session");
+        let stream = TcpStream::connect(address).expect("connect to the member");
         let mut stream = StreamOwned::new(session, stream);
-        stream.sock.set_read_timeout(Some(SILENCE)).expect("set a read timeout");
+        stream.sock.set_read_timeout(Some(PATIENCE)).expect("set a read timeout");
         let mut heard = Heard::default();
-        let mut said = say(&mut stream, &Message::Hello(self.hello.clone()));
-        for message in more {
-            said = said.and_then(|()| say(&mut stream, message));
-        }
-        match said {
+        // In one write, so that a refusal is read and not lost behind a write that fails.
+        let said = [&[Message::Hello(self.hello.clone())], more, &[LAST_WORD]].concat();
+        match say(&mut stream, &said) {
             Ok(()) => listen(&mut stream, &mut heard, |_, _| Ok(())),
             Err(error) => heard.end = Some(error.to_string()),
         }
@@ -130,7 +129,7 @@ impl Impostor {
     pub fn wait_at(self, address: SocketAddr) -> Waiting {
         let listener = TcpListener::bind(address).expect("bind the impostor's port");
         listener.set_nonblocking(true).expect("make a listener that does not block");
-        let heard = Arc::new(Mutex::new(Vec::new()));
+        let heard = Arc::new(Records::default());
         let ended = Arc::new(AtomicBool::new(false));
         let connections = Arc::new(AtomicUsize::new(0));
         let thread = std::thread::spawn({
@@ -155,13 +154,14 @@ impl Impostor {
         Waiting { heard, ended, connections, thread: Some(thread) }
     }
 
-    fn receive(&self, stream: TcpStream, all: &Mutex<Vec<Heard>>, ended: &AtomicBool) {
+    fn receive(&self, stream: TcpStream, all: &Records, ended: &AtomicBool) {
         stream.set_nonblocking(false).expect("make a connection that blocks");
         stream.set_read_timeout(Some(PAUSE)).expect("set a read timeout");
         let session = ServerConnection::new(Arc::clone(&self.tls.server)).expect("a TLS session");
         let mut stream = StreamOwned::new(session, stream);
         let mut heard = Heard::default();
         while heard.end.is_none() && !ended.load(Ordering::Relaxed) {
+            let known = heard.messages.len();
             listen(&mut stream, &mut heard, |stream, message| match message {
                 Message::Hello(theirs) => {
                     let mut mine = self.hello.clone();
@@ -169,20 +169,30 @@ impl Impostor {
                     if self.adopts_keys {
                         mine.keys = theirs.keys;
                     }
-                    say(stream, &Message::Hello(mine))
+                    say(stream, &[Message::Hello(mine)])
                 }
                 // As alive as anybody.
-                Message::Ping { now, number } => say(stream, &Message::Pong { now: *now, number: *number, entries: 0 }),
+                Message::Ping { now, number } => {
+                    say(stream, &[Message::Pong { now: *now, number: *number, entries: 0 }])
+                }
                 _ => Ok(()),
             });
+            all.so_far.lock().extend_from_slice(&heard.messages[known..]);
         }
-        all.lock().push(heard);
+        all.ended.lock().push(heard);
     }
+}
+
+#[derive(Default)]
+struct Records {
+    /// The messages of all connections, including the open ones.
+    so_far: Mutex<Vec<Message>>,
+    ended: Mutex<Vec<Heard>>,
 }
 
 /// An [`Impostor`] at its port.
 pub struct Waiting {
-    heard: Arc<Mutex<Vec<Heard>>>,
+    heard: Arc<Records>,
     ended: Arc<AtomicBool>,
     connections: Arc<AtomicUsize>,
     thread: Option<JoinHandle<()>>,
@@ -193,24 +203,30 @@ impl Waiting {
         self.connections.load(Ordering::Relaxed)
     }
 
+    pub fn wait_to_hear(&self, what: &str, is_it: impl Fn(&Message) -> bool) {
+        wait::until_true(what, PATIENCE, || self.heard.so_far.lock().iter().any(&is_it));
+    }
+
     /// Ends it; what came on each connection.
     pub fn end(mut self) -> Vec<Heard> {
         self.ended.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
             thread.join().expect("the impostor's thread");
         }
-        std::mem::take(&mut self.heard.lock())
+        std::mem::take(&mut self.heard.ended.lock())
     }
 }
 
-fn say(stream: &mut impl Write, message: &Message) -> std::io::Result<()> {
+fn say(stream: &mut impl Write, messages: &[Message]) -> std::io::Result<()> {
     let mut octets = Vec::new();
-    wire::encode(message, &mut octets).map_err(std::io::Error::other)?;
+    for message in messages {
+        wire::encode(message, &mut octets).map_err(std::io::Error::other)?;
+    }
     stream.write_all(&octets)?;
     stream.flush()
 }
 
-/// Reads messages until the stream ends or is silent.
+/// Reads messages until the stream ends or is silent, or [`LAST_WORD`] is answered.
 fn listen<S: Read + Write>(
     stream: &mut S,
     heard: &mut Heard,
@@ -228,7 +244,11 @@ fn listen<S: Read + Write>(
             if let Err(error) = answer(stream, &message) {
                 heard.end = Some(error.to_string());
             }
+            let is_last = matches!(message, Message::Passed { .. });
             heard.messages.push(message);
+            if is_last {
+                return;
+            }
         }
         let mut chunk = [0; 16 << 10];
         match socket::read(stream, &mut chunk) {
@@ -252,11 +272,12 @@ fn listen<S: Read + Write>(
     }
 }
 
-/// Sends octets as they are to a member; everything that it answers until it closes or is silent.
+/// Sends octets as they are to a member; everything that it answers until it closes.
 pub fn replay(address: SocketAddr, octets: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).expect("connect to the member");
-    stream.set_read_timeout(Some(SILENCE)).expect("set a read timeout");
-    let _closed_in_the_middle = stream.write_all(octets);
+    stream.set_read_timeout(Some(PATIENCE)).expect("set a read timeout");
+    // Without the end of the stream, the member would wait for more before it looks at what came behind the first record.
+    let _closed_in_the_middle = stream.write_all(octets).and_then(|()| stream.shutdown(std::net::Shutdown::Write));
     let mut answer = Vec::new();
     let mut chunk = [0; 16 << 10];
     while let Ok(length @ 1..) = socket::read(&mut stream, &mut chunk) {

@@ -149,6 +149,17 @@ impl Lab {
         }
     }
 
+    /// Returns the sum of a metric over the running pods.
+    pub fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+        self.running().iter().map(|pod| pod.metric(name, labels)).sum()
+    }
+
+    /// Returns the number of messages about leases that the running pods have received. A question to an owner and its
+    /// first answer are two.
+    pub fn lease_messages(&self) -> f64 {
+        self.sum("bindproxy_cluster_messages_total", &[("direction", "in"), ("kind", "lease")])
+    }
+
     /// What became of the leases of each running pod, for the message of a failure.
     pub fn leases(&self) -> String {
         let results = ["granted", "waited", "verdict", "unleased", "busy"];

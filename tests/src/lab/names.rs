@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::wait::PATIENCE;
+
 const A: u16 = 1;
 const AAAA: u16 = 28;
 const SRV: u16 = 33;
@@ -131,7 +133,7 @@ fn answer_connections(zone: &Zone, listener: &TcpListener) {
 impl Zone {
     fn serve(&self, mut stream: TcpStream) -> std::io::Result<()> {
         stream.set_nonblocking(false)?;
-        stream.set_read_timeout(Some(Duration::from_secs(2)))?;
+        stream.set_read_timeout(Some(PATIENCE))?;
         let mut length = [0; 2];
         stream.read_exact(&mut length)?;
         let mut question = vec![0; usize::from(u16::from_be_bytes(length))];

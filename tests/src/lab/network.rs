@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
 
+use super::pod::CLUSTER;
 use crate::{packages, process, reaper};
 
 /// How the names of all namespaces begin.
@@ -25,18 +26,17 @@ const PROGRAMS: [&str; 2] = ["/sbin/ip", "/usr/sbin/nft"];
 const FIRST_HOST: u8 = 10;
 const FIRST_STRANGER: u8 = 100;
 
-/// The packet filter of the bridge: what is in the first set is dropped, and 30 % of what is in the second.
+/// The packet filter of the bridge: what is in the set is dropped, and what [`Network::lose`] adds to the chain `lossy`.
 const FILTER: &str = "table bridge lab {
   set cut {
     type ipv4_addr . ipv4_addr
   }
-  set lossy {
-    type ipv4_addr . ipv4_addr
+  chain lossy {
   }
   chain passing {
     type filter hook forward priority 0; policy accept;
     ip saddr . ip daddr @cut drop
-    ip saddr . ip daddr @lossy numgen random mod 100 < 30 drop
+    jump lossy
   }
 }
 ";
@@ -88,7 +88,7 @@ impl Network {
             ip(&["-n", member, "link", "set", "eth0", "up"]);
             let files = Path::new("/etc/netns").join(member);
             std::fs::create_dir_all(&files).expect("make a directory in /etc/netns");
-            let resolver = format!("nameserver {}\noptions timeout:1 attempts:2\n", network.root());
+            let resolver = format!("nameserver {}\noptions timeout:10 attempts:2\n", network.root());
             std::fs::write(files.join("resolv.conf"), resolver).expect("write the resolver's configuration");
         }
         network.filter(FILTER);
@@ -119,25 +119,29 @@ impl Network {
 
     /// Drops from now on what any of `from` sends to any of `to`. The other direction stays open.
     pub fn cut(&self, from: &[usize], to: &[usize]) {
-        self.put_into("cut", from, to);
+        let pairs: Vec<String> = self.pairs(from, to).map(|(from, to)| format!("{from} . {to}")).collect();
+        self.filter(&format!("add element bridge lab cut {{ {} }}\n", pairs.join(", ")));
     }
 
-    /// Drops 30 % of what any of `from` sends to any of `to`.
+    /// Drops three of every ten packets that any of `from` sends to any of `to` on a connection between members.
+    ///
+    /// Each connection has its own count. Random loss would now and then hit one packet until its connection ends.
     pub fn lose(&self, from: &[usize], to: &[usize]) {
-        self.put_into("lossy", from, to);
+        let rules = self.pairs(from, to).flat_map(|(from, to)| {
+            ["sport", "dport"].map(|end| {
+                let connection = format!("ip saddr {from} ip daddr {to} tcp {end} {CLUSTER}");
+                format!("add rule bridge lab lossy {connection} numgen inc mod 10 {{ 0, 3, 6 }} drop\n")
+            })
+        });
+        self.filter(&rules.collect::<String>());
     }
 
-    fn put_into(&self, set: &str, from: &[usize], to: &[usize]) {
-        let pairs: Vec<String> = from
-            .iter()
-            .flat_map(|&from| to.iter().map(move |&to| (from, to)))
-            .map(|(from, to)| format!("{} . {}", self.address(from), self.address(to)))
-            .collect();
-        self.filter(&format!("add element bridge lab {set} {{ {} }}\n", pairs.join(", ")));
+    fn pairs(&self, from: &[usize], to: &[usize]) -> impl Iterator<Item = (Ipv4Addr, Ipv4Addr)> {
+        from.iter().flat_map(move |&from| to.iter().map(move |&to| (self.address(from), self.address(to))))
     }
 
     pub fn heal(&self) {
-        self.filter("flush set bridge lab cut\nflush set bridge lab lossy\n");
+        self.filter("flush set bridge lab cut\nflush chain bridge lab lossy\n");
     }
 
     fn host(&self, host: u8) -> Ipv4Addr {

@@ -13,6 +13,7 @@ use crate::ldap::Endpoint;
 use crate::process::Process;
 use crate::proxy::binary;
 use crate::scratch::Scratch;
+use crate::wait::PATIENCE;
 use crate::{scrape, wait};
 
 use super::PEERS;
@@ -136,14 +137,21 @@ impl Pod {
     /// Gives it another hashing key and keeps the one before; takes effect with a reload.
     pub fn rotate_hash_key(&mut self, new: &[u8; 32]) {
         self.put("previous.key", &self.file("hash.key"));
-        self.put("hash.key", new);
         self.configuration.has_previous_key = true;
         self.write_configuration();
+        // Last, because the pod may look at its files at any moment, and must never find the new key alone.
+        self.put("hash.key", new);
     }
 
     /// Another `cluster.discovery`; takes effect with the next start.
     pub fn set_discovery(&mut self, discovery: &str) {
         self.configuration.discovery = discovery.to_owned();
+        self.write_configuration();
+    }
+
+    /// Another `cluster.coordination`; takes effect with a reload.
+    pub fn set_coordination(&mut self, coordination: &str) {
+        self.configuration.coordination = coordination.to_owned();
         self.write_configuration();
     }
 
@@ -238,7 +246,7 @@ impl Pod {
         self.process().freeze();
         self.frozen = true;
         let tasks = PathBuf::from(format!("/proc/{}/task", self.process().id()));
-        wait::until_true("all threads to stand still", Duration::from_secs(10), || {
+        wait::until_true("all threads to stand still", PATIENCE, || {
             let tasks = std::fs::read_dir(&tasks).expect("the process's threads");
             tasks.flatten().all(|task| {
                 let status = std::fs::read_to_string(task.path().join("status")).unwrap_or_default();
@@ -257,7 +265,7 @@ impl Pod {
         let reloads = || self.metric("bindproxy_config_reloads_total", &[("result", "success")]);
         let before = reloads();
         self.process().signal(Signal::HUP);
-        wait::until_true(&format!("{} to reload", self.name), Duration::from_secs(20), || reloads() > before);
+        wait::until_true(&format!("{} to reload", self.name), PATIENCE, || reloads() > before);
     }
 
     pub fn process(&self) -> &Process {
@@ -284,6 +292,16 @@ impl Pod {
         self.metric("bindproxy_cluster_links", &[("direction", direction)])
     }
 
+    /// Returns whether it joined before the time for that was over.
+    pub fn joined_completely(&self) -> bool {
+        self.metric("bindproxy_cluster_joined", &[("complete", "true")]) == 1.0
+    }
+
+    /// Returns the number of binds for which it asked another member.
+    pub fn leases(&self) -> f64 {
+        self.metric("bindproxy_cluster_leases_total", &[])
+    }
+
     pub fn entries(&self) -> f64 {
         self.metric("bindproxy_cache_entries", &[])
     }
@@ -291,6 +309,11 @@ impl Pod {
     /// Forgets one name, everywhere; who acknowledged and who did not.
     pub fn flush(&self, name: &str) -> Flushed {
         self.flush_as(&serde_json::json!({ "name": name }))
+    }
+
+    /// Waits until all other members have processed what it has told them so far, as the answer to a flush does.
+    pub fn wait_until_heard(&self) {
+        assert_eq!(self.flush("cn=no such name").unreachable, [""; 0]);
     }
 
     pub fn flush_all(&self) -> Flushed {

@@ -1,7 +1,6 @@
 //! Peers that are not what they say hear nothing and are believed nothing.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use bindproxy::bind::{Digest, Fact, FailureFact, NameKey, Origin, Stamp, Verdict};
 use bindproxy::clock::Tick;
@@ -9,7 +8,7 @@ use bindproxy::cluster::message::{Message, Refusal};
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
-use bindproxy_tests::lab::impostor::{Impostor, Recorder, replay};
+use bindproxy_tests::lab::impostor::{Impostor, Recorder, Waiting, replay};
 use bindproxy_tests::lab::plan::Discovery;
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::wait;
@@ -17,10 +16,10 @@ use bindproxy_tests::wait;
 use crate::stage::{SOON, plan, slapd};
 
 /// Where the first impostor waits; the others on the ports after it.
-pub(crate) const FIRST_PORT: u16 = 7950;
+const FIRST_PORT: u16 = 7950;
 
 /// Two pods that also dial addresses of the test itself, where impostors may wait.
-pub(crate) fn lab(impostors: u16) -> Lab {
+fn lab(impostors: u16) -> Lab {
     let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Static));
     let mut list: Vec<SocketAddr> = lab.pods().iter().map(|pod| pod.cluster_address()).collect();
     list.extend((0..impostors).map(|number| lab.root(FIRST_PORT + number)));
@@ -98,10 +97,36 @@ fn cases(lab: &Lab, other_authority: &Authority) -> Vec<Case> {
 }
 
 /// Waits until both pods have greeted each other and the genuine one, which dials nobody back.
-pub(crate) fn wait_until_dialled(lab: &Lab, limit: Duration) {
-    wait::until_true("the genuine one to be told things", limit, || {
+fn wait_until_dialled(lab: &Lab) {
+    wait::until_true("the genuine one to be told things", SOON, || {
         lab.pods().iter().all(|pod| pod.links("out") >= 2.0)
     });
+}
+
+/// Two pods, and a genuine member that answers their pings and nothing else.
+pub(crate) fn lab_with_a_listener() -> (Lab, Waiting) {
+    let lab = lab(1);
+    let cluster = &lab.credentials().cluster;
+    let authority = &lab.credentials().authority;
+    let member = authority.member("genuine", cluster);
+    let genuine = Impostor::new(&member, &authority.ca_file, cluster, cluster).with_the_right_keys();
+    let waiting = genuine.wait_at(lab.root(FIRST_PORT));
+    wait_until_dialled(&lab);
+    (lab, waiting)
+}
+
+/// Its connections never end, so only the deadline of a lease lets the binds of its names go on.
+#[test]
+fn an_owner_that_answers_only_pings_is_done_without() {
+    let (lab, owner) = lab_with_a_listener();
+    // Enough that it owns some of them.
+    for number in 0..60 {
+        let dn = slapd().add_user(&format!("unanswered-{number}"), "right");
+        assert_eq!(login(lab.pod(number % 2), &dn, "stale").0, 49);
+        assert_eq!(login(lab.pod(number % 2), &dn, "right").0, 0);
+    }
+    owner.wait_to_hear("a question for a lease", |message| matches!(message, Message::Ask { .. }));
+    owner.end();
 }
 
 /// Each impostor dials a member that knows something, tells it something, and asks for everything.
@@ -150,13 +175,14 @@ fn whoever_is_not_a_member_hears_nothing() {
         .map(|(Case { what, impostor, counted }, port)| (what, counted, impostor.wait_at(lab.root(port))))
         .collect();
     for (what, _, waiting) in &waiting {
-        wait::until_true(&format!("both pods to dial {what}"), SOON * 3, || waiting.connections() >= 2);
+        wait::until_true(&format!("both pods to dial {what}"), SOON, || waiting.connections() >= 2);
     }
-    wait_until_dialled(&lab, SOON);
+    wait_until_dialled(&lab);
     let news = slapd().add_user("forged-news", "right");
     assert_eq!(login(lab.pod(0), &news, "stale").0, 49);
     wait::until_true("the news at the other pod", SOON, || lab.pod(1).entries() == 7.0);
-    std::thread::sleep(std::time::Duration::from_secs(1));
+    let (.., genuine) = waiting.last().expect("the genuine one");
+    genuine.wait_to_hear("the news at the genuine one", |message| matches!(message, Message::Facts { .. }));
     for (what, counted, waiting) in waiting {
         let connections = waiting.connections();
         let all = waiting.end();
@@ -191,13 +217,13 @@ fn a_replayed_connection_hears_nothing() {
     let _flushed = lab.pod(0).flush_all();
     lab.wait_until_equal(0.0, SOON);
 
-    let counted = rejected(&lab);
+    let refused = || lab.pod(0).metric("bindproxy_cluster_rejected_total", &[("reason", "auth")]);
+    let counted = refused();
     let answer = replay(target, &recorded);
     println!("{} octets were replayed, {} came back", recorded.len(), answer.len());
     // A handshake's first flight, which nobody without the key of the first connection can read or go on from.
     assert!(answer.len() < 4_000, "{} octets came back", answer.len());
-    wait::until_true("the replay to be counted", SOON, || rejected(&lab) > counted);
-    std::thread::sleep(std::time::Duration::from_millis(500));
+    wait::until_true("the replay to be counted", SOON, || refused() > counted);
     for pod in lab.pods() {
         assert_eq!(pod.entries(), 0.0, "{} believed a replay", pod.name());
     }

@@ -2,26 +2,32 @@
 
 use std::net::Ipv4Addr;
 use std::process::Command;
+use std::time::Duration;
 
 use bindproxy_tests::lab::{Lab, PEERS};
 use bindproxy_tests::process;
+use bindproxy_tests::wait::PATIENCE;
 
 use crate::stage::plan;
 
-/// Whether a packet from one pod reaches the other and its answer comes back: a connection to a port
-/// where nobody listens is refused at once, and one into nothing is not.
 fn reaches(lab: &Lab, from: usize, to: usize) -> bool {
-    reaches_address(lab, from, lab.network().address(to))
+    is_answered(lab, from, lab.network().address(to), PATIENCE)
 }
 
-fn reaches_address(lab: &Lab, from: usize, to: Ipv4Addr) -> bool {
+fn is_cut_off(lab: &Lab, from: usize, to: usize) -> bool {
+    !is_answered(lab, from, lab.network().address(to), Duration::from_secs(1))
+}
+
+/// Whether a packet from a pod reaches the address and its answer comes back: a connection to a port
+/// where nobody listens is refused at once, and one into nothing is not.
+fn is_answered(lab: &Lab, from: usize, to: Ipv4Addr, limit: Duration) -> bool {
     let connect = format!("exec 3<>/dev/tcp/{to}/1");
     let (status, said) = process::outcome(Command::new("ip").args([
         "netns",
         "exec",
         lab.network().namespace(from),
         "timeout",
-        "0.3",
+        &limit.as_secs().to_string(),
         "bash",
         "-c",
         &connect,
@@ -39,10 +45,10 @@ fn cuts_hold_in_one_direction_and_spare_the_test_itself() {
     assert!(reaches(&lab, 0, 1) && reaches(&lab, 1, 0) && reaches(&lab, 2, 0));
     lab.network().cut(&[0], &[1]);
     // Neither gets an answer: one is not heard, the other does not hear.
-    assert!(!reaches(&lab, 0, 1) && !reaches(&lab, 1, 0));
+    assert!(is_cut_off(&lab, 0, 1) && is_cut_off(&lab, 1, 0));
     assert!(reaches(&lab, 0, 2) && reaches(&lab, 1, 2));
     lab.part(&[0], &[2]);
-    assert!(reaches_address(&lab, 0, lab.network().root()), "the way to the directory is open");
+    assert!(is_answered(&lab, 0, lab.network().root(), PATIENCE), "the way to the directory is open");
     lab.network().heal();
     assert!(reaches(&lab, 0, 1) && reaches(&lab, 1, 0) && reaches(&lab, 0, 2));
 }

@@ -9,12 +9,6 @@ use bindproxy_tests::wait::{self, Stopwatch};
 use crate::stage::{SOON, plan, slapd};
 
 const LASTS: Duration = Duration::from_secs(15);
-/// The bound for what one pod learned to be known by all. A lost packet is sent again after 0.2 s, 0.4 s, 0.8 s and so on;
-/// six seconds of silence end a connection.
-const SPREAD: Duration = Duration::from_secs(10);
-/// The share of looks that must find the membership whole: a connection on which one packet is lost six times in a row is
-/// made anew, about once a minute.
-const STABLE: f64 = 0.7;
 
 /// Nobody is taken for gone, no client notices, and what one learns the others know.
 #[test]
@@ -23,21 +17,19 @@ fn a_lossy_network_leaves_the_membership_whole() {
     let person = slapd().add_user("lossy-person", "right");
     lab.network().lose(&[0], &[1, 2]);
     let watch = Stopwatch::start();
-    let (mut whole, mut learned) = (0_u32, Vec::new());
+    let mut learned = Vec::new();
     while watch.elapsed() < LASTS || learned.len() < 30 {
         let name = slapd().add_user(&format!("lossy-{}", learned.len()), "right");
         assert_eq!(login(lab.pod(learned.len() % 3), &name, "stale").0, 49);
         learned.push(name);
-        wait::until_true("all pods to hear of the last failure", SPREAD, || {
+        wait::until_true("all pods to hear of the last failure", SOON, || {
             lab.pods().iter().all(|pod| pod.entries() >= learned.len() as f64)
         });
         assert!(lab.pods().iter().all(|pod| login(pod, &person, "right").0 == 0));
-        whole += u32::from(lab.pods().iter().all(|pod| pod.peers("alive") == 2.0));
+        assert!(lab.pods().iter().all(|pod| pod.peers("alive") == 2.0), "a member was taken for gone");
         assert!(lab.pods().iter().all(|pod| pod.peers("left") == 0.0), "nobody said goodbye");
     }
-    let looks = learned.len();
-    println!("{looks} passwords in {:?}; {whole} of {looks} looks found the membership whole", watch.elapsed());
-    assert!(f64::from(whole) / looks as f64 >= STABLE, "{whole} of {looks} looks found the membership whole");
+    println!("{} passwords in {:?}", learned.len(), watch.elapsed());
 
     lab.network().heal();
     lab.wait_until_whole(SOON);

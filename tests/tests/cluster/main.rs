@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 
 mod affinity;
+mod autoscaling;
 mod bad_input;
 mod faults;
 mod forged;
@@ -19,7 +20,6 @@ mod reading_account;
 mod releases;
 mod rolling;
 mod rotation;
-mod scale;
 mod search_cache;
 mod secrecy;
 mod sharing;

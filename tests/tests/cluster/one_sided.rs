@@ -3,12 +3,12 @@
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::storm;
 
-use crate::stage::{SOON, plan, slapd};
+use crate::stage::{SOON, slapd, strict_plan};
 
 /// Who is dialled dials back, so leases are asked for in both directions.
 #[test]
 fn who_knows_nobody_is_found_by_those_who_know_it() {
-    let mut lab = Lab::prepare(&plan(2));
+    let mut lab = Lab::prepare(&strict_plan(2));
     let own = lab.pod(1).cluster_address();
     lab.pod_mut(1).set_discovery(&format!("{{static: [\"{own}\"]}}"));
     lab.launch(&[0, 1]);

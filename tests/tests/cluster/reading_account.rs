@@ -1,12 +1,10 @@
 //! All members have the same password for reading accounts. If it is wrong, it must not lock the account.
 
-use std::thread;
-use std::time::Duration;
-
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait;
 
-use crate::stage::{plan, slapd};
+use crate::stage::{SOON, slapd, strict_plan};
 
 #[test]
 fn one_member_tries_a_wrong_password() {
@@ -14,9 +12,9 @@ fn one_member_tries_a_wrong_password() {
     let files = Scratch::new("reading-account");
     let password = files.write("directory.password", "wrong");
     let fields = format!("bindDN: '{reader}', passwordFile: {}", password.display());
-    let lab = Lab::start(&plan(5).section("directory", &fields));
-    thread::sleep(Duration::from_secs(2));
-    let refused = |pod: &&_| bindproxy_tests::lab::pod::Pod::log(pod).contains("refuses directory.bindDN");
-    assert_eq!(lab.pods().iter().filter(refused).count(), 5, "each member knows");
+    let lab = Lab::start(&strict_plan(5).section("directory", &fields));
+    wait::until_true("each member to know", SOON, || {
+        lab.pods().iter().all(|pod| pod.log().contains("refuses directory.bindDN"))
+    });
     assert_eq!((slapd().binds(&reader), slapd().locked(&reader)), (1, false));
 }

@@ -5,9 +5,11 @@ use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::lab::Lab;
+use bindproxy_tests::lab::device::begin_login;
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{self, Stopwatch};
+use parking_lot::RwLock;
 
 use crate::stage::{SOON, plan, slapd};
 
@@ -43,9 +45,12 @@ fn attempt(connection: &mut Connection, name: &str) -> Attempt {
 
 #[test]
 fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
-    let mut lab = Lab::start(&plan(3).section("drain", "timeoutSeconds: 5"));
+    let mut lab = Lab::start(&plan(3).section("drain", "timeoutSeconds: 30"));
     let names: Vec<String> = (0..DEVICES).map(|n| slapd().add_user(&format!("rolled-{n}"), "right")).collect();
-    let endpoints: Vec<Endpoint> = lab.pods().iter().map(|pod| pod.endpoint()).collect();
+    // As a load balancer does, a pod that is about to stop is left out: the kernel resets a connection that arrives between
+    // the last accept and the closing of the listener.
+    let endpoints: Vec<RwLock<Option<Endpoint>>> =
+        lab.pods().iter().map(|pod| RwLock::new(Some(pod.endpoint()))).collect();
     let over = AtomicBool::new(false);
     let (answered, noticed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     thread::scope(|scope| {
@@ -59,8 +64,11 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
                     let mut next = device;
                     'connections: while !over.load(Ordering::Relaxed) {
                         next += 1;
-                        // As a load balancer does, somebody who refuses is left out.
-                        let Ok(mut connection) = endpoints[next % endpoints.len()].try_connect() else { continue };
+                        let Some(mut connection) =
+                            endpoints[next % endpoints.len()].read().as_ref().map(Endpoint::connect)
+                        else {
+                            continue;
+                        };
                         // A few attempts on each connection, so that all pods see all devices.
                         for _ in 0..8 {
                             match attempt(&mut connection, name) {
@@ -82,15 +90,21 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
                 })
             })
             .collect();
-        thread::sleep(Duration::from_millis(500));
+        lab.wait_until_equal(DEVICES as f64, SOON);
         let watch = Stopwatch::start();
-        for number in 0..3 {
+        for (number, endpoint) in endpoints.iter().enumerate() {
+            let out_of_service = endpoint.write().take();
+            // The listener accepts in order, so every earlier connection is accepted now.
+            assert_eq!(lab.pod(number).endpoint().connect().bind(&names[0], "stale"), 49);
             let status = lab.pod_mut(number).stop();
             assert_eq!(status.code(), Some(0), "pod-{number} ends its drain in order");
             lab.pod_mut(number).start();
+            *endpoint.write() = out_of_service;
+            wait::until_true("devices at the new pod", SOON, || {
+                lab.pod(number).metric("bindproxy_lockout_attempts_prevented_total", &[]) >= (8 * DEVICES) as f64
+            });
         }
         watch.report("three pods were replaced");
-        thread::sleep(Duration::from_millis(500));
         over.store(true, Ordering::Relaxed);
         let dropped: Vec<String> = devices.into_iter().flat_map(|d| d.join().expect("a device's thread")).collect();
         println!(
@@ -106,4 +120,19 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
     }
     lab.wait_until_whole(SOON);
     lab.wait_until_equal(DEVICES as f64, SOON);
+}
+
+#[test]
+fn clients_in_the_queue_of_a_pod_that_stops_get_an_answer_or_a_notice() {
+    let mut lab = Lab::start(&plan(1));
+    let name = slapd().add_user("queued", "right");
+    lab.pod_mut(0).freeze();
+    let queued: Vec<Connection> = (0..DEVICES).map(|_| begin_login(lab.pod(0), &name, "stale")).collect();
+    lab.pod(0).terminate();
+    lab.pod_mut(0).thaw();
+    for mut connection in queued {
+        let frame = connection.frame();
+        assert!(frame.message_id() == 0 || frame.code() == 49, "{frame:?}");
+    }
+    assert_eq!(lab.pod_mut(0).wait_for_end(SOON).code(), Some(0));
 }

@@ -9,14 +9,14 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::lab::device::login;
 
-use crate::stage::{SOON, plan, slapd};
+use crate::stage::{SOON, plan, slapd, strict_plan};
 
 const NAMES: usize = 10;
 
 /// Devices go on all over the roll: those that were known before it and those that come during it.
 #[test]
 fn the_hashing_key_is_rotated_under_load() {
-    let mut lab = Lab::start(&plan(3));
+    let mut lab = Lab::start(&strict_plan(3));
     let names: Vec<String> = (0..NAMES).map(|n| slapd().add_user(&format!("rehashed-{n}"), "right")).collect();
     for (number, name) in names.iter().enumerate() {
         assert_eq!(login(lab.pod(number % 3), name, "stale").0, 49);
@@ -41,6 +41,7 @@ fn the_hashing_key_is_rotated_under_load() {
         for number in 0..3 {
             lab.pod_mut(number).rotate_hash_key(&new);
             lab.pod(number).reload();
+            lab.pod(number).wait_until_heard();
             // What is new between two reloads is shared by pods with different current keys.
             let late = slapd().add_user(&format!("rehashed-late-{number}"), "right");
             for pod in [2, 0, 1, 2] {

@@ -1,14 +1,20 @@
 //! Answers to searches in a cluster. The `SRCH` lines in slapd's log say what was not answered from memory.
 
+use std::time::Duration;
+
 use bindproxy_tests::group::{Group, rules};
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::ldap::Connection;
-use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{request, wait};
 
-use crate::stage::{SOON, plan, slapd};
+use crate::stage::{HELD, SOON, own_slapd, plan, slapd};
+
+/// A search that has waited this long for an equal one goes to the directory itself.
+const LONGEST_WAIT: Duration = Duration::from_secs(1);
+const LASTING: &str = "ttlSeconds: 3600";
 
 fn clients(lab: &Lab, group: &Group, count: usize) -> Vec<Connection> {
     lab.running().iter().cycle().take(count).map(|pod| group.client(&pod.endpoint())).collect()
@@ -22,7 +28,7 @@ fn wait_for_all(lab: &Lab, metric: &str) {
 fn a_thousand_lookups_cost_one_search_and_outlive_the_pod_that_made_it() {
     for (share, searches) in [(true, 1), (false, 3)] {
         let group = Group::add(slapd(), &format!("thousand-{share}"));
-        let mut lab = Lab::start(&plan(3).section("searchCache", &format!("share: {share}, {}", rules(""))));
+        let mut lab = Lab::start(&plan(3).section("searchCache", &format!("share: {share}, {}", rules(LASTING))));
         let answer = |client: &mut Connection| -> Vec<Vec<u8>> {
             client.call(&group.lookup()).iter().map(|frame| frame.after_message_id().to_vec()).collect()
         };
@@ -48,27 +54,33 @@ fn a_thousand_lookups_cost_one_search_and_outlive_the_pod_that_made_it() {
 
 #[test]
 fn equal_lookups_at_the_same_moment_cost_one_search_for_each_pod() {
-    let slapd = Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() }).unwrap();
+    let slapd = own_slapd();
     let group = Group::add(&slapd, "at-once");
-    let lab = Lab::start(&Plan::new(3, slapd.endpoint().socket_address()).section("searchCache", &rules("")));
+    let lab = Lab::start(&Plan::new(3, slapd.endpoint().socket_address()).section("searchCache", &rules(LASTING)));
     let mut twenty = clients(&lab, &group, 20);
     let fifty: Vec<u8> = (10..60).flat_map(|id| request::message(id, &group.lookup())).collect();
     slapd.process().freeze();
+    let watch = Stopwatch::start();
     twenty.iter_mut().for_each(|client| client.send(&fifty));
     wait_for_all(&lab, "bindproxy_search_cache_lookups_total");
     slapd.process().thaw();
-    for client in &mut twenty {
-        for _ in 0..50 {
-            assert_eq!((client.frame().values("memberUid").len(), client.frame().code()), (1, 0));
-        }
+    let answered = |client: &mut Connection| {
+        assert_eq!((client.frame().values("memberUid").len(), client.frame().code()), (1, 0));
+    };
+    twenty.iter_mut().for_each(answered);
+    let waited = watch.elapsed();
+    for _ in 1..50 {
+        twenty.iter_mut().for_each(answered);
     }
-    assert_eq!(group.lookups(&slapd), 3);
+    let most = if waited < LONGEST_WAIT { 3 } else { 1_000 };
+    let searches = group.lookups(&slapd);
+    assert!((3..=most).contains(&searches), "{searches} searches, answered after {waited:?}");
 }
 
 #[test]
 fn a_write_or_a_flush_through_one_pod_is_seen_at_the_others() {
     let group = Group::add(slapd(), "written");
-    let mut lab = Lab::start(&plan(3).section("searchCache", &rules("")));
+    let mut lab = Lab::start(&plan(3).section("searchCache", &rules(LASTING)));
     let [mut writer, mut reader] = [0, 2].map(|pod| group.client(&lab.pod(pod).endpoint()));
     for members in 2..=10 {
         if members == 7 {
@@ -79,7 +91,12 @@ fn a_write_or_a_flush_through_one_pod_is_seen_at_the_others() {
         group.until_cached(&mut reader, slapd());
         let joining = group.joining(&format!("member-{members}"));
         if members % 2 == 0 {
+            let watch = Stopwatch::start();
             assert_eq!(writer.ask(&joining).code(), 0);
+            // Only a write that took this long may have been confirmed without every member's acknowledgement.
+            if watch.elapsed() >= HELD {
+                lab.pod(0).wait_until_heard();
+            }
         } else {
             assert_eq!(slapd().admin().ask(&joining).code(), 0);
             assert_eq!(group.members(&mut reader), members - 1);

@@ -3,15 +3,13 @@
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use bindproxy::cluster::message::Message;
 use bindproxy_tests::lab::device::login;
-use bindproxy_tests::lab::impostor::Impostor;
 use bindproxy_tests::{request, scrape};
 
-use crate::forged::{FIRST_PORT, lab, wait_until_dialled};
-use crate::stage::{SOON, slapd};
+use crate::forged::lab_with_a_listener;
+use crate::stage::slapd;
 
 const STALE: &str = "stale-Pa55word-that-must-not-be-seen";
 const RIGHT: &str = "right-Pa55word-that-must-not-be-seen";
@@ -55,14 +53,7 @@ fn contains(octets: &[u8], wanted: &[u8]) -> bool {
 
 #[test]
 fn frames_logs_and_metrics_give_nothing_away() {
-    let lab = lab(1);
-    let cluster = &lab.credentials().cluster;
-    let authority = &lab.credentials().authority;
-    let member = authority.member("genuine", cluster);
-    let genuine = Impostor::new(&member, &authority.ca_file, cluster, cluster).with_the_right_keys();
-    let waiting = genuine.wait_at(lab.root(FIRST_PORT));
-    wait_until_dialled(&lab, SOON * 3);
-
+    let (lab, waiting) = lab_with_a_listener();
     let dn = slapd().add_user(UID, RIGHT);
     for pod in lab.pods() {
         assert_eq!(login(pod, &dn, STALE).0, 49);
@@ -76,7 +67,7 @@ fn frames_logs_and_metrics_give_nothing_away() {
     let _explained = lab.pod(0).ask_api(&format!("/api/v1/explain?name={dn}"));
     let _offenders = lab.pod(0).ask_api("/api/v1/offenders?limit=10");
     let _flushed = lab.pod(0).flush(&dn);
-    std::thread::sleep(Duration::from_millis(500));
+    waiting.wait_to_hear("a query", |message| matches!(message, Message::Query { .. }));
 
     let heard = waiting.end();
     let messages: Vec<&Message> = heard.iter().flat_map(|heard| &heard.messages).collect();

@@ -5,21 +5,18 @@ use std::time::Duration;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
 use bindproxy_tests::request;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait;
 
-use crate::stage::{SOON, plan, slapd};
-
-/// How long news may take on a machine that is busy; `make bench` says how long it does take.
-const NEWS: Duration = Duration::from_secs(2);
+use crate::stage::{SOON, slapd, strict_plan};
 
 #[test]
 fn a_failure_that_one_pod_saw_is_answered_by_all() {
-    let lab = Lab::start(&plan(5));
+    let lab = Lab::start(&strict_plan(5));
     let before = lab.pod(0).entries();
     let dn = slapd().add_user("shared-failure", "right");
     let first = lab.pod(0).endpoint().connect().ask(&request::bind(&dn, "stale"));
     assert_eq!(first.code(), 49);
-    lab.wait_until_equal(before + 1.0, NEWS);
+    lab.wait_until_equal(before + 1.0, SOON);
     for pod in lab.pods() {
         let again = pod.endpoint().connect().ask(&request::bind(&dn, "stale"));
         assert_eq!(again.octets, first.octets, "{} answers as the directory did", pod.name());
@@ -52,9 +49,7 @@ fn a_changed_password_is_right_everywhere(lab: &Lab) {
             request::modify(&dn, &[(request::Change::Replace, "userPassword", &[b"new"])])
         };
         assert_eq!(owner.ask(&change).code(), 0);
-        let watch = Stopwatch::start();
-        wait::until_true("the new password at the other pod", NEWS, || login(far, &dn, "new").0 == 0);
-        watch.report("a password changed through one pod is right at another");
+        near.wait_until_heard();
         for pod in lab.pods() {
             assert_eq!(login(pod, &dn, "new").0, 0, "{}", pod.name());
         }
@@ -66,7 +61,7 @@ fn a_flush_is_seen_everywhere(lab: &Lab) {
     let other = slapd().add_user("shared-flush-other", "right");
     assert_eq!(login(lab.pod(1), &dn, "stale").0, 49);
     assert_eq!(login(lab.pod(1), &other, "stale").0, 49);
-    wait::until_true("the failure at another pod", NEWS, || {
+    wait::until_true("the failure at another pod", SOON, || {
         lab.pods().iter().all(|pod| pod.entries() == lab.pod(1).entries())
     });
     let flushed = lab.pod(0).flush(&dn);
@@ -95,7 +90,7 @@ fn a_flush_is_seen_everywhere(lab: &Lab) {
 fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     let dn = slapd().add_user("shared-flush-frozen", "right");
     assert_eq!(login(lab.pod(4), &dn, "stale").0, 49);
-    lab.wait_until_equal(1.0, NEWS);
+    lab.wait_until_equal(1.0, SOON);
     lab.pod_mut(4).freeze();
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-3"]);
@@ -113,8 +108,8 @@ fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     // One that says goodbye is nobody whom a flush must reach.
     let status = lab.pod_mut(2).stop();
     assert_eq!(status.code(), Some(0));
-    wait::until_true("a flush without the pod that left", SOON, || {
-        let flushed = lab.pod(0).flush(&dn);
-        flushed.acknowledged == ["pod-0", "pod-1", "pod-4"] && flushed.unreachable == ["pod-3"]
-    });
+    wait::until_true("the goodbye", SOON, || lab.pod(0).peers("left") == 1.0);
+    let flushed = lab.pod(0).flush(&dn);
+    assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-4"]);
+    assert_eq!(flushed.unreachable, ["pod-3"]);
 }

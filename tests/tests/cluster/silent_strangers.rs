@@ -14,7 +14,7 @@ use bindproxy_tests::socket;
 use bindproxy_tests::wait;
 use socket2::{Domain, Socket, Type};
 
-use crate::stage::{SOON, plan, slapd};
+use crate::stage::{SOON, slapd, strict_plan};
 
 const STRANGERS: usize = 300;
 /// Few enough strangers come from each that the bound for one address alone does not keep them out.
@@ -69,7 +69,7 @@ impl Drop for Siege {
 #[test]
 fn keep_no_member_out() {
     let limits = "handshakeTimeoutSeconds: 60";
-    let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Dns).section("limits", limits));
+    let mut lab = Lab::prepare(&strict_plan(2).discovery(Discovery::Dns).section("limits", limits));
     lab.announce(&[0]);
     lab.launch(&[0]);
     let strangers = lab.network().strangers(ADDRESSES);
@@ -80,6 +80,7 @@ fn keep_no_member_out() {
     });
     lab.announce(&[0, 1]);
     lab.launch(&[1]);
+    lab.wait_until_whole(SOON);
     for dn in &dns {
         for pod in lab.pods().iter().rev() {
             assert_eq!(login(pod, dn, "stale").0, 49);

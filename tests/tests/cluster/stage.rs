@@ -1,23 +1,53 @@
 //! The directory that all clusters of this suite stand in front of.
 
+use std::net::SocketAddr;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use bindproxy_directory::{Directory, Entry, Options, RunningDirectory};
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::PATIENCE;
 
-/// No test of this suite waits for a healthy cluster longer than this.
-pub(crate) const SOON: Duration = Duration::from_secs(10);
+/// Only catches a hang. A cluster takes up to ten seconds by itself to join, to notice a silence or to dial again.
+pub(crate) const SOON: Duration = PATIENCE.saturating_add(Duration::from_secs(10));
+/// The longest that the answer to a write is held for a member that does not acknowledge it.
+pub(crate) const HELD: Duration = Duration::from_millis(50);
+/// Fields of `upstreamPolicy` with which no request ends by a timeout while a test holds its answer.
+pub(crate) const PATIENT: &str = "requestTimeoutSeconds: 60";
 
 /// The one slapd; each test uses users of its own.
 pub(crate) fn slapd() -> &'static Slapd {
     static SLAPD: OnceLock<Slapd> = OnceLock::new();
-    SLAPD.get_or_init(|| {
-        Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() }).expect("slapd is installed")
-    })
+    SLAPD.get_or_init(own_slapd)
 }
 
-/// A cluster of so many pods in front of it.
+/// Starts a slapd for one test, which may freeze it.
+pub(crate) fn own_slapd() -> Slapd {
+    Slapd::start(&Settings { listens_everywhere: true, ..Settings::default() }).expect("slapd is installed")
+}
+
+/// A cluster of so many pods in front of [`slapd`].
 pub(crate) fn plan(pods: usize) -> Plan {
     Plan::new(pods, slapd().endpoint().socket_address())
+}
+
+/// As [`plan`], for tests that count the attempts of pods which have not heard of each other's yet.
+///
+/// `Lease` and `Strict` ask the owner in the same way. But `Lease` goes on without it after 100 ms, and on a busy machine
+/// an owner is that late now and then.
+pub(crate) fn strict_plan(pods: usize) -> Plan {
+    plan(pods).coordination("Strict")
+}
+
+/// A scripted directory that pods can reach, with so many users (see [`dn`]).
+pub(crate) fn scripted_directory(users: usize) -> RunningDirectory {
+    let entries = (0..users).map(|number| Entry::person(&format!("u{number}"), "A user", "right")).collect();
+    let options = Options { listen: SocketAddr::from(([0, 0, 0, 0], 0)), entries, ..Options::default() };
+    Directory::start_on_thread(options).expect("start the scripted directory")
+}
+
+/// Returns the name of a user of [`scripted_directory`].
+pub(crate) fn dn(number: usize) -> String {
+    format!("uid=u{number},ou=people,dc=example,dc=org")
 }

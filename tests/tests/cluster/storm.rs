@@ -3,32 +3,34 @@
 use std::thread;
 use std::time::Duration;
 
+use bindproxy::gate::ask_owner::LEASE_DEADLINE;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::{login, storm};
+use bindproxy_tests::lab::plan::Plan;
+use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::request::Change;
+use bindproxy_tests::wait;
 
-use crate::stage::{plan, slapd};
+use crate::stage::{PATIENT, SOON, own_slapd, plan, slapd, strict_plan};
 
 /// With leases the directory is asked once, wherever the device is let in.
 #[test]
 fn reaches_the_directory_once() {
-    let lab = Lab::start(&plan(5));
-    let asked = || -> f64 {
-        let results = lab.pods().iter().flat_map(|pod| ["granted", "verdict"].map(|result| (pod, result)));
-        results.map(|(pod, result)| pod.metric("bindproxy_cluster_leases_total", &[("result", result)])).sum()
-    };
-    // A pod that is scheduled late has the entry before its first bind, and such a storm does not test the lease.
-    let contended = (1..=5).find_map(|storms| {
-        let (dn, before) = (slapd().add_user(&format!("storm-lease-{storms}"), "right"), asked());
-        let answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49);
-        println!("480 binds over three pods: the slowest took {:?}", answers.slowest);
-        assert_eq!((slapd().failures(&dn), slapd().binds(&dn)), (1, 1), "leases: {}", lab.leases());
-        (asked() - before >= 2.0).then_some((dn, f64::from(storms)))
+    let slapd = own_slapd();
+    let plan = Plan::new(5, slapd.endpoint().socket_address());
+    let lab = Lab::start(&plan.coordination("Strict").section("upstreamPolicy", PATIENT));
+    let dn = slapd.add_user("storm-lease", "right");
+    // Otherwise a pod that is scheduled late has the entry before its first bind, and asks for no lease.
+    slapd.process().freeze();
+    thread::scope(|scope| {
+        scope.spawn(|| storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49));
+        wait::until_true("two pods to ask the owner", SOON, || lab.lease_messages() >= 4.0);
+        slapd.process().thaw();
     });
-    let (dn, storms) = contended.unwrap_or_else(|| panic!("two pods never asked the owner; leases: {}", lab.leases()));
+    assert_eq!((slapd.failures(&dn), slapd.binds(&dn)), (1, 1), "leases: {}", lab.leases());
     let _answers = storm(&lab.some(&[3, 4]), &dn, "stale").expect(49);
-    assert_eq!(slapd().failures(&dn), 1, "and after 320 over the other two");
-    assert_eq!(slapd().binds(&dn), 1);
+    assert_eq!(slapd.failures(&dn), 1, "and after 320 over the other two");
+    assert_eq!(slapd.binds(&dn), 1);
 
     // A success clears slapd's counter, so from here on its log tells.
     thread::scope(|scope| {
@@ -36,16 +38,32 @@ fn reaches_the_directory_once() {
         let _answers = storm(&lab.some(&[0, 1, 2, 3, 4]), &dn, "stale").expect(49);
         assert_eq!(owner.join().expect("the owner's thread"), [0; 5], "the owner logs in meanwhile, everywhere");
     });
-    assert_eq!(slapd().binds(&dn), 6, "one failure and five logins");
-    let leases: f64 = lab.pods().iter().map(|pod| pod.metric("bindproxy_lockout_attempts_prevented_total", &[])).sum();
-    assert_eq!(leases, storms * 479.0 + 320.0 + 800.0, "attempts prevented, over all pods");
+    assert_eq!(slapd.binds(&dn), 6, "one failure and five logins");
+    let prevented = lab.sum("bindproxy_lockout_attempts_prevented_total", &[]);
+    assert_eq!(prevented, 479.0 + 320.0 + 800.0, "attempts prevented, over all pods");
+}
+
+/// Under `Lease`, a pod may add an attempt only if its bind lasted until the deadline for the owner.
+#[test]
+fn reaches_the_directory_once_while_the_owner_answers_in_time() {
+    let lab = Lab::start(&plan(3));
+    for number in 0..6 {
+        let dn = slapd().add_user(&format!("storm-in-time-{number}"), "right");
+        let answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49);
+        // A pod counts whole milliseconds.
+        let late = answers.slowest.iter().filter(|took| **took + Duration::from_millis(1) >= LEASE_DEADLINE).count();
+        let asked = slapd().binds(&dn);
+        assert!((1..=1 + late).contains(&asked), "{asked} attempts, {:?}; leases: {}", answers.slowest, lab.leases());
+        // A pod skips an owner that was late until it hears from it.
+        lab.pods().iter().for_each(Pod::wait_until_heard);
+    }
 }
 
 /// Its owner changed the password at the directory, and every pod remembers the old one as right: with leases the old one
 /// reaches the directory once, not once through each pod.
 #[test]
 fn of_what_was_right_until_now_reaches_the_directory_once() {
-    let lab = Lab::start(&plan(3));
+    let lab = Lab::start(&strict_plan(3));
     let dns: Vec<String> = (0..6).map(|number| slapd().add_user(&format!("storm-changed-{number}"), "old")).collect();
     for dn in &dns {
         for pod in lab.pods() {
@@ -65,7 +83,7 @@ fn of_what_was_right_until_now_reaches_the_directory_once() {
 /// Many names at once, so that every pod is the owner of some: each is asked about once.
 #[test]
 fn reaches_the_directory_once_for_each_of_many_names() {
-    let lab = Lab::start(&plan(3));
+    let lab = Lab::start(&strict_plan(3));
     let dns: Vec<String> = (0..12).map(|number| slapd().add_user(&format!("storm-many-{number}"), "right")).collect();
     thread::scope(|scope| {
         for dn in &dns {

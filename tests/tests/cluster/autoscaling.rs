@@ -10,7 +10,7 @@ use bindproxy_tests::wait::{self, Stopwatch};
 use crate::stage::{SOON, plan, slapd};
 
 /// A vanished member is dropped after 60 s.
-const DROPPED: Duration = Duration::from_secs(70);
+const DROPPED: Duration = SOON.saturating_add(Duration::from_secs(60));
 
 #[test]
 fn from_one_to_five_to_two() {
@@ -19,7 +19,7 @@ fn from_one_to_five_to_two() {
     let watch = Stopwatch::start();
     lab.launch(&[0]);
     watch.report("a pod alone is ready");
-    assert!(watch.elapsed() < Duration::from_secs(5), "nobody is waited for when DNS lists nobody else");
+    assert!(lab.pod(0).joined_completely(), "nobody is waited for when DNS lists nobody else");
     assert_eq!(lab.pod(0).peers("alive"), 0.0);
     let dn = slapd().add_user("scaled", "right");
     assert_eq!(login(lab.pod(0), &dn, "stale").0, 49);
