@@ -107,6 +107,14 @@ impl DirectoryServer389 {
         let status = creation.wait(Duration::from_secs(180));
         assert!(status.success(), "dscreate: {}\n{}", Process::describe(status), creation.log());
         let server = Self { scratch, _group: creation, address, secure_address };
+        // The default scheme makes every bind slow on purpose.
+        for (attribute, value) in [
+            ("passwordStorageScheme", "SSHA512"),
+            ("nsslapd-rootpwstoragescheme", "SSHA512"),
+            ("nsslapd-rootpw", MANAGER_PASSWORD),
+        ] {
+            server.modify("cn=config", &[(Change::Replace, attribute, &[value.as_bytes()])]);
+        }
         let add = request::add(
             PEOPLE,
             &[("objectClass", &[b"organizationalUnit"]), ("ou", &[b"people"]), ("aci", &[SELF_WRITE.as_bytes()])],

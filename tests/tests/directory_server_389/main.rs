@@ -23,6 +23,7 @@ const WAYS: Ways = Ways {
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (19, ""),
     counts_former_password: true,
+    reads_slowly: true,
     let_read: accounts::let_read,
     password_changes: |dn, old, new| {
         vec![request::password_modify(None, Some(old), new), request::replace_password(dn, new)]

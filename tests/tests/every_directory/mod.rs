@@ -29,6 +29,8 @@ pub(crate) struct Ways {
     pub(crate) locked: (u32, &'static str),
     /// Whether the password before the present one counts as a failure.
     pub(crate) counts_former_password: bool,
+    /// Whether a read of an account can take more than half a second while other tests keep the directory busy.
+    pub(crate) reads_slowly: bool,
     /// Lets an account read the state of the others.
     pub(crate) let_read: fn(&str),
     /// The requests by which a user can change the own password: DN, old and new.

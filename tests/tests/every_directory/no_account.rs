@@ -1,7 +1,6 @@
 //! A client chooses the entry that the proxy reads, and may choose one that is no account.
 
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::settled::start;
 
@@ -17,6 +16,6 @@ fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
         assert_ne!(login(&front, entries[guess % entries.len()], &format!("anything-{guess}")), 0);
         assert_eq!(login(&front, &dn, &format!("guess-{guess}")), 49);
     }
-    wait::until_true("two failures", PATIENCE, || directory.failures(&dn) >= 2);
-    assert_eq!((directory.failures(&dn), directory.locked(&dn)), (2, false));
+    directory.assert_failures(&dn, 2);
+    assert!(!directory.locked(&dn));
 }

@@ -63,7 +63,8 @@ pub(crate) fn account(user: &str) -> &'static str {
 /// The directory, and a proxy with these further `sections` that reads its accounts.
 pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
     let Settled { directory, reader, users: _ } = Settled::shared()?;
-    Some((*directory, Reading::with(*directory, reader, READER_PASSWORD, sections)))
+    let sections = [sections, &[("upstreamPolicy", "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60")]].concat();
+    Some((*directory, Reading::with(*directory, reader, READER_PASSWORD, &sections)))
 }
 
 pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {

@@ -6,10 +6,19 @@ use std::time::Duration;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::Stopwatch;
 
-use super::settled::{SETTLED, account, reset, start};
+use super::accounts::Reading;
+use super::settled::{self, SETTLED, account, reset};
 use crate::WAYS;
+
+/// A bind goes on without the state of its account after half a second, unless the soft lockout needs that state. So a
+/// slow directory gets a soft lockout, with a limit that no test reaches.
+fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
+    let waiting = [("softLockout", ""), ("lockoutPolicy", "maxFailures: 100, windowSeconds: 0, lockoutSeconds: 0")];
+    settled::start(&[sections, if WAYS.reads_slowly { &waiting } else { &[] }].concat())
+}
 
 /// With the default TTLs, the proxy would refuse the new password for 15 minutes.
 #[test]

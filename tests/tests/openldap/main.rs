@@ -48,6 +48,7 @@ const WAYS: Ways = Ways {
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (49, ""),
     counts_former_password: true,
+    reads_slowly: false,
     // Everybody may read everything.
     let_read: |_| {},
     password_changes: |dn, old, new| {

@@ -1,7 +1,7 @@
 //! A gateway for a second factor stands between the proxy and slapd. No such product can run here, so it is imitated
 //! with the defaults of Duo: the first bind of a connection is free, the second asks the phone, a third ends it.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
@@ -11,6 +11,7 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::socket;
 use parking_lot::Mutex;
 
 struct Gateway {
@@ -47,7 +48,7 @@ fn serve(mut client: TcpStream, server: SocketAddr, asked: &Mutex<Vec<String>>) 
     let (mut answers, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
     thread::spawn(move || std::io::copy(&mut answers, &mut back));
     let (mut unread, mut chunk, mut binds) = (Vec::new(), [0; 4096], 0);
-    'connection: while let Ok(length @ 1..) = client.read(&mut chunk) {
+    'connection: while let Ok(length @ 1..) = socket::read(&mut client, &mut chunk) {
         unread.extend_from_slice(&chunk[..length]);
         while let Some(peek) = frame::peek(&unread, 1 << 20).unwrap().filter(|peek| peek.total <= unread.len()) {
             let request: Vec<u8> = unread.drain(..peek.total).collect();

@@ -24,6 +24,7 @@ const WAYS: Ways = Ways {
     nobody: "CN=nobody,CN=Users,DC=example,DC=test",
     locked: (49, "data 775"),
     counts_former_password: false,
+    reads_slowly: true,
     // Every account may read the others.
     let_read: |_| {},
     password_changes: |dn, old, new| {
