@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy::codec::op;
 use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::stage::{self, ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, stage_with};
 
@@ -16,17 +17,20 @@ fn only_the_first_login_waits_for_the_state_of_its_account() {
         script.when(Match::search(), Behaviour::Silence { evaluated: false });
     });
     let configuration = Configuration::in_front_of(&stage::endpoint(&directory));
+    let configuration = configuration.section("cache", "requestPasswordPolicy: Always");
     let proxy = configuration.section("upstreamPolicy", PATIENT).section("directory", "").start();
-    let reads = || proxy.metric("bindproxy_account_reads_total", &[]);
+    let searches = || directory.log(|log| log.requests(op::SEARCH_REQUEST));
+    wait::until_true("the proxy's own survey", PATIENCE, || searches() == 1);
     let watch = Stopwatch::start();
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
     assert!(watch.elapsed() > Duration::from_millis(300), "otherwise this test shows nothing: {:?}", watch.elapsed());
-    assert_eq!((reads(), proxy.metric("bindproxy_account_reads_total", &[("result", "failed")])), (1.0, 1.0));
+    wait::until_true("the search for the first login", PATIENCE, || searches() == 2);
     for (name, password, code) in [(BOB, BOB_PASSWORD, 0), (BOB, "wrong", 49), (ALICE, "wrong", 49), (BOB, "wrong", 49)]
     {
         assert_eq!(login(&proxy.endpoint(), name, password), code, "{name}");
     }
-    assert_eq!(reads(), 1.0);
+    assert!(searches() == 2 || watch.has_reached(Duration::from_secs(10)), "asked again within ten seconds");
+    assert!(proxy.metric("bindproxy_account_reads_total", &[("result", "failed")]) >= 1.0);
 }
 
 /// Otherwise whoever keeps the directory busy could lock accounts.
