@@ -104,17 +104,21 @@ fn names_move_only_while_their_server_is_down() {
     assert_eq!(homes(&directories, &proxy, &names), before);
 }
 
-#[test]
-fn names_are_shared_out_by_weight() {
-    const NAMES: usize = 2_000;
-    let Some(directories) = directories() else { return };
-    let proxy = proxy(directories, 3);
-    let mut connection = proxy.endpoint().connect();
-    for number in 0..NAMES {
-        assert_eq!(connection.bind(&format!("uid=weighed-{number},dc=example,dc=org"), "any"), 49);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn names_are_shared_out_by_weight() {
+        const NAMES: usize = 2_000;
+        let Some(directories) = directories() else { return };
+        let proxy = proxy(directories, 3);
+        let mut connection = proxy.endpoint().connect();
+        for number in 0..NAMES {
+            assert_eq!(connection.bind(&format!("uid=weighed-{number},dc=example,dc=org"), "any"), 49);
+        }
+        let [one, other] = directories.0.each_ref().map(|server| server.logged("BIND dn=\"uid=weighed-"));
+        assert_eq!(one + other, NAMES);
+        let percent = one as f64 * 100.0 / NAMES as f64;
+        assert!((72.0..=78.0).contains(&percent), "{percent} % for weight 3 of 4");
     }
-    let [one, other] = directories.0.each_ref().map(|server| server.logged("BIND dn=\"uid=weighed-"));
-    assert_eq!(one + other, NAMES);
-    let percent = one as f64 * 100.0 / NAMES as f64;
-    assert!((72.0..=78.0).contains(&percent), "{percent} % for weight 3 of 4");
 }

@@ -56,11 +56,3 @@ const WAYS: Ways = Ways {
     },
     password_resets: |dn, new| vec![request::replace_password(dn, new), request::password_modify(Some(dn), None, new)],
 };
-
-/// Odd but legal LDAP is answered through the proxy as without it.
-#[test]
-fn differential() {
-    if let Some(directory) = Slapd::start(&Settings::default()) {
-        bindproxy_tests::differential::compare(&directory);
-    }
-}

@@ -99,54 +99,58 @@ fn each_mistake_is_told_with_its_remedy() {
     }
 }
 
-/// Self-signed, of version 1, expired, for another name; over each version of TLS.
-#[test]
-fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
-    let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
-    let dn = slapd.add_user("pinned", "right");
-    let secure = slapd.ldaps().socket_address();
-    let folder = slapd.authority().ca_file.parent().expect("a folder").to_owned();
-    let copy = expired(&slapd);
-    let pinned = |name: &str| format!("host: 127.0.0.1, port: {}, tls: {{mode: LDAPS, {name}}}", secure.port());
-    let conf = folder.with_file_name("slapd.conf");
-    let original = std::fs::read_to_string(&conf).expect("slapd's configuration");
-    for priorities in ["NORMAL:-VERS-TLS1.3", "NORMAL"] {
-        std::fs::write(
-            &conf,
-            original.replace("TLSVerifyClient", &format!("TLSCipherSuite {priorities}\nTLSVerifyClient")),
-        )
-        .expect("write slapd's configuration");
-        for script in [SELF_SIGNED, VERSION_1, &copy] {
-            with_certificate(&mut slapd, &format!("{script}\ncp server.crt pinned.pem"));
-            let file = folder.join("pinned.pem");
-            works(&pinned(&format!("pinnedCertificateFile: {}", file.display())));
-        }
-    }
-
-    // The server's certificate is renewed, and then the file.
-    let renewed = |file: &Path| format!("pinnedCertificateFile: {}", file.display());
-    let file = folder.join("pinned.pem");
-    with_certificate(&mut slapd, SELF_SIGNED);
-    fails(&pinned(&renewed(&file)), &["which is not the pinned one", "as tls.pinnedCertificateFile"]);
-    let quick = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
-    let upstream = Endpoint::tcp(secure);
-    let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", quick).start();
-    let text = std::fs::read_to_string(proxy.file()).expect("the configuration");
-    let old = format!("host: \"127.0.0.1\", port: {}", secure.port());
-    assert!(text.contains(&old), "{text}");
-    proxy.write_text(&text.replace(&old, &pinned(&renewed(&file))));
-    proxy.reload();
-    wait::until_true("the pinned certificate to count", PATIENCE, || {
-        proxy.get("/statusz").is_some_and(|(_, status)| status.contains("not the pinned one"))
-    });
-    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
-    std::fs::copy(folder.join("server.crt"), &file).expect("renew the pinned certificate");
-    wait::until_true("the renewed file to be read", PATIENCE, || login(&proxy.endpoint(), &dn, "right") == 0);
-}
-
 #[test]
 fn what_contradicts_itself_is_a_bad_configuration() {
     let (status, output) = check("host: a, tls: {mode: LDAPS, caFile: ca.pem, pinnedCertificateFile: dc1.pem}", 60);
     assert_eq!(status, Some(2), "{output}");
     assert!(output.contains("upstreams[0].tls.pinnedCertificateFile: "), "{output}");
+}
+
+mod slow {
+    use super::*;
+
+    /// Self-signed, of version 1, expired, for another name; over each version of TLS.
+    #[test]
+    fn a_pinned_certificate_is_accepted_whatever_it_is_and_no_other() {
+        let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
+        let dn = slapd.add_user("pinned", "right");
+        let secure = slapd.ldaps().socket_address();
+        let folder = slapd.authority().ca_file.parent().expect("a folder").to_owned();
+        let copy = expired(&slapd);
+        let pinned = |name: &str| format!("host: 127.0.0.1, port: {}, tls: {{mode: LDAPS, {name}}}", secure.port());
+        let conf = folder.with_file_name("slapd.conf");
+        let original = std::fs::read_to_string(&conf).expect("slapd's configuration");
+        for priorities in ["NORMAL:-VERS-TLS1.3", "NORMAL"] {
+            std::fs::write(
+                &conf,
+                original.replace("TLSVerifyClient", &format!("TLSCipherSuite {priorities}\nTLSVerifyClient")),
+            )
+            .expect("write slapd's configuration");
+            for script in [SELF_SIGNED, VERSION_1, &copy] {
+                with_certificate(&mut slapd, &format!("{script}\ncp server.crt pinned.pem"));
+                let file = folder.join("pinned.pem");
+                works(&pinned(&format!("pinnedCertificateFile: {}", file.display())));
+            }
+        }
+
+        // The server's certificate is renewed, and then the file.
+        let renewed = |file: &Path| format!("pinnedCertificateFile: {}", file.display());
+        let file = folder.join("pinned.pem");
+        with_certificate(&mut slapd, SELF_SIGNED);
+        fails(&pinned(&renewed(&file)), &["which is not the pinned one", "as tls.pinnedCertificateFile"]);
+        let quick = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
+        let upstream = Endpoint::tcp(secure);
+        let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", quick).start();
+        let text = std::fs::read_to_string(proxy.file()).expect("the configuration");
+        let old = format!("host: \"127.0.0.1\", port: {}", secure.port());
+        assert!(text.contains(&old), "{text}");
+        proxy.write_text(&text.replace(&old, &pinned(&renewed(&file))));
+        proxy.reload();
+        wait::until_true("the pinned certificate to count", PATIENCE, || {
+            proxy.get("/statusz").is_some_and(|(_, status)| status.contains("not the pinned one"))
+        });
+        assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
+        std::fs::copy(folder.join("server.crt"), &file).expect("renew the pinned certificate");
+        wait::until_true("the renewed file to be read", PATIENCE, || login(&proxy.endpoint(), &dn, "right") == 0);
+    }
 }

@@ -1,3 +1,4 @@
 //! Tests that need root, wait long or need much CPU. `make test` skips every module of this name.
 
+mod differential;
 mod discovery;
