@@ -3,22 +3,26 @@
 use std::time::Duration;
 
 use bindproxy::codec::op;
-use bindproxy_directory::{Behaviour, Match};
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{self, ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, stage_with};
+use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of};
 
-#[test]
-fn only_the_first_login_waits_for_the_state_of_its_account() {
-    let directory = stage::directory();
+/// Silent before the proxy starts, because the proxy asks about the directory at once and remembers what it finds.
+fn silent_directory() -> RunningDirectory {
+    let directory = directory();
     directory.script(|script| {
         script.when(Match::search(), Behaviour::Silence { evaluated: false });
     });
-    let configuration = Configuration::in_front_of(&stage::endpoint(&directory));
-    let configuration = configuration.section("cache", "requestPasswordPolicy: Always");
-    let proxy = configuration.section("upstreamPolicy", PATIENT).section("directory", "").start();
+    directory
+}
+
+#[test]
+fn only_the_first_login_waits_for_the_state_of_its_account() {
+    let directory = silent_directory();
+    let configuration = in_front_of(&directory, PATIENT).section("directory", "");
+    let proxy = configuration.section("cache", "requestPasswordPolicy: Always").start();
     let searches = || directory.log(|log| log.requests(op::SEARCH_REQUEST));
     wait::until_true("the proxy's own survey", PATIENCE, || searches() == 1);
     let watch = Stopwatch::start();
@@ -37,13 +41,9 @@ fn only_the_first_login_waits_for_the_state_of_its_account() {
 #[test]
 fn with_soft_lockout_no_unknown_password_is_tried_without_the_state() {
     let policy = "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0";
-    let (directory, proxy) = stage_with(|configuration| {
-        let configuration = configuration.section("upstreamPolicy", HASTY).section("directory", "");
-        configuration.section("softLockout", "").section("lockoutPolicy", policy)
-    });
-    directory.script(|script| {
-        script.when(Match::search(), Behaviour::Silence { evaluated: false });
-    });
+    let directory = silent_directory();
+    let configuration = in_front_of(&directory, HASTY).section("directory", "");
+    let proxy = configuration.section("softLockout", "").section("lockoutPolicy", policy).start();
     for password in ["guess 1", "guess 2"] {
         assert_eq!(login(&proxy.endpoint(), ALICE, password), 51);
     }
