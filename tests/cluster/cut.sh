@@ -4,12 +4,16 @@
 #   cut.sh ADDRESS ADDRESS               drops the packets between two pods, both ways
 #   cut.sh --to ADDRESS ADDRESS[:PORT]   those from the first to the second alone, or to one TCP port of it
 #   cut.sh --heal                        ends all cuts
+#
+#   CUTS=NAME                            keeps these cuts apart from those with other names, also for --heal
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/paths.sh"
 for part in process network; do
   # shellcheck disable=SC1090
   . "$scripts/$part.sh"
 done
+
+table=bindproxy_cut${CUTS:+_$CUTS}
 
 # Every node gets the rules: what pods of one node say to each other passes the same hook, for the sake of Services.
 in_all_nodes() {
@@ -22,7 +26,7 @@ in_all_nodes() {
 
 if [ "${1:-}" = --heal ]; then
   # Added first, because what is not there cannot be deleted.
-  printf 'table ip bindproxy_cut {}\ndelete table ip bindproxy_cut\n' | in_all_nodes
+  printf 'table ip %s {}\ndelete table ip %s\n' "$table" "$table" | in_all_nodes
   exit 0
 fi
 
@@ -37,7 +41,7 @@ to="ip daddr ${2%:*}"
 back="ip saddr $2 ip daddr $1 drop"
 [ -z "$one_way" ] || back=
 in_all_nodes <<NFT
-table ip bindproxy_cut {
+table ip $table {
   chain forward {
     type filter hook forward priority -10; policy accept;
     ip saddr $1 $to drop

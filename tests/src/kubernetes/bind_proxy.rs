@@ -16,8 +16,8 @@ use super::clients::{LDAP_PORT, Outcome, login};
 use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// The longest that a start, a roll of a few pods or a changed condition may take. Targets are measured, and are
-/// much shorter; this bound only ends what would never come.
+/// The longest that a start, a roll of a few pods or a changed condition may take. It only ends a wait for
+/// what never comes; times are recorded as figures.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A BindProxy on the cluster.
@@ -186,7 +186,7 @@ impl<'n> Proxies<'n> {
         let known = |pod: &Pod| pod.metric("bindproxy_cache_entries", &[]);
         let wanted: Vec<f64> = pods.iter().map(|pod| known(pod) + 1.0).collect();
         assert_eq!(login(pods[0].address(LDAP_PORT), name, stale), Outcome::Code(49), "{}", pods[0]);
-        self.until("all pods to know a stale password", Duration::from_secs(10), || {
+        self.until("all pods to know a stale password", PATIENCE, || {
             pods.iter().zip(&wanted).all(|(pod, wanted)| known(pod) >= *wanted).then_some(())
         });
     }

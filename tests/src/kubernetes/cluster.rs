@@ -26,7 +26,7 @@ pub const SYSTEM: &str = "bindproxy-system";
 pub const RELEASE: &str = "bindproxy-operator";
 pub const OPERATOR_PODS: &str = "app.kubernetes.io/name=bindproxy-operator";
 /// The operator asks the pods of every BindProxy so often. Its default is a minute, which tests would only sit out.
-pub const RESYNC_SECONDS: u32 = 10;
+pub const RESYNC_SECONDS: u32 = 5;
 /// The port for health and metrics, of proxies and of the operator.
 pub const ADMIN_PORT: u16 = 9390;
 
@@ -150,11 +150,6 @@ impl Cluster {
             println!("{test} is left out: it needs the nodes or the components of a cluster that was started here");
         }
         self.own.as_deref()
-    }
-
-    /// How often a kubelet looks after its pods' files: as tests/cluster/kubelet.yaml has it, else the default.
-    pub fn kubelet_sync(&self) -> Duration {
-        Duration::from_secs(if self.own.is_some() { 10 } else { 60 })
     }
 
     /// The folder of a cluster that was started on this machine.

@@ -11,25 +11,32 @@ use parking_lot::Mutex;
 use crate::process;
 
 use super::cluster::{cluster, repository};
+use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// All cuts of a test. Dropping it heals every cut on the cluster, so that only a test which is alone makes cuts.
-#[derive(Debug, Default)]
-pub struct Cuts(());
+/// All cuts of a test. Dropping it heals them, and leaves those of other tests.
+#[derive(Debug)]
+pub struct Cuts(String);
 
 impl Cuts {
-    pub fn none() -> Self {
-        Self(())
+    pub fn of(namespace: &Namespace) -> Self {
+        Self(namespace.name().replace('-', "_"))
+    }
+
+    fn script(&self) -> Command {
+        let mut command = Command::new(repository().join("tests/cluster/cut.sh"));
+        command.env("CUTS", &self.0);
+        command
     }
 
     /// Drops every packet between two pods, both ways.
     pub fn cut(&self, one: &Pod, other: &Pod) {
-        process::run(script().args([one, other].map(|pod| pod.address(0).ip().to_string())));
+        process::run(self.script().args([one, other].map(|pod| pod.address(0).ip().to_string())));
     }
 
     /// Drops every packet from a pod to a port somewhere else, such as that of a directory on this machine.
     pub fn cut_from(&self, pod: &Pod, place: SocketAddr) {
-        process::run(script().arg("--to").arg(pod.address(0).ip().to_string()).arg(place.to_string()));
+        process::run(self.script().arg("--to").arg(pod.address(0).ip().to_string()).arg(place.to_string()));
     }
 
     /// Cuts every pod of `left` from every pod of `right`.
@@ -48,7 +55,7 @@ impl Cuts {
 
 impl Drop for Cuts {
     fn drop(&mut self) {
-        process::run(script().arg("--heal"));
+        process::run(self.script().arg("--heal"));
     }
 }
 
@@ -73,10 +80,6 @@ impl Drop for Route {
 fn route(what: &str, address: Ipv4Addr, way: &[&str]) {
     assert!(cluster().own().is_some(), "a cluster of ours: ask Cluster::own_or_skip first");
     process::run(Command::new("ip").args(["-4", "route", what, &format!("{address}/32")]).args(way));
-}
-
-fn script() -> Command {
-    Command::new(repository().join("tests/cluster/cut.sh"))
 }
 
 /// A name that pods can resolve; gone (`NXDOMAIN`) when this is dropped. A pod's lookup sees a change after at most 6 s.

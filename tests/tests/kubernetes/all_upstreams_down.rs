@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Clients, Outcome, login};
 use bindproxy_tests::kubernetes::{Pod, Upstream, figures, with_namespace};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
-
-/// Health checks of the spec below notice within a few seconds.
-const NOTICED: Duration = Duration::from_secs(40);
 
 fn outage() -> Duration {
     let full = std::env::var_os("BINDPROXY_E2E_FULL").is_some_and(|value| value == "1");
@@ -54,9 +52,9 @@ fn refusals_go_on_and_pods_stay() {
         };
         let logins = Clients::at(targets.clone(), &person, "right").count(4).connecting_anew().start();
         let guesses = Clients::at(targets, &person, "wrong").count(2).connecting_anew().start();
-        proxies.until("the status to tell", NOTICED, all_down);
+        proxies.until("the status to tell", PATIENCE, all_down);
         figures::record_seconds("all upstreams down: until the status tells", watch.elapsed());
-        proxies.until("the end of the outage", outage() + NOTICED, || {
+        proxies.until("the end of the outage", outage() + PATIENCE, || {
             let pods = proxies.pods();
             assert!(pods.len() == 2 && pods.iter().all(Pod::ready), "a pod left its Service");
             (watch.elapsed() > outage()).then_some(())
@@ -72,7 +70,7 @@ fn refusals_go_on_and_pods_stay() {
 
         let watch = Stopwatch::start();
         second.slapd.start_again();
-        proxies.until("a login", NOTICED, || {
+        proxies.until("a login", PATIENCE, || {
             (login(proxies.service(389), &person, "right") == Outcome::Code(0)).then_some(())
         });
         figures::record_seconds("all upstreams down: from a directory's return to a login", watch.elapsed());

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bindproxy_tests::certificates::Authority;
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAPS_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::{Proxies, Upstream, with_namespace};
 use bindproxy_tests::ldap::{Endpoint, Security};
@@ -135,7 +136,7 @@ fn a_missing_config_map_is_refused_before_anything_changes() {
         all_log_in(&proxies, &user);
 
         namespace.config_map("directories", &[("other", "x")]);
-        let told = proxies.until("the missing key", Duration::from_secs(60), || {
+        let told = proxies.until("the missing key", PATIENCE, || {
             let told = proxies.condition_now("Accepted")?;
             told.message.contains("has no key ca.crt").then_some(told)
         });

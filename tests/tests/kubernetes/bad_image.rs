@@ -1,12 +1,9 @@
 //! Scenario 8: a template that cannot run, and the way back.
 
-use std::time::Duration;
-
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Clients, Outcome, login};
 use bindproxy_tests::kubernetes::{Pod, Proxies, Running, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
-
-const LIMIT: Duration = Duration::from_secs(90);
 
 /// An image that does not exist stops at the first pod, and so does a template that no node takes. Once it is mended, that
 /// pod comes back without anybody deleting it.
@@ -41,10 +38,10 @@ fn uids(pods: &[Pod]) -> Vec<(u32, String)> {
 fn broken(proxies: &Proxies<'_>, load: &Running, change: &str, words: &[&str]) {
     let before = uids(&proxies.pods());
     proxies.patch(change);
-    let down = proxies.until("the last pod to be replaced by one that cannot run", LIMIT, || {
+    let down = proxies.until("the last pod to be replaced by one that cannot run", PATIENCE, || {
         proxies.pods().into_iter().find(|pod| pod.ordinal() == 2 && pod.uid() != before[2].1 && !pod.ready())
     });
-    proxies.until("a status that says which pod and why", LIMIT, || {
+    proxies.until("a status that says which pod and why", PATIENCE, || {
         let available = proxies.condition_now("Available").expect("the condition");
         let tells =
             available.message.contains(&down.name()) && words.iter().any(|word| available.message.contains(word));

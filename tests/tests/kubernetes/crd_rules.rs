@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::thread;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde_json::Value;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, Stopwatch};
 
@@ -37,7 +37,7 @@ fn definition() -> &'static Value {
         }
         // Of a definition that was made in this moment kubectl complains that it has no conditions at all.
         let established = ["wait", "--for=condition=Established", "--timeout=30s", "crd", NAME];
-        wait::until_true("the definition", Duration::from_secs(60), || kubectl(&established).done);
+        wait::until_true("the definition", PATIENCE, || kubectl(&established).done);
         let committed: Value = json(&must(&["create", "--dry-run=client", "-o", "json", "-f", file]));
         let served = json(&must(&["get", "crd", NAME, "-o", "json"]));
         let version = "/spec/versions/0";
@@ -46,7 +46,7 @@ fn definition() -> &'static Value {
             "the cluster has another definition: kubectl replace -f charts/bindproxy-crds/manifests/bindproxies.yaml"
         );
         // A new definition is served a moment after it is established.
-        bindproxy_tests::wait::until_true("kubectl get bindproxies", Duration::from_secs(30), || {
+        bindproxy_tests::wait::until_true("kubectl get bindproxies", PATIENCE, || {
             kubectl(&["get", "bindproxies", "--all-namespaces"]).done
         });
         served

@@ -1,14 +1,12 @@
 //! `discover.addresses`: a StatefulSet of slapd behind a headless Service scales while people log in.
 
-use std::time::Duration;
-
 use k8s_openapi::api::core::v1::Pod;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{Clients, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 const USER: &str = "cn=admin,dc=example,dc=org";
-const LIMIT: Duration = Duration::from_secs(90);
 
 const SLAPD_CONF: &str = "include /etc/ldap/schema/core.schema
 database ldif
@@ -64,7 +62,7 @@ fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
         namespace.config_map("slapd", &[("slapd.conf", SLAPD_CONF)]);
         namespace.apply(SLAPD);
         let endpoints = |labels| proxies.metric("bindproxy_upstream_endpoints", labels) as usize;
-        proxies.until("two endpoints", LIMIT, || {
+        proxies.until("two endpoints", PATIENCE, || {
             (endpoints(&[("state", "up")]) == 2 && !proxies.addresses().is_empty()).then_some(())
         });
         let clients = || Clients::at(proxies.addresses(), USER, "right").count(3);
@@ -80,16 +78,16 @@ fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
         let watch = Stopwatch::start();
         scale("4");
         for number in 0..4 {
-            proxies.until(&format!("a bind at slapd-{number}"), LIMIT, || (binds(number) > 0).then_some(()));
+            proxies.until(&format!("a bind at slapd-{number}"), PATIENCE, || (binds(number) > 0).then_some(()));
         }
         figures::record_seconds("discovery: from 2 to 4 slapd, binds at all", watch.elapsed());
 
         scale("1");
         let is_gone = |number| namespace.get::<Pod>(&format!("slapd-{number}")).is_none();
-        proxies.until("the end of three slapd", LIMIT, || (1..4).all(is_gone).then_some(()));
+        proxies.until("the end of three slapd", PATIENCE, || (1..4).all(is_gone).then_some(()));
         assert_eq!(endpoints(&[]), 1);
         let before = binds(0);
-        proxies.until("more binds at the last slapd", LIMIT, || (binds(0) > before + 30).then_some(()));
+        proxies.until("more binds at the last slapd", PATIENCE, || (binds(0) > before + 30).then_some(()));
         for clients in load {
             let log = clients.stop();
             println!("{log}");

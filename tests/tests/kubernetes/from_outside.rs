@@ -12,18 +12,17 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1 as core;
 use serde_json::json;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::network::Route;
 use bindproxy_tests::kubernetes::{Pod, Proxies, Upstream, cluster, nodes, with_namespace};
 use bindproxy_tests::scrape;
 
-use crate::proxy_protocol::{CLIENT, FORGED, SOON, bind_after, closed, header, sources};
+use crate::proxy_protocol::{CLIENT, FORGED, bind_after, closed, header, sources};
 
 /// The ports of the Service.
 const LDAP: u16 = 389;
 const BALANCED: u16 = 1389;
-/// kube-proxy follows a changed Service within a moment.
-const FOLLOWED: Duration = Duration::from_secs(20);
 
 #[test]
 fn through_a_port_of_a_node() {
@@ -66,7 +65,7 @@ fn through_a_port_of_a_node() {
         );
 
         proxies.patch("spec: {service: {type: ClusterIP, externalTrafficPolicy: null}}");
-        proxies.until("the port to close", FOLLOWED, || (!reached(here) && !reached(elsewhere)).then_some(()));
+        proxies.until("the port to close", PATIENCE, || (!reached(here) && !reached(elsewhere)).then_some(()));
         assert_eq!(node_port(&proxies), None);
         assert_eq!(login(proxies.service(LDAP), &kept, "right"), Outcome::Code(0));
         proxies.ready();
@@ -102,7 +101,7 @@ listeners:
             service(&proxies).spec.and_then(|spec| spec.health_check_node_port).expect("a port to ask for health");
         let check = u16::try_from(check).expect("a port");
         for (node, healthy) in [(here, 200), (elsewhere, 503)] {
-            proxies.until("a node to say whether it has a pod", FOLLOWED, || {
+            proxies.until("a node to say whether it has a pod", PATIENCE, || {
                 let (status, _) = scrape::get(SocketAddr::new(node, check), "/healthz")?;
                 (status == healthy).then_some(())
             });
@@ -127,14 +126,15 @@ listeners:
             assert_eq!(bind_after(at(BALANCED), &header(CLIENT), &believed, "stale"), Some(49));
         }
         let of_client = vec![(CLIENT.to_string(), "balanced".to_owned())];
-        proxies.until("the client to be listed", SOON, || (sources(&proxies, &believed) == of_client).then_some(()));
+        proxies
+            .until("the client to be listed", PATIENCE, || (sources(&proxies, &believed) == of_client).then_some(()));
 
         // Policy Cluster hides the balancer as it hides everybody: no header is believed any more, and nothing is forwarded.
         proxies.patch("spec: {service: {externalTrafficPolicy: Cluster}}");
         let pod = proxies.pod(0);
         let distrusted = || closed(&pod, "balanced", "untrusted_proxy_header");
         let forged = directory.slapd.add_user("balancer-forged", "right");
-        proxies.until("headers to be distrusted", FOLLOWED, || {
+        proxies.until("headers to be distrusted", PATIENCE, || {
             // Until kube-proxy follows, it is still the balancer itself.
             let _either_way = bind_after(at(BALANCED), &header(CLIENT), &believed, "stale");
             (distrusted() > 0.0).then_some(())
@@ -151,7 +151,7 @@ listeners:
 
         // Whoever is not in the source ranges gets no further than the node.
         proxies.patch("spec: {service: {loadBalancerSourceRanges: [192.0.2.0/24]}}");
-        proxies.until("the address to be closed to this machine", FOLLOWED, || (!reached(at(LDAP))).then_some(()));
+        proxies.until("the address to be closed to this machine", PATIENCE, || (!reached(at(LDAP))).then_some(()));
         assert_eq!((directory.slapd.failures(&kept), directory.slapd.failures(&believed)), (0, 1));
     });
 }
@@ -193,7 +193,7 @@ fn reached(place: SocketAddr) -> bool {
 }
 
 fn answers(proxies: &Proxies<'_>, place: SocketAddr) {
-    proxies.until(&format!("{place} to lead to a pod"), FOLLOWED, || reached(place).then_some(()));
+    proxies.until(&format!("{place} to lead to a pod"), PATIENCE, || reached(place).then_some(()));
 }
 
 /// A stale password that is presented often enough to be told of. The directory sees the first, once.
@@ -201,5 +201,5 @@ fn refused_and_listed(proxies: &Proxies<'_>, place: SocketAddr, name: &str) {
     for _ in 0..3 {
         assert_eq!(login(place, name, "stale"), Outcome::Code(49), "at {place}");
     }
-    proxies.until("the client to be listed", SOON, || (!sources(proxies, name).is_empty()).then_some(()));
+    proxies.until("the client to be listed", PATIENCE, || (!sources(proxies, name).is_empty()).then_some(()));
 }

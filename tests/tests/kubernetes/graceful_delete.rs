@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bindproxy_directory::{Behaviour, Entry, Match, Options, Policy};
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Clients, Outcome};
 use bindproxy_tests::kubernetes::{figures, upstream, with_namespace};
 use bindproxy_tests::ldap::{Connection, Frame};
@@ -12,8 +13,8 @@ use bindproxy_tests::wait::Stopwatch;
 const PEOPLE: usize = 24;
 /// How long the directory takes over a bind: as good as always, one is in flight at each connection.
 const DELAY: Duration = Duration::from_millis(600);
-/// The kubelet kills after this.
-const GRACE: Duration = Duration::from_secs(45);
+/// The kubelet kills after this, long after the test has given up waiting.
+const GRACE: Duration = Duration::from_secs(600);
 /// The name of Notice of Disconnection (RFC 4511, section 4.4.1).
 const NOTICE: &[u8] = b"1.3.6.1.4.1.1466.20036";
 
@@ -28,7 +29,7 @@ fn is_notice(frame: &Frame) -> bool {
         && frame.octets.windows(NOTICE.len()).any(|part| part == NOTICE)
 }
 
-/// Every bind that the directory answered reached its client; who is idle is told; and the pod ends in time by itself.
+/// Every bind that the directory answered reached its client; who is idle is told; and the pod ends by itself.
 #[test]
 fn nothing_in_flight_is_lost() {
     with_namespace("graceful-delete", |namespace| {
@@ -68,7 +69,7 @@ fn nothing_in_flight_is_lost() {
             assert!(frames.len() == 1 && is_notice(&frames[0]), "{frames:?}");
         }
         figures::record_seconds("graceful delete: until idle connections are told", watch.elapsed());
-        victim.until_gone(GRACE - Duration::from_secs(1));
+        victim.until_gone(PATIENCE);
         figures::record_seconds("graceful delete: from delete to gone", watch.elapsed());
         let words = last_words.join().expect("kubectl logs");
         assert!(words.contains("\"clean\":true"), "the pod's last words: {words}");

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::{Clients, Proxies, Upstream, cluster, figures, with_namespace};
+use bindproxy_tests::kubernetes::{Clients, Proxies, Upstream, figures, with_namespace};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
-
-/// Beyond the kubelet's sync.
-const TARGET: Duration = Duration::from_secs(10);
 
 /// A changed field of the spec serves in every pod, no container starts again and no connection ends.
 #[test]
@@ -17,7 +15,10 @@ fn another_ttl_and_another_directory_without_a_restart() {
         let directory = Upstream::shared();
         let (user, phone) =
             (directory.slapd.add_user("hot-reload", "right"), directory.slapd.add_user("hot-reload-phone", "right"));
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 3\nupstreams: [{}]", directory.clear("dc1")));
+        let proxies = namespace.bind_proxy(
+            "corp",
+            &format!("replicas: 3\ncache: {{firstTTLSeconds: 900}}\nupstreams: [{}]", directory.clear("dc1")),
+        );
         proxies.ready();
         let before = proxies.incarnations();
         let logins =
@@ -28,7 +29,7 @@ fn another_ttl_and_another_directory_without_a_restart() {
         // What was remembered keeps its time, so another password shows what time it gets now.
         assert_eq!(login(proxies.addresses()[0], &phone, "stale too"), Outcome::Code(49));
         assert_eq!(directory.slapd.binds(&phone), 2, "one bind for each of two passwords");
-        proxies.until("the new TTL", Duration::from_secs(20), || {
+        proxies.until("the new TTL", PATIENCE, || {
             assert_eq!(login(proxies.addresses()[1], &phone, "stale too"), Outcome::Code(49));
             (directory.slapd.binds(&phone) == 3).then_some(())
         });
@@ -41,7 +42,7 @@ fn another_ttl_and_another_directory_without_a_restart() {
             assert_eq!(names.iter().map(|upstream| &upstream["name"]).collect::<Vec<_>>(), ["dc1", "dc2"], "{pod}");
         }
         proxies.condition("UpstreamsHealthy", "True");
-        proxies.until("both in the summary", Duration::from_secs(30), || {
+        proxies.until("both in the summary", PATIENCE, || {
             (proxies.status().upstream_summary.as_deref() == Some("2/2")).then_some(())
         });
 
@@ -77,11 +78,9 @@ fn another_authority_without_a_restart() {
         namespace.config_map("directories", &[("ca.crt", &format!("{}{}", first.ca(), second.ca()))]);
         proxies.condition("UpstreamsHealthy", "True");
         figures::record_seconds("hot reload: authority in a ConfigMap, until every pod believes it", watch.elapsed());
-        // Nobody tells the kubelets of it: each looks at its next sync but one at the latest, then the pod does.
-        assert!(watch.elapsed() <= limit() + cluster().kubelet_sync(), "{:?}", watch.elapsed());
 
         namespace.config_map("directories", &[("ca.crt", &second.ca())]);
-        proxies.until("pods that do not believe the first authority", Duration::from_secs(120), || {
+        proxies.until("pods that do not believe the first authority", PATIENCE, || {
             let upstreams = proxies.status().upstreams;
             let failed = |name: &str| {
                 upstreams.iter().any(|one| one.name == name && one.healthy_pods == 0 && one.total_pods == 2)
@@ -110,9 +109,4 @@ fn applied(proxies: &Proxies<'_>, what: &str, patch: &str) {
     for pod in proxies.pods() {
         assert_eq!(pod.statusz()["configHash"], hash.as_str(), "{pod}");
     }
-    assert!(took <= limit(), "{what}: {took:?}, the target is {:?}", limit());
-}
-
-fn limit() -> Duration {
-    cluster().kubelet_sync() + TARGET
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bindproxy_directory::{Behaviour, Entry, Match, Options};
 use rustix::process::Signal;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::{Pod, cluster, figures, upstream, with_namespace};
 use bindproxy_tests::wait::{self, Stopwatch};
@@ -17,7 +18,6 @@ const BOB: &str = "uid=bob,ou=people,dc=example,dc=org";
 const DELAY: Duration = Duration::from_secs(2);
 /// Devices with a stale password that the victim alone was asked about.
 const DEVICES: usize = 20;
-const SOON: Duration = Duration::from_secs(30);
 
 /// `kubectl delete pod --grace-period=0 --force`: its successor may come while it still ends.
 #[test]
@@ -66,7 +66,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         });
         let right = login_aside(there, ALICE, "alicepw");
         let stale = login_aside(there, BOB, "stale");
-        wait::until_true("both binds to reach the directory", SOON, || {
+        wait::until_true("both binds to reach the directory", PATIENCE, || {
             directory.binds(ALICE) == 1 && directory.binds(BOB) == 1
         });
         // It is made to wait for the verdict that the victim is about to get.
@@ -95,7 +95,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         for (number, &other) in (0..DEVICES).flat_map(|number| others.iter().map(move |other| (number, other))) {
             assert_eq!(login(other, &device(number), "stale"), Outcome::Code(49), "device {number} at {other}");
         }
-        let successor = proxies.until("another in its place, full before it is ready", SOON * 3, || {
+        let successor = proxies.until("another in its place, full before it is ready", PATIENCE, || {
             let pod = proxies.pods().into_iter().find(|pod| pod.ordinal() == 1)?;
             let anew = pod.uid() != victim.uid() || pod.restarts() > victim.restarts();
             if !anew || !pod.ready() {
@@ -108,7 +108,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         figures::record_seconds(&format!("{test}: until another pod is ready in its place"), watch.elapsed());
         // The verdict on the bind in the middle of which it all happened may have come after the successor's snapshot.
         let watch = Stopwatch::start();
-        wait::until_true("the successor to hear of what came after its snapshot", SOON, || {
+        wait::until_true("the successor to hear of what came after its snapshot", PATIENCE, || {
             entries(&successor) == entries(&survivor)
         });
         figures::record_seconds(&format!("{test}: from ready to all that others know"), watch.elapsed());

@@ -1,11 +1,10 @@
 //! Scenario 23, second half: what a person or another controller changes in our objects.
 
-use std::time::Duration;
-
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Service};
 use kube::ResourceExt as _;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::{Clients, Upstream, with_namespace};
 
@@ -32,7 +31,7 @@ fn ours_is_put_right_and_others_fields_stay() {
         // As `kubectl edit` sends it: by another field manager, which then owns the field.
         let edited = set().metadata.generation;
         done(&["patch", "statefulset", "corp", "--patch", "{\"spec\": {\"replicas\": 1}}"]);
-        proxies.until("two replicas again", Duration::from_secs(30), || {
+        proxies.until("two replicas again", PATIENCE, || {
             let set = set();
             (set.metadata.generation > edited && set.spec.as_ref()?.replicas == Some(2)).then_some(())
         });
@@ -49,7 +48,7 @@ fn ours_is_put_right_and_others_fields_stay() {
             "--patch",
             "{\"data\": {\"bindproxy.yaml\": \"nonsense\"}}",
         ]);
-        proxies.until("the Service and the ConfigMap as they were", Duration::from_secs(30), || {
+        proxies.until("the Service and the ConfigMap as they were", PATIENCE, || {
             let service = namespace.get::<Service>("corp")?;
             let config = namespace.get::<ConfigMap>("corp-config")?;
             let well = config.data.as_ref()?["bindproxy.yaml"] != "nonsense";
@@ -57,7 +56,7 @@ fn ours_is_put_right_and_others_fields_stay() {
         });
         proxies.condition("ConfigApplied", "True");
         done(&["delete", "service", "corp-peers"]);
-        proxies.until("the deleted Service", Duration::from_secs(30), || namespace.get::<Service>("corp-peers"));
+        proxies.until("the deleted Service", PATIENCE, || namespace.get::<Service>("corp-peers"));
 
         assert_eq!(set().annotations().get("example.net/note").map(String::as_str), Some("mine"));
         let service = namespace.get::<Service>("corp").expect("the Service");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bindproxy_tests::kubernetes::cluster::RESYNC_SECONDS;
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::installation::applies;
 use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};
 
@@ -29,12 +29,12 @@ fn nothing_changes_in_half_a_minute() {
         for (kind, status) in [("UpstreamsHealthy", "True"), ("PeersConnected", "True"), ("Progressing", "False")] {
             proxies.condition(kind, status);
         }
-        // Whatever follows from becoming ready (the endpoints, the last events) has come when nothing changes for two
-        // looks; a BindProxy that is never left in peace fails here.
-        let quiet = Duration::from_secs(2 * u64::from(RESYNC_SECONDS) + 1);
+        // Whatever follows from becoming ready (the endpoints, the last events) has come when nothing changes for
+        // three looks; a BindProxy that is never left in peace fails here.
+        let quiet = Duration::from_secs(15);
         let mut last = versions(namespace);
         let mut since = bindproxy_tests::wait::Stopwatch::start();
-        proxies.until("peace", Duration::from_secs(90), || {
+        proxies.until("peace", PATIENCE, || {
             let now = versions(namespace);
             if now != last {
                 println!("changed: {}", difference(&last, &now));

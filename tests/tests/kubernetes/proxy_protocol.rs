@@ -1,10 +1,10 @@
 //! Scenario 24: PROXY protocol version 2, as a load balancer speaks it.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::time::Duration;
 
 use serde_json::Value;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{Pod, Proxies, Upstream, cluster, with_namespace};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::request;
@@ -17,7 +17,6 @@ pub(crate) const FORGED: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 9);
 const TRUSTING: u16 = 1389;
 const DISTRUSTING: u16 = 2389;
 const LDAP: u16 = 3389;
-pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 /// A header for a TCP connection from `source`.
 pub(crate) fn header(source: Ipv4Addr) -> Vec<u8> {
@@ -88,7 +87,8 @@ listeners:
         }
         assert_eq!(bind_after(pod.address(TRUSTING), &header(CLIENT), &believed, "right"), Some(0));
         let from_client = vec![(CLIENT.to_string(), "trusting".to_owned())];
-        proxies.until("the client to be listed", SOON, || (sources(&proxies, &believed) == from_client).then_some(()));
+        proxies
+            .until("the client to be listed", PATIENCE, || (sources(&proxies, &believed) == from_client).then_some(()));
         assert!(pod.log().contains(&CLIENT.to_string()), "the log of a pod at level debug tells the client");
 
         // From somebody who is no load balancer, at the pod and through the Service; and where no header is expected.
@@ -115,7 +115,8 @@ listeners:
             assert_eq!(bind_after(pod.address(LDAP), b"", &forged, "stale"), Some(49));
         }
         let by_itself = vec![(balancer.to_string(), "ldap".to_owned())];
-        proxies.until("it to be listed by itself", SOON, || (sources(&proxies, &forged) == by_itself).then_some(()));
+        proxies
+            .until("it to be listed by itself", PATIENCE, || (sources(&proxies, &forged) == by_itself).then_some(()));
         assert_eq!((directory.slapd.failures(&forged), directory.slapd.failures(&believed)), (1, 0));
     });
 }

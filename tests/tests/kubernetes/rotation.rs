@@ -7,15 +7,13 @@ use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
 
 use bindproxy_tests::certificates::{Authority, Identity};
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAPS_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::{Clients, Namespace, Pod, Proxies, Upstream, figures, with_namespace};
 use bindproxy_tests::ldap::{Connection, Endpoint, Security};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
-
-/// From the change of a Secret until every pod serves it, on any cluster.
-const SERVED: Duration = Duration::from_secs(120);
 
 /// New connections meet the new certificate, those that are open go on.
 #[test]
@@ -47,7 +45,7 @@ fn the_listeners_certificate() {
 
         let watch = Stopwatch::start();
         namespace.tls_secret("corp-tls", &new.server("server", &[]));
-        proxies.until("the new certificate at every pod", SERVED, || {
+        proxies.until("the new certificate at every pod", PATIENCE, || {
             for connection in &mut open {
                 assert_eq!(connection.bind(&user, "right"), 0, "on a connection from before");
             }
@@ -98,7 +96,7 @@ fn the_certificate_at_a_directory() {
         let watch = Stopwatch::start();
         namespace.tls_secret("proxy-tls", &known("two"));
         // With TLS 1.3 a directory refuses a certificate after the handshake, so only a login shows that a pod is let in.
-        proxies.until("a login at every pod", SERVED, || {
+        proxies.until("a login at every pod", PATIENCE, || {
             proxies.addresses().into_iter().all(|pod| login(pod, &user, "right") == Outcome::Code(0)).then_some(())
         });
         figures::record_seconds("rotation: certificate at a directory, until every pod is let in", watch.elapsed());
@@ -159,7 +157,7 @@ fn the_clusters_authority_and_certificate() {
         let elsewhere: Vec<_> = proxies.addresses().into_iter().take(2).collect();
         storm.retarget(elsewhere);
         newcomer.delete();
-        proxies.until("another third pod, with what the others know", Duration::from_secs(60), || {
+        proxies.until("another third pod, with what the others know", PATIENCE, || {
             let pod = proxies.pods().into_iter().find(|pod| pod.ordinal() == 2 && pod.uid() != newcomer.uid())?;
             pod.ready().then_some(())
         });
@@ -217,7 +215,7 @@ fn reloads(proxies: &Proxies<'_>) -> Vec<f64> {
 /// Waits until each pod has read its files once more, looking at something else meanwhile.
 fn taken_over(proxies: &Proxies<'_>, before: &[f64], mut meanwhile: impl FnMut()) {
     let watch = Stopwatch::start();
-    proxies.until("every pod to read its files again", SERVED, || {
+    proxies.until("every pod to read its files again", PATIENCE, || {
         meanwhile();
         reloads(proxies).iter().zip(before).all(|(now, before)| now > before).then_some(())
     });
@@ -232,7 +230,7 @@ fn assert_connected(proxies: &Proxies<'_>) {
 
 /// Each pod sees the two others at once, not only when the operator asks.
 fn whole(proxies: &Proxies<'_>) {
-    proxies.until("three pods that see each other", Duration::from_secs(30), || {
+    proxies.until("three pods that see each other", PATIENCE, || {
         let alive = |status: &Value| {
             let members = status["cluster"]["members"].as_array().cloned().unwrap_or_default();
             members.iter().filter(|member| member["state"] == "alive").count()

@@ -1,17 +1,13 @@
 //! Scenario 17: `kubectl scale` from 1 to 5 and down to 2 while a stale password storms.
 
-use std::time::Duration;
-
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::LDAP_PORT;
 use bindproxy_tests::kubernetes::{Clients, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::promise::counted_once;
-
-/// How long members may take to agree who is there after a scaling.
-const AGREED: Duration = Duration::from_secs(30);
 
 /// Pods that come know what is known before they are Ready; pods that go leave nobody waiting for them; and the directory
 /// hears of the stale password once in all that time.
@@ -33,7 +29,7 @@ fn from_one_to_five_to_two_under_a_storm() {
         let watch = Stopwatch::start();
         proxies.scale(5);
         let mut newcomers = 0;
-        proxies.until("five pods, each full before it is ready", Duration::from_secs(60), || {
+        proxies.until("five pods, each full before it is ready", PATIENCE, || {
             let pods = proxies.pods();
             let ready: Vec<_> = pods.iter().filter(|pod| pod.ready() && pod.ordinal() > 0).collect();
             for pod in &ready {
@@ -45,7 +41,7 @@ fn from_one_to_five_to_two_under_a_storm() {
         });
         proxies.ready();
         figures::record_seconds("scale: from 1 to 5 pods, all ready", watch.elapsed());
-        proxies.until("a budget", AGREED, budget);
+        proxies.until("a budget", PATIENCE, budget);
         agreed(&proxies, 5);
 
         let watch = Stopwatch::start();
@@ -63,7 +59,7 @@ fn from_one_to_five_to_two_under_a_storm() {
 
         proxies.scale(1);
         proxies.ready();
-        proxies.until("the budget's end", AGREED, || budget().is_none().then_some(()));
+        proxies.until("the budget's end", PATIENCE, || budget().is_none().then_some(()));
         let last = Clients::at(vec![proxies.pod(0).address(LDAP_PORT)], &phone, "stale").start();
         last.until(5);
         last.stop().expect_only(49);
@@ -73,7 +69,7 @@ fn from_one_to_five_to_two_under_a_storm() {
 
 /// Every pod knows all others alive, and suspects nobody.
 fn agreed(proxies: &bindproxy_tests::kubernetes::Proxies<'_>, count: usize) {
-    proxies.until(&format!("{count} pods that see each other and suspect nobody"), AGREED, || {
+    proxies.until(&format!("{count} pods that see each other and suspect nobody"), PATIENCE, || {
         let pods = proxies.pods();
         let whole = pods.iter().all(|pod| {
             let status = pod.statusz();

@@ -7,10 +7,9 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::ResourceExt as _;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::{Upstream, with_namespace};
-
-const SOON: Duration = Duration::from_secs(60);
 
 /// Switched off, it says so, keeps its Service with its address, and comes back as it was.
 #[test]
@@ -34,18 +33,18 @@ fn switched_off_and_on() {
         proxies.reason("Available", "False", "ScaledToZero");
         proxies.reason("Progressing", "False", "Complete");
         proxies.condition("Accepted", "True");
-        proxies.until("the end of the pods", SOON, || proxies.pods().is_empty().then_some(()));
-        proxies.until("a status without pods", SOON, || {
+        proxies.until("the end of the pods", PATIENCE, || proxies.pods().is_empty().then_some(()));
+        proxies.until("a status without pods", PATIENCE, || {
             let status = proxies.status();
             (status.replicas == 0 && status.ready_replicas == 0).then_some(())
         });
         assert_eq!(proxies.service(389), service, "the Service keeps its address");
         assert_eq!(namespace.get::<Service>("corp").and_then(uid), before);
-        proxies.until("the end of the budget", SOON, || {
+        proxies.until("the end of the budget", PATIENCE, || {
             namespace.get::<PodDisruptionBudget>("corp").is_none().then_some(())
         });
         // From outside the cluster that is a refusal, or silence where nobody sends one back.
-        proxies.until("nobody to answer", SOON, || {
+        proxies.until("nobody to answer", PATIENCE, || {
             TcpStream::connect_timeout(&service, Duration::from_secs(2)).err().map(|error| println!("{error}"))
         });
         let shown = namespace.kubectl(&["get", "bp"]).output;

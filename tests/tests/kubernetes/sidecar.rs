@@ -1,13 +1,13 @@
 //! Scenario 21: the proxy as a native sidecar, by the snippet of the documentation and by injection.
 
 use std::path::Path;
-use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{cluster, repository};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input};
 use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, with_namespace};
@@ -16,7 +16,6 @@ use bindproxy_tests::wait::Stopwatch;
 /// Only a cluster that was started here has it on its nodes.
 const CLIENT: &str = "localhost/client:e2e";
 const SIDECAR: &str = "bindproxy";
-const PATIENCE: Duration = Duration::from_secs(90);
 const INJECT: &str = "bindproxy.io/inject";
 
 #[test]
@@ -101,22 +100,20 @@ fn starts_first_ends_last_and_holds_no_job(namespace: &Namespace, add: Add<'_>) 
     let leaver = directory.slapd.add_user(&format!("leaver-{unique}"), "right");
     let script =
         format!("trap 'sleep 2; {}; exit 0' TERM; while :; do sleep 3600 & wait $!; done", whoami(&leaver, "right"));
-    namespace.apply(&add(self::pod("leaver", restricted(&script))).to_string());
+    let mut leaving = add(self::pod("leaver", restricted(&script)));
+    // Far longer than the wait below, so that the pod is gone only if its containers end by themselves.
+    leaving["spec"]["terminationGracePeriodSeconds"] = 600.into();
+    namespace.apply(&leaving.to_string());
     namespace.until("the pod to run", PATIENCE, || {
         let pod: Pod = namespace.get("leaver")?;
         status(&pod, "app").state?.running
     });
     assert_eq!(directory.slapd.binds(&leaver), 0);
     let watch = Stopwatch::start();
-    let gone = namespace.kubectl(&["delete", "pod", "leaver", "--timeout=60s"]);
+    let gone = namespace.kubectl(&["delete", "pod", "leaver", "--timeout=120s"]);
     assert!(gone.done, "{}", gone.errors);
     figures::record_seconds("sidecar: end of a pod whose app takes 2 s", watch.elapsed());
     assert_eq!(directory.slapd.binds(&leaver), 1, "the sidecar serves until the app has ended");
-    assert!(
-        watch.elapsed() < Duration::from_secs(20),
-        "nobody was killed after the grace period: {:?}",
-        watch.elapsed()
-    );
 }
 
 /// With a configuration that the proxy refuses, the app is not started, and the pod's status says why.

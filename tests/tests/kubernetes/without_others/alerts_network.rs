@@ -1,7 +1,6 @@
 //! Alerts about pods that differ: in whom they see, in what they reach, and in what they run with.
 
-use std::time::Duration;
-
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::network::Cuts;
 use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, components};
 
@@ -31,13 +30,13 @@ fn partitions_pods_without_a_directory_and_a_node_that_lags() {
         watch.settles(namespace.name(), &[]);
         let (first, second) = (proxies.pod(0), proxies.pod(1));
 
-        let cuts = Cuts::none();
+        let cuts = Cuts::of(namespace);
         cuts.cut(&first, &second);
         watch.fires("BindProxyClusterPartition", &ours);
         cuts.heal();
         watch.ends("BindProxyClusterPartition");
 
-        let cuts = Cuts::none();
+        let cuts = Cuts::of(namespace);
         cuts.cut_from(&second, directory.address());
         watch.fires("BindProxyPodWithoutUpstream", &[ours[0], ours[1], ("pod", &second.name())]);
         cuts.heal();
@@ -52,7 +51,7 @@ fn partitions_pods_without_a_directory_and_a_node_that_lags() {
         stopped.start();
         proxies.ready();
         watch.ends("BindProxyConfigDrift");
-        namespace.until("the nodes to be as they were", Duration::from_secs(60), || {
+        namespace.until("the nodes to be as they were", PATIENCE, || {
             let waited = namespace.kubectl(&["wait", "nodes", "--all", "--for=condition=Ready", "--timeout=10s"]);
             waited.done.then_some(())
         });

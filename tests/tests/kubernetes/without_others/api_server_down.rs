@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
 use bindproxy_tests::kubernetes::components::{CONTROL_PLANE, stop};
@@ -13,8 +14,6 @@ use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, 
 use bindproxy_tests::scrape;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-/// A container that crashed is started again by its kubelet alone, finds the others by DNS and has what they know.
-const BACK: Duration = Duration::from_secs(60);
 /// The pauses of the operator, of its watches and of kubelets add up after an outage; a kubelet takes a minute and more.
 const RECONNECTED: Duration = Duration::from_secs(150);
 
@@ -49,7 +48,7 @@ fn without_the_api_server_everybody_serves() {
         learned_by_all(slapd, &pods, &early, 1);
         let joined = joined_at(&pods[2]);
         rustix::process::kill_process(victim, Signal::KILL).expect("the container's process is there");
-        wait::until_true("the crashed pod to be started again, without the API server", BACK, || {
+        wait::until_true("the crashed pod to be started again, without the API server", PATIENCE, || {
             joined_at(&pods[2]).is_some_and(|now| Some(now) != joined) && ready(&pods[2])
         });
         figures::record_seconds("API server down: a crashed pod is back", watch.elapsed());

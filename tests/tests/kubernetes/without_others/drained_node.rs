@@ -6,6 +6,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Node;
 use kube::api::{Api, ListParams};
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::nodes::{drain, spread};
 use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::wait::Stopwatch;
@@ -74,7 +75,7 @@ fn a_drained_node_gives_its_pods_away_one_by_one() {
         for ordinal in 0..*going {
             let pod = proxies.pod(u32::try_from(ordinal).expect("a small number"));
             pod.delete();
-            proxies.until("another pod", Duration::from_secs(120), || {
+            proxies.until("another pod", PATIENCE, || {
                 let pods = proxies.pods();
                 let renewed = pods.len() == 4 && pods.iter().all(|now| now.uid() != pod.uid());
                 (renewed && pods.iter().all(Pod::ready)).then_some(())

@@ -13,7 +13,9 @@ use kube::api::Api;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM, cluster, repository};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
-use bindproxy_tests::kubernetes::{Clients, Namespace, Proxies, Upstream, alone_with_namespace, figures};
+use bindproxy_tests::kubernetes::{
+    Clients, Namespace, Proxies, Upstream, alone_with_namespace, figures, with_namespace,
+};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{process, wait};
@@ -23,7 +25,7 @@ const KINDS: &str = "deployments,services,serviceaccounts,roles,rolebindings,clu
 const CRD: &str = "bindproxies.bindproxy.io";
 
 /// Clients keep their connections all the time. `N-1` is the chart as it is, with a lower version, another definition and
-/// other values: nothing was released yet.
+/// other values.
 #[test]
 fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
     changing_the_release("helm", |namespace| {
@@ -140,7 +142,7 @@ fn helm_test_asks_the_proxies_of_the_values() {
 /// Nothing is changed, and the message has the name.
 #[test]
 fn a_mistyped_value_fails_with_its_name() {
-    changing_the_release("helm-typo", |_| {
+    with_namespace("helm-typo", |_| {
         let before = revisions();
         for helm in [Helm::Four, Helm::Three] {
             for (value, place) in [

@@ -1,16 +1,15 @@
-//! Tests that take something away from all others: the operator, the API server, a node or the network. Tests run in the
+//! Tests that take something away from all others: the operator, the API server or a node. Tests run in the
 //! order of their paths, so these come last, and no other test waits for them.
 
 mod alerts_network;
 mod alerts_operator;
 mod api_server_down;
+mod chart_kinds;
 mod deletion;
 mod drained_node;
 mod helm_release;
 mod operator_away;
 mod operator_footprint;
-mod others_kinds;
-mod partition;
 mod published;
 mod quick_start;
 mod readme;

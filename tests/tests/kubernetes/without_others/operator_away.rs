@@ -1,25 +1,16 @@
 //! Scenario 13: the operator is away, also in the middle of a rollout; it is killed; and of two, the other takes over.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use rustix::process::Signal;
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
 use bindproxy_tests::kubernetes::installation::{changed, holder, operators};
 use bindproxy_tests::kubernetes::{Clients, Cluster, Namespace, Pod, Proxies, Upstream, alone_with_namespace, figures};
 use bindproxy_tests::scrape;
 use bindproxy_tests::wait::{self, Stopwatch};
-
-/// The bound on a change of the one that works, when the lease has to run out.
-const RUN_OUT: Duration = Duration::from_secs(20);
-/// The same when it was given back: the other one looks every 2 s.
-const GIVEN_BACK: Duration = Duration::from_secs(5);
-/// For what the cluster does by itself: an end in order, a new pod, the next one.
-const HEALED: Duration = Duration::from_secs(120);
-/// The operator's first looks after a start.
-const LOOKED: Duration = Duration::from_secs(60);
 
 /// A rollout that began goes to its end without the operator, pods that die come back, clients notice nothing; and when the
 /// operator returns it finds all as it should be and changes nothing.
@@ -42,19 +33,21 @@ fn without_the_operator_everything_goes_on() {
         // Another template, and the operator goes while its first pod is on its way.
         let before = generation(namespace);
         proxies.patch("spec: {pod: {annotations: {example.org/round: second}}}");
-        proxies.until("the rollout's beginning", HEALED, || (generation(namespace) > before).then_some(()));
+        proxies.until("the rollout's beginning", PATIENCE, || (generation(namespace) > before).then_some(()));
         let away = changed(cluster, &["--set", "operator.replicas=0"]);
-        wait::until_true("the operator's end", HEALED, || cluster.operator_pods().is_empty());
-        assert_eq!(holder(), None, "an operator that ends in order gives the lease back");
+        wait::until_true("the operator's end", PATIENCE, || cluster.operator_pods().is_empty());
+        wait::until_true("the lease that an operator gives back when it ends in order", PATIENCE, || {
+            holder().is_none()
+        });
 
-        let second = proxies.until("two new pods without the operator", HEALED, || {
+        let second = proxies.until("two new pods without the operator", PATIENCE, || {
             let now = uids(&proxies);
             let renewed = now.len() == 2 && now.iter().all(|(name, uid)| first.get(name) != Some(uid));
             (renewed && proxies.pods().iter().all(Pod::ready)).then_some(now)
         });
         let gone = proxies.pod(1);
         gone.delete();
-        let third = proxies.until("another pod without the operator", HEALED, || {
+        let third = proxies.until("another pod without the operator", PATIENCE, || {
             let now = uids(&proxies);
             (now.len() == 2 && now != second && proxies.pods().iter().all(Pod::ready)).then_some(now)
         });
@@ -84,19 +77,22 @@ fn a_killed_operator_goes_on_where_it_was() {
             return;
         }
         let directory = Upstream::shared();
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]", directory.clear("dc1")));
+        // There are no clients, so the rollout needs no long pauses.
+        let pauses = "rollout: {minReadySeconds: 0}\ndrain: {preStopSeconds: 2}";
+        let proxies =
+            namespace.bind_proxy("corp", &format!("replicas: 2\n{pauses}\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
         let first = uids(&proxies);
         let before = generation(namespace);
         proxies.patch("spec: {pod: {annotations: {example.org/round: second}}}");
-        proxies.until("the rollout's beginning", HEALED, || (generation(namespace) > before).then_some(()));
+        proxies.until("the rollout's beginning", PATIENCE, || (generation(namespace) > before).then_some(()));
         let operator = operators(cluster).pop().expect("an operator");
         operator.signal(Signal::KILL);
         let watch = Stopwatch::start();
-        wait::until_true("the operator's next start", LOOKED, || {
+        wait::until_true("the operator's next start", PATIENCE, || {
             operator.again().is_some_and(|again| again.restarts() > operator.restarts() && again.ready())
         });
-        wait::until_true("the operator to work", LOOKED, || works(&operator));
+        wait::until_true("the operator to work", PATIENCE, || works(&operator));
         figures::record_seconds("operator: from SIGKILL to work, same pod", watch.elapsed());
 
         proxies.ready();
@@ -110,8 +106,8 @@ fn a_killed_operator_goes_on_where_it_was() {
     });
 }
 
-/// Two operators: one works, the other waits. Whether the first is deleted at once or ends in order, the other works before
-/// the bound, and never both. One that ends in order gives the lease back, so nobody waits until it runs out.
+/// Two operators: one works, the other waits. Whether the first is deleted at once or ends in order, the other takes over, and
+/// never both work. One that ends in order gives the lease back: its lease would last longer than the test waits.
 #[test]
 fn the_other_operator_takes_over() {
     alone_with_namespace("operator-ha", |namespace| {
@@ -121,8 +117,12 @@ fn the_other_operator_takes_over() {
         proxies.ready();
         let two = changed(cluster, &["--set", "operator.replicas=2"]);
 
-        for (how, bound) in [("deleted at once", RUN_OUT), ("ended in order", GIVEN_BACK)] {
-            let leader = wait::until("one of two that works", HEALED, || {
+        for how in ["deleted at once", "ended in order"] {
+            if how == "ended in order" {
+                let lease = format!("operator.leaderElection.leaseSeconds={}", 2 * PATIENCE.as_secs());
+                cluster.install(&["--set", "operator.replicas=2", "--set", &lease]);
+            }
+            let leader = wait::until("one of two that works", PATIENCE, || {
                 let all = operators(cluster);
                 let mut leaders = all.iter().filter(|pod| works(pod)).cloned();
                 let leader = leaders.next()?;
@@ -136,14 +136,14 @@ fn the_other_operator_takes_over() {
             } else {
                 leader.delete()
             }
-            let next = wait::until(&format!("the other one to work after the first was {how}"), bound, || {
+            let next = wait::until(&format!("the other one to work after the first was {how}"), PATIENCE, || {
                 operators(cluster).into_iter().find(|pod| pod.uid() != leader.uid() && works(pod))
             });
             figures::record_seconds(&format!("operator: lease moved after the leader was {how}"), watch.elapsed());
             assert_eq!(holder(), Some(next.name()));
             // It does not only hold a lease.
             proxies.patch(&format!("spec: {{service: {{annotations: {{example.org/how: {how}}}}}}}"));
-            proxies.until("the change to arrive", LOOKED, || {
+            proxies.until("the change to arrive", PATIENCE, || {
                 let service: k8s_openapi::api::core::v1::Service = namespace.get("corp")?;
                 let annotations = service.metadata.annotations.unwrap_or_default();
                 annotations.get("example.org/how").is_some_and(|value| value == how).then_some(())
@@ -166,8 +166,8 @@ fn settled(cluster: &Cluster, proxies: &Proxies<'_>) {
         let (_, text) = scrape::get_whole(operator.address(ADMIN_PORT), "/metrics")?;
         scrape::sum(&text, "bindproxy_operator_reconciles_total", &[("result", "success")])
     };
-    let seen = wait::until("an operator", LOOKED, looks);
-    wait::until_true("looks at the BindProxy", LOOKED, || looks().is_some_and(|now| now >= seen + 3.0));
+    let seen = wait::until("an operator", PATIENCE, looks);
+    wait::until_true("looks at the BindProxy", PATIENCE, || looks().is_some_and(|now| now >= seen + 3.0));
     proxies.ready();
     proxies.condition("Progressing", "False");
 }

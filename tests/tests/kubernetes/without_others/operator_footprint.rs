@@ -41,7 +41,7 @@ fn one_bind_proxy_at_rest() {
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
-        let resident = at_rest(namespace, 1, Duration::from_secs(20));
+        let resident = at_rest(namespace, 1, Duration::from_secs(10));
         assert!(resident < 30e6, "{resident} octets");
     });
 }

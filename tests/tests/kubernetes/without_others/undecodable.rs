@@ -1,9 +1,8 @@
 //! Scenario 7, what is stored and cannot be read: one such BindProxy is counted and told, and no other waits for it.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::ADMIN_PORT;
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
 use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster};
@@ -29,11 +28,11 @@ fn one_that_cannot_be_read_stops_no_other() {
             "metadata": {"name": "bad"},
             "spec": {"logging": {"level": "deafening"}, "upstreams": [{"name": "dc1", "host": "dc1.invalid"}]},
         });
-        namespace.until("the API server to take what nobody can read", Duration::from_secs(30), || {
+        namespace.until("the API server to take what nobody can read", PATIENCE, || {
             namespace.kubectl_with_input(&["create", "-f", "-"], &bad.to_string()).done.then_some(())
         });
-        wait::until_true("the metric", Duration::from_secs(30), || rejected() == 1.0);
-        namespace.until("an event", Duration::from_secs(30), || {
+        wait::until_true("the metric", PATIENCE, || rejected() == 1.0);
+        namespace.until("an event", PATIENCE, || {
             let events = namespace.kubectl(&["get", "events", "--field-selector", "involvedObject.name=bad"]).output;
             (events.contains("InvalidSpec") && events.contains("deafening")).then_some(())
         });
@@ -46,7 +45,7 @@ fn one_that_cannot_be_read_stops_no_other() {
         must(&["delete", "pod", &pod, "--namespace", bindproxy_tests::kubernetes::cluster::SYSTEM]);
         good.patch("spec: {cache: {ttlSeconds: 60}}");
         good.condition("ConfigApplied", "True");
-        wait::until_true("the metric of the next operator", Duration::from_secs(60), || rejected() == 1.0);
+        wait::until_true("the metric of the next operator", PATIENCE, || rejected() == 1.0);
         let left = namespace.kubectl(&["get", "statefulset", "bad", "--ignore-not-found", "-o", "name"]).output;
         assert!(left.is_empty(), "nothing is made of it: {left}");
 
@@ -61,8 +60,8 @@ fn one_that_cannot_be_read_stops_no_other() {
         ];
         assert!(namespace.kubectl(&correct).done);
         drop(loosened);
-        wait::until_true("the metric", Duration::from_secs(30), || rejected() == 0.0);
-        namespace.until("the corrected one", Duration::from_secs(60), || {
+        wait::until_true("the metric", PATIENCE, || rejected() == 0.0);
+        namespace.until("the corrected one", PATIENCE, || {
             let made = namespace.kubectl(&["get", "statefulset", "bad", "--ignore-not-found", "-o", "name"]).output;
             (!made.is_empty()).then_some(())
         });

@@ -1,12 +1,12 @@
 //! Scenario 22: an operator that watches one namespace leaves the others alone and could do nothing there; and, of scenario
 //! 7, what becomes of a BindProxy whose namespace denies the operator something.
 
-use std::time::Duration;
-
+use k8s_openapi::api::authorization::v1::SubjectAccessReview;
+use kube::api::{Api, PostParams};
 use serde_json::{Value, json};
 
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM};
-use bindproxy_tests::kubernetes::kubectl::kubectl;
 use bindproxy_tests::kubernetes::{Namespace, Proxies, Upstream, alone_with_namespace, cluster};
 use bindproxy_tests::wait;
 
@@ -30,6 +30,7 @@ const RIGHTS: [(&str, &[&str]); 16] = [
     ("serviceaccounts/token", &[]),
 ];
 const OWNED: &[&str] = &["get", "list", "watch", "create", "patch", "delete"];
+const ALL_NAMESPACES: &str = "";
 /// Every verb that anything could be done with.
 const VERBS: [&str; 8] = ["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"];
 
@@ -52,13 +53,13 @@ fn only_what_is_watched_is_touched_and_could_be() {
             assert!(found.is_empty(), "{found}");
         }
 
-        let wrong: Vec<String> = [watched.name(), other.name(), "kube-system", "--all-namespaces"]
+        let wrong: Vec<String> = [watched.name(), other.name(), "kube-system", ALL_NAMESPACES]
             .into_iter()
             .flat_map(|namespace| differences(namespace, namespace == watched.name()))
             .collect();
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
         for cluster_wide in ["nodes", "namespaces", "customresourcedefinitions.apiextensions.k8s.io"] {
-            assert!(!may("get", cluster_wide, "--all-namespaces"), "get {cluster_wide}");
+            assert!(!may("get", cluster_wide, ALL_NAMESPACES), "get {cluster_wide}");
         }
 
         denied_and_allowed_again(watched);
@@ -76,29 +77,26 @@ fn differences(namespace: &str, watched: bool) -> Vec<String> {
         for verb in VERBS {
             let expected = watched && verbs.contains(&verb);
             if may(verb, resource, namespace) != expected {
-                wrong.push(format!("{verb} {resource} in {namespace}: expected {expected}"));
+                wrong.push(format!("{verb} {resource} in {namespace:?}: expected {expected}"));
             }
         }
     }
     wrong
 }
 
+/// Asks the API server, as `kubectl auth can-i` does.
 fn may(verb: &str, resource: &str, namespace: &str) -> bool {
-    let account = format!("system:serviceaccount:{SYSTEM}:{RELEASE}");
-    let mut arguments = vec!["auth", "can-i", verb];
     let (resource, subresource) = resource.split_once('/').unwrap_or((resource, ""));
-    let subresource = format!("--subresource={subresource}");
-    arguments.extend([resource, &subresource, "--as", &account]);
-    match namespace {
-        "--all-namespaces" => arguments.push(namespace),
-        namespace => arguments.extend(["--namespace", namespace]),
-    }
-    let answer = kubectl(&arguments);
-    match answer.output.trim() {
-        "yes" => true,
-        "no" => false,
-        _ => panic!("kubectl {arguments:?}: {}{}", answer.output, answer.errors),
-    }
+    let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
+    let review = json!({"metadata": {}, "spec": {
+        "user": format!("system:serviceaccount:{SYSTEM}:{RELEASE}"),
+        "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{SYSTEM}")],
+        "resourceAttributes":
+            {"verb": verb, "group": group, "resource": resource, "subresource": subresource, "namespace": namespace},
+    }});
+    let review: SubjectAccessReview = serde_json::from_value(review).expect("a review");
+    let answer = cluster().ask(Api::all(cluster().client()).create(&PostParams::default(), &review));
+    answer.expect("an answer to the review").status.expect("a verdict").allowed
 }
 
 /// Somebody takes the right to change StatefulSets away: the status says so, what runs goes on, and all is well when the
@@ -127,9 +125,7 @@ fn denied_and_allowed_again(namespace: &Namespace) {
         assert!(answer.done, "{}", answer.errors);
     };
     set(&without);
-    wait::until_true("the right to be gone", Duration::from_secs(10), || {
-        !may("patch", "statefulsets.apps", namespace.name())
-    });
+    wait::until_true("the right to be gone", PATIENCE, || !may("patch", "statefulsets.apps", namespace.name()));
     proxies.scale(2);
     let told = proxies.reason("Accepted", "False", "PermissionDenied");
     assert!(told.message.contains("StatefulSet corp") && told.message.contains("statefulsets"), "{}", told.message);

@@ -4,8 +4,7 @@
 //! Their programs are not here. This file is cert-manager where a certificate is to be issued; what Prometheus makes of
 //! alerts and pods is in `alerts/`.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kube::core::DynamicObject;
@@ -19,25 +18,25 @@ use bindproxy_operator::reconcile::validate::validate;
 use bindproxy_operator::settings::Defaults;
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::kubernetes::clients::LDAPS_PORT;
-use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM, repository};
+use bindproxy_tests::kubernetes::cluster::RESYNC_SECONDS;
 use bindproxy_tests::kubernetes::definitions::{self, kept, lost, strictly};
-use bindproxy_tests::kubernetes::installation::{self, applies, changed, operators};
-use bindproxy_tests::kubernetes::kubectl::must;
-use bindproxy_tests::kubernetes::{Namespace, Proxies, Upstream, alone_with_namespace, cluster};
+use bindproxy_tests::kubernetes::installation::{self, applies};
+use bindproxy_tests::kubernetes::{Namespace, Proxies, Upstream, cluster, with_namespace};
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::wait::{self, Stopwatch};
+use bindproxy_tests::wait::Stopwatch;
 
-const MONITORING: &str = "monitoring.coreos.com/v1";
-const CERT_MANAGER: &str = "cert-manager.io/v1";
+pub(crate) const MONITORING: &str = "monitoring.coreos.com/v1";
+pub(crate) const CERT_MANAGER: &str = "cert-manager.io/v1";
 /// A name that only clients outside the cluster use.
 const OUTSIDE: &str = "ldap.corp.example";
-/// The operator asks for kinds once a minute, and looks at each BindProxy every ten seconds.
-const NOTICED: Duration = Duration::from_secs(90);
+/// The operator asks for kinds once a minute, and looks at each BindProxy every few seconds.
+const NOTICED: Duration = Duration::from_secs(180);
 
+/// It runs beside others, so no other test outside `without_others` may depend on whether these kinds exist.
 #[test]
 fn what_the_operator_writes_is_kept_as_it_was_meant() {
-    alone_with_namespace("others-kinds", |namespace| {
+    with_namespace("others-kinds", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("others-kinds", "right");
         let had_some = definitions::any_foreign();
@@ -80,8 +79,8 @@ monitoring:
 
         // What the definitions add by default is no reason to write anything again.
         let (versions, applied) = (versions(namespace), applies(namespace));
-        let enough = looks() + 3.0 * must(&["get", "bindproxies", "-A", "-o", "name"]).lines().count() as f64;
-        wait::until_true("three more looks", Duration::from_secs(90), || looks() >= enough);
+        // The operator's counter of reconciles includes the BindProxies of other tests.
+        std::thread::sleep(Duration::from_secs(4 * u64::from(RESYNC_SECONDS)));
         assert_eq!(self::versions(namespace), versions);
         assert_eq!(applies(namespace), applied, "written again and again");
 
@@ -113,96 +112,6 @@ monitoring:
     });
 }
 
-/// The chart's own monitors and rules, by a real upgrade; and those of each file of values and the example of the documents,
-/// tried.
-#[test]
-fn what_the_chart_and_the_documents_have_is_kept_as_it_was_meant() {
-    alone_with_namespace("chart-kinds", |namespace| {
-        let definitions = definitions::make();
-        let with_pod_monitor = enabled(["metrics.podMonitor", "prometheusRule"]);
-        let monitored = changed(cluster(), &words(&with_pod_monitor));
-        let written = monitoring(&helm(&["get", "manifest", RELEASE, "--namespace", SYSTEM]));
-        assert_eq!(kinds(&written), ["PodMonitor", "PrometheusRule"]);
-        for object in &written {
-            let kind = object["kind"].as_str().expect("a kind");
-            let found = kept(SYSTEM, MONITORING, kind, RELEASE).unwrap_or_else(|| panic!("no {kind}"));
-            let lost = lost(object, &found);
-            assert!(lost.is_empty(), "{kind}: {}", lost.join("\n"));
-            expect_known(namespace, object);
-        }
-        monitored.back();
-        assert_eq!(kept(SYSTEM, MONITORING, "PodMonitor", RELEASE), None);
-
-        let chart = repository().join("charts/bindproxy-operator");
-        let chart_path = chart.to_str().expect("UTF-8");
-        let own = cluster().values();
-        let with_service_monitor = enabled(["metrics.serviceMonitor", "prometheusRule"]);
-        let upgrade = ["upgrade", RELEASE, chart_path, "--namespace", SYSTEM, "--dry-run=server"];
-        let tried = helm(&[&upgrade[..], &words(&own), &words(&with_service_monitor)].concat());
-        let manifest = tried.split("\nNOTES:\n").next().expect("what comes before the notes");
-        assert_eq!(kinds(&monitoring(manifest)), ["PrometheusRule", "ServiceMonitor"]);
-
-        let mut seen = BTreeSet::new();
-        for file in fs::read_dir(chart.join("ci")).expect("files of values") {
-            let file = file.expect("a file").path();
-            let file = file.to_str().expect("UTF-8");
-            // No cluster is asked, and one of them has BindProxies and sidecars.
-            let policies = "--api-versions=admissionregistration.k8s.io/v1/MutatingAdmissionPolicy";
-            let ours = "--api-versions=bindproxy.io/v1alpha1/BindProxy";
-            for object in monitoring(&helm(&["template", "bp", chart_path, "-f", file, policies, ours])) {
-                expect_known(namespace, &object);
-                seen.insert(object["kind"].as_str().expect("a kind").to_owned());
-            }
-        }
-        assert_eq!(seen.into_iter().collect::<Vec<_>>(), ["PodMonitor", "PrometheusRule", "ServiceMonitor"]);
-
-        expect_known(namespace, &documented_certificate());
-        definitions.remove();
-    });
-}
-
-/// Values that ask for these, and fail where the cluster does not have their kinds.
-fn enabled(values: [&str; 2]) -> Vec<String> {
-    let set =
-        |value| format!("{value}.enabled=true,{value}.renderMode=failIfMissing,{value}.labels.release=prometheus");
-    values.into_iter().flat_map(|value| ["--set".to_owned(), set(value)]).collect()
-}
-
-fn words(owned: &[String]) -> Vec<&str> {
-    owned.iter().map(String::as_str).collect()
-}
-
-fn helm(arguments: &[&str]) -> String {
-    let (done, told) = cluster().helm(arguments);
-    assert!(done, "helm {arguments:?}: {told}");
-    told
-}
-
-/// The objects of the Prometheus operator in Helm's output, by kind.
-fn monitoring(manifests: &str) -> Vec<Value> {
-    let ours = manifests.split("\n---\n").filter(|document| document.contains(&format!("apiVersion: {MONITORING}\n")));
-    let read =
-        |document: &str| serde_saphyr::from_str(document).unwrap_or_else(|error| panic!("{error} in\n{document}"));
-    let mut objects: Vec<Value> = ours.map(read).collect();
-    objects.sort_by_key(|object| object["kind"].to_string());
-    objects
-}
-
-fn kinds(objects: &[Value]) -> Vec<&str> {
-    objects.iter().map(|object| object["kind"].as_str().expect("a kind")).collect()
-}
-
-/// The Certificate for the members of a cluster, as docs/operations-kubernetes.md has it.
-fn documented_certificate() -> Value {
-    let text = fs::read_to_string(repository().join("docs/operations-kubernetes.md")).expect("a document");
-    let start = text.find(&format!("apiVersion: {CERT_MANAGER}")).expect("a Certificate in the document");
-    let block = text[start..].split("```").next().expect("the end of the block");
-    let lines: Vec<&str> = block.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
-    let certificate: Value = serde_saphyr::from_str(&lines.join("\n")).expect("YAML");
-    assert_eq!(certificate["kind"], "Certificate");
-    certificate
-}
-
 /// The objects of the operator for this BindProxy, of the operator's own code.
 fn wanted(proxies: &Proxies<'_>) -> Objects {
     let stored = proxies.get();
@@ -227,7 +136,7 @@ fn expect_kept(namespace: &Namespace, wanted: Option<&DynamicObject>) {
     expect_known(namespace, &wanted);
 }
 
-fn expect_known(namespace: &Namespace, object: &Value) {
+pub(crate) fn expect_known(namespace: &Namespace, object: &Value) {
     let mut object = object.clone();
     // One that is not there yet, in a namespace of this test.
     object["metadata"]["name"] = json!("strictly");
@@ -262,11 +171,6 @@ fn versions(namespace: &Namespace) -> Vec<String> {
     let found: Vec<String> = answer.output.lines().map(str::to_owned).collect();
     assert_eq!(found.len(), 3, "{found:?}");
     found
-}
-
-/// How often the operator has looked at a BindProxy, of all that there are.
-fn looks() -> f64 {
-    operators(cluster()).iter().map(|pod| pod.metric("bindproxy_operator_reconciles_total", &[])).sum()
 }
 
 /// Looks that failed because there was no such kind; the operator looks for kinds once a minute.
