@@ -22,6 +22,7 @@ mod no_churn;
 mod one_upstream_down;
 mod others_kinds;
 mod partition;
+mod pinned_release;
 mod plugin;
 mod pod_commands;
 mod promise;

@@ -13,6 +13,7 @@ mod operator_footprint;
 mod published;
 mod quick_start;
 mod readme;
+mod released_values;
 mod soak;
 mod spread;
 mod undecodable;

@@ -1,0 +1,99 @@
+//! A BindProxy whose image is pinned to an earlier release works with this operator.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use k8s_openapi::api::apps::v1::StatefulSet;
+
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
+use bindproxy_tests::kubernetes::clients::{Outcome, login};
+use bindproxy_tests::kubernetes::cluster::repository;
+use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, with_namespace};
+use bindproxy_tests::process;
+use bindproxy_tests::releases::{self, Release};
+use bindproxy_tests::scratch::Scratch;
+
+const REPOSITORY: &str = "localhost/bindproxy";
+
+#[test]
+fn it_becomes_ready_serves_and_loads_changes() {
+    if cluster().own_or_skip("the images of earlier releases").is_none() {
+        return;
+    }
+    with_namespace("pinned", |namespace| {
+        let directory = Upstream::shared();
+        let start = |release: Release| {
+            load_image(release);
+            let image = format!("{{repository: {REPOSITORY}, tag: '{release}'}}");
+            let spec = format!("replicas: 2\nimage: {image}\nupstreams: [{}]", directory.clear("dc1"));
+            namespace.bind_proxy(&format!("corp-{release}"), &spec)
+        };
+        for proxies in releases::all().into_iter().map(start).collect::<Vec<_>>() {
+            proxies.ready();
+            let (pods, hash) = (proxies.incarnations(), applied_hash(&proxies));
+            assert!(pods.iter().all(|(_, _, restarts)| *restarts == 0), "{pods:?}");
+            let user = directory.slapd.add_user(proxies.name(), "right");
+            assert_eq!(login(proxies.service_that_answers(389), &user, "right"), Outcome::Code(0));
+            let phone = directory.slapd.add_user(&format!("{}-phone", proxies.name()), "right");
+            proxies.teach(&phone, "stale");
+            proxies.refused_everywhere(&phone, "stale");
+            assert_eq!(directory.slapd.binds(&phone), 1, "{}", proxies.name());
+
+            proxies.patch("spec: {cache: {ttlSeconds: 600}}");
+            proxies.ready();
+            assert_ne!(applied_hash(&proxies), hash);
+            assert_eq!(proxies.incarnations(), pods);
+        }
+    });
+}
+
+/// The operator of e53b5ad left StatefulSets without a memory limit.
+#[test]
+fn a_missing_default_limit_waits_for_the_next_rollout() {
+    with_namespace("unlimited", |namespace| {
+        let proxies = namespace.bind_proxy("corp", "replicas: 0\nupstreams: [{name: dc1, host: dc1.invalid}]");
+        let limits = || {
+            let pod = namespace.get::<StatefulSet>("corp")?.spec?.template.spec?;
+            pod.containers[0].resources.clone()?.limits
+        };
+        proxies.until("a StatefulSet", PATIENCE, limits);
+        // While it is paused, no reconcile that still sees the limit can write it again.
+        proxies.patch("spec: {paused: true}");
+        proxies.condition("Accepted", "True");
+        let remove = r#"[{"op": "remove", "path": "/spec/template/spec/containers/0/resources/limits"}]"#;
+        let removed = namespace.kubectl(&["patch", "statefulset", "corp", "--type=json", "--patch", remove]);
+        assert!(removed.done, "{}", removed.errors);
+
+        proxies.patch("spec: {paused: false, rollout: {minReadySeconds: 1}}");
+        proxies.condition("Accepted", "True");
+        let spec = namespace.get::<StatefulSet>("corp").and_then(|set| set.spec).expect("a StatefulSet");
+        assert_eq!((spec.min_ready_seconds, limits()), (Some(1), None));
+        proxies.patch("spec: {pod: {annotations: {example.org/round: second}}}");
+        proxies.until("the limit", PATIENCE, limits);
+    });
+}
+
+/// Returns the hash in the status, after checking that every pod reports it.
+fn applied_hash(proxies: &Proxies<'_>) -> String {
+    let hash = proxies.status().config_hash.expect("a hash");
+    for pod in proxies.pods() {
+        assert_eq!(pod.statusz()["configHash"], hash.as_str(), "{pod}");
+    }
+    hash
+}
+
+fn load_image(release: Release) {
+    let scratch = Scratch::new("image");
+    let (root, archive) = (scratch.join("root"), scratch.join("image.tar"));
+    fs::create_dir(&root).expect("make the image's folder");
+    fs::copy(release.binary(), root.join("bindproxy")).expect("copy the program");
+    for path in [root.join("bindproxy"), root.clone()] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("open it to the pod's user");
+    }
+    let mut pack = Command::new(repository().join("deploy/image.sh"));
+    process::run(
+        pack.env("COMPRESSION", "1").arg(format!("{REPOSITORY}:{release}")).args([&root, &archive]).arg("/bindproxy"),
+    );
+    cluster().images(&["import", archive.to_str().expect("UTF-8")]);
+}

@@ -1,0 +1,21 @@
+//! The `values.yaml` of each earlier release installs this chart.
+
+use bindproxy_tests::kubernetes::{alone_with_namespace, installation};
+use bindproxy_tests::releases;
+use bindproxy_tests::scratch::Scratch;
+
+/// The suite's own images take precedence over those in the file.
+#[test]
+fn the_operator_works_with_the_values_of_each_release() {
+    alone_with_namespace("released-values", |namespace| {
+        let scratch = Scratch::new("values");
+        let mut installations = Vec::new();
+        for release in releases::all() {
+            let values = scratch.write("values.yaml", release.file("charts/bindproxy-operator/values.yaml"));
+            installations
+                .push(installation::changed(namespace.cluster(), &["--values", values.to_str().expect("UTF-8")]));
+            let spec = "replicas: 0\nupstreams: [{name: dc1, host: dc1.invalid}]";
+            namespace.bind_proxy(&format!("corp-{release}"), spec).condition("Accepted", "True");
+        }
+    });
+}
