@@ -1,0 +1,63 @@
+//! This build accepts the examples of each release.
+
+use std::path::Path;
+use std::process::Command;
+
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::{process, proxy, releases};
+
+use crate::bind_proxies::{self, Admission, current_crd, validated};
+use crate::files::{check, documents, furnish, write};
+use crate::schema::entries;
+
+const EXAMPLES: &str = "deploy/examples";
+
+#[test]
+fn configurations_pass_check() {
+    for release in releases::all() {
+        let scratch = Scratch::new("examples");
+        let mut configurations = Vec::new();
+        for name in release.files_in(EXAMPLES) {
+            let (path, text) = (scratch.join(&name), release.file(&name));
+            write(&path, &text, 0o700);
+            if name.contains("/kubernetes/") {
+                for map in documents(&text).iter().filter(|object| object["kind"] == "ConfigMap") {
+                    for (key, text) in entries(&map["data"]).filter(|(key, _)| key.ends_with(".yaml")) {
+                        let path = path.with_extension("").join(key);
+                        write(&path, text.as_str().unwrap(), 0o600);
+                        configurations.push(vec![path]);
+                    }
+                }
+            } else if name.ends_with(".yaml") && !name.ends_with("/cluster/base.yaml") {
+                configurations.push(vec![path]);
+            }
+        }
+        let cluster = scratch.join(EXAMPLES).join("cluster");
+        if cluster.join("base.yaml").exists() {
+            write_members(&cluster);
+            configurations.push(vec![cluster.join("base.yaml"), cluster.join("node-0.yaml")]);
+            configurations.push(vec![cluster.join("balancer.yaml")]);
+        }
+        assert!(configurations.len() >= 8, "{release}: {configurations:?}");
+        for files in configurations {
+            furnish(&files, "mail/corp");
+            check(&proxy::binary(), &files).unwrap_or_else(|problems| panic!("{files:?} of {release}:\n{problems}"));
+        }
+    }
+}
+
+/// Runs the example's script with a program that does nothing in place of the proxy.
+fn write_members(cluster: &Path) {
+    process::run(Command::new("bash").arg(cluster.join("start.sh")).env("BINDPROXY_BIN", "true"));
+}
+
+#[test]
+fn bind_proxies_are_accepted() {
+    let admission = Admission::of(&current_crd());
+    for release in releases::all() {
+        for (path, object) in bind_proxies::of_release(release) {
+            let name = format!("{path} of {release}");
+            validated(&name, &admission.store(&object).unwrap_or_else(|why| panic!("{name}: {why}")));
+        }
+    }
+}

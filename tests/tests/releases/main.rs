@@ -1,0 +1,14 @@
+//! Holds this build against each earlier release: what was written for a release keeps working.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
+
+mod bind_proxies;
+mod examples;
+mod files;
+mod names;
+mod narrowing;
+mod pinned;
+mod schema;
+mod schemas;
+mod slow;
+mod stateful_set;

@@ -1,0 +1,78 @@
+//! The metrics, alerts and reasons of conditions that a release had still exist.
+
+use std::collections::BTreeSet;
+
+use bindproxy_operator::reconcile::outcome::ConditionType;
+use bindproxy_operator::reconcile::status::reasons;
+use bindproxy_tests::releases;
+use regex::Regex;
+
+use crate::files::current;
+
+type Names = BTreeSet<String>;
+
+fn assert_kept(path: &str, read: impl Fn(&str) -> Names, now: &Names) {
+    for release in releases::all() {
+        let before = read(&release.file(path));
+        assert!(before.len() >= 5, "{path} of {release} has only {before:?}");
+        let lost: Vec<_> = before.difference(now).collect();
+        assert!(lost.is_empty(), "{path} of {release} has {lost:#?}");
+    }
+}
+
+/// Returns the groups of each match, joined by blanks.
+fn found(pattern: &str, text: &str) -> Names {
+    let pattern = Regex::new(pattern).unwrap();
+    let groups = |all: regex::Captures<'_>| -> String {
+        all.iter().skip(1).flatten().map(|group| group.as_str()).collect::<Vec<_>>().join(" ")
+    };
+    pattern.captures_iter(text).map(groups).collect()
+}
+
+/// Lists each metric of docs/metrics.md with its kind, each of its labels, and each value of these.
+fn metrics(page: &str) -> Names {
+    let mut names = Names::new();
+    for row in page.lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        let (metric, kind, labels) = (cells[1], cells[2], cells[3]);
+        names.insert(format!("{metric} {kind}"));
+        for (label, values) in labels.split("; ").filter_map(|label| label.split_once(": ")) {
+            names.insert(format!("{metric} {label}"));
+            // Other labels are described in words.
+            let listed = values.split(", ").filter(|value| value.starts_with('`') && value.ends_with('`'));
+            names.extend(listed.map(|value| format!("{metric} {label} {value}")));
+        }
+    }
+    names
+}
+
+/// A test of the proxy keeps the page equal to its metrics.
+#[test]
+fn metrics_of_the_proxy() {
+    let page = "docs/metrics.md";
+    assert_kept(page, metrics, &metrics(&current(page)));
+}
+
+#[test]
+fn metrics_of_the_operator() {
+    let source = "operator/src/metrics.rs";
+    let read = |text: &str| found(r#""(bindproxy_operator_[a-z_]+)""#, text);
+    assert_kept(source, read, &read(&current(source)));
+}
+
+#[test]
+fn alerts() {
+    for file in ["proxy-alerts.yaml", "operator-alerts.yaml"] {
+        let path = format!("charts/bindproxy-operator/files/{file}");
+        let read = |text: &str| found("- alert: ([A-Za-z]+)", text);
+        assert_kept(&path, read, &read(&current(&path)));
+    }
+}
+
+#[test]
+fn reasons_of_conditions() {
+    let now = ConditionType::ALL.into_iter().flat_map(|condition| {
+        reasons(condition).into_iter().map(move |reason| format!("{} {reason}", condition.as_str()))
+    });
+    assert_kept("docs/troubleshooting.md", |page| found("### ([A-Za-z]+)=[A-Za-z]+/([A-Za-z]+)", page), &now.collect());
+}

@@ -1,0 +1,97 @@
+//! A BindProxy whose image is pinned to a release gets a configuration with only the fields of that release.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
+use bindproxy_tests::releases::{self, Release, repository};
+use kube_cel::apply_defaults;
+use serde_json::{Value, json};
+
+use crate::bind_proxies::{self, Admission, Named, current_crd, in_file, released_crd, schema_of, validated};
+use crate::files::{current, parsed};
+use crate::schema::{entries, items, refusals};
+use crate::schemas::configuration_schema;
+
+const CASES: &str = "tests/bindproxies/accepted";
+
+/// Returns what this operator makes of BindProxies that `release` accepts, once for each configuration.
+///
+/// Each is taken as created under this CRD, and as stored with the defaults of the release's CRD before.
+pub(crate) fn expressible(release: Release) -> Vec<(String, ValidatedBindProxy)> {
+    let (admission, schema) = (Admission::of(&released_crd(release)), schema_of(&current_crd()));
+    let mut candidates = bind_proxies::of_release(release);
+    for entry in fs::read_dir(repository().join(CASES)).unwrap() {
+        let path = format!("{CASES}/{}", entry.unwrap().file_name().display());
+        candidates.extend(in_file(&path, &current(&path)));
+    }
+    let mut by_spec: BTreeMap<String, Named> = BTreeMap::new();
+    let mut add = |name: String, object: &Value| {
+        let Ok(stored) = admission.store(object) else { return };
+        for object in [object, &stored].map(|object| apply_defaults(&schema, object)) {
+            by_spec.entry(object["spec"].to_string()).or_insert((name.clone(), object));
+        }
+    };
+    let mut emptied = Vec::new();
+    for (path, object) in &candidates {
+        add(path.clone(), object);
+        for (section, pointer, field) in
+            absent_sections("", "/spec", &object["spec"], &admission.schema["properties"]["spec"])
+        {
+            if !emptied.contains(&section) {
+                let mut object = object.clone();
+                object.pointer_mut(&pointer).unwrap()[field] = json!({});
+                add(format!("{path} with spec{section}: {{}}"), &object);
+                emptied.push(section);
+            }
+        }
+    }
+    let all = by_spec.into_values().map(|(name, object)| (validated(&name, &object), name));
+    let by_text: BTreeMap<_, _> = all.map(|(proxy, name)| (proxy.configuration.text.clone(), (name, proxy))).collect();
+    assert!(by_text.len() >= 15 && emptied.len() >= 15, "{release}: {} and {emptied:?}", by_text.len());
+    by_text.into_values().collect()
+}
+
+/// Lists the sections that `value` could have and lacks: the path of each, the pointer to its parent, and its name.
+fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> Vec<(String, String, String)> {
+    let mut found = Vec::new();
+    for (name, schema) in entries(&schema["properties"]) {
+        let path = format!("{path}.{name}");
+        match value.get(name) {
+            Some(value) => found.extend(absent_sections(&path, &format!("{pointer}/{name}"), value, schema)),
+            None if schema["type"] == "object" => found.push((path, pointer.to_owned(), name.clone())),
+            None => {}
+        }
+    }
+    for (index, item) in items(value).iter().enumerate() {
+        found.extend(absent_sections(&format!("{path}[]"), &format!("{pointer}/{index}"), item, &schema["items"]));
+    }
+    found
+}
+
+/// The fields in `LACKING_IN_RELEASES` in `proxy/src/config/hash.rs`.
+fn left_out_of_hash(release: Release) -> &'static [&'static str] {
+    match release.to_string().as_str() {
+        "e53b5ad" => &[".limits.messageTimeoutSeconds: unknown"],
+        _ => &[],
+    }
+}
+
+#[test]
+fn the_release_knows_each_field_that_is_written_or_hashed() {
+    for release in releases::all() {
+        let schema = configuration_schema(release);
+        for (name, proxy) in expressible(release) {
+            let text = &proxy.configuration.text;
+            let refused = refusals("", &parsed(text), &schema);
+            assert!(refused.is_empty(), "{release} rejects the configuration of {name}: {refused:#?}\n{text}");
+            let hashed = serde_json::to_value(bindproxy::config::review(text).unwrap().config).unwrap();
+            assert_eq!(
+                refusals("", &hashed, &schema),
+                left_out_of_hash(release),
+                "{name}: pods of {release} report a hash that the operator does not expect, and never become Ready; \
+                 give a new field of the configuration `skip_serializing_if` for its default"
+            );
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The operator and the proxy of each release understand each other. The first run builds these proxies.
+
+use std::process::Command;
+
+use bindproxy::admin::PodStatus;
+use bindproxy::config::{self, ConfigHash};
+use bindproxy_tests::process::Process;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ports, releases, scrape};
+
+use crate::files::{check, furnish};
+use crate::pinned::expressible;
+
+/// Returns the hashes by which the operator recognises a pod that runs this configuration.
+fn expected_hashes(text: &str) -> Vec<String> {
+    let reviewed = config::review(text).unwrap();
+    ConfigHash::in_earlier_releases(&reviewed.config).iter().chain([&reviewed.hash]).map(ToString::to_string).collect()
+}
+
+/// The hash covers the release's own defaults, so it also shows that the file means the same there.
+#[test]
+fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
+    for release in releases::all() {
+        let program = release.binary();
+        for (name, proxy) in expressible(release) {
+            let scratch = Scratch::new("pinned");
+            let text = proxy.configuration.text.replace("/etc/bindproxy/", "mounts/");
+            let files = [scratch.write("bindproxy.yaml", &text)];
+            furnish(&files, &proxy.identity.cluster_name());
+            let output =
+                check(&program, &files).unwrap_or_else(|why| panic!("{release} rejects {name}:\n{why}\n{text}"));
+            let hashes = expected_hashes(&text);
+            assert!(
+                hashes.iter().any(|hash| output.contains(hash)),
+                "{release}, {name}: none of {hashes:?} in {output}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_operator_reads_the_status_of_a_release() {
+    for release in releases::all() {
+        let program = release.binary();
+        let scratch = Scratch::new("statusz");
+        let [ldap, admin, peers, directory] = [(); 4].map(|()| ports::free_address());
+        let text = format!(
+            "listeners: [{{name: ldap, address: '{ldap}'}}]
+upstreams: [{{name: dc1, host: '{}', port: {}}}]
+upstreamPolicy: {{maxConnections: 8}}
+cache: {{keyFile: hash.key}}
+admin: {{address: '{admin}'}}
+cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{static: ['{peers}']}},
+  certificateFile: tls.crt, keyFile: tls.key, caFile: ca.crt}}",
+            directory.ip(),
+            directory.port()
+        );
+        let files = [scratch.write("bindproxy.yaml", &text)];
+        furnish(&files, "mail/corp");
+        let mut command = Command::new(program);
+        let _proxy = Process::start("proxy", command.args(["run", "--config"]).arg(&files[0]), &scratch.join("log"));
+        let status = wait::until("a status with a configuration", PATIENCE, || {
+            let (_, body) = scrape::get_whole(admin, "/statusz").filter(|(code, _)| *code == 200)?;
+            let status: PodStatus = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error} in {body}"));
+            (!status.config_hash.is_empty() && status.cluster.is_some()).then_some(status)
+        });
+        assert!(expected_hashes(&text).contains(&status.config_hash), "{release}: {status:?}");
+        assert_eq!(status.upstreams[0].name, "dc1");
+        assert!(!status.certificates.is_empty(), "{release}: {status:?}");
+    }
+}

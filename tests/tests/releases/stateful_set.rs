@@ -1,0 +1,56 @@
+//! This operator can apply its StatefulSet over that of a release, and replaces no pod whose image stays the same.
+
+use bindproxy_operator::reconcile::build::{RESTART_HASH, build};
+use bindproxy_operator::reconcile::keep_pods::keep_pods;
+use bindproxy_tests::releases::{self, Release};
+use kube_cel::apply_defaults;
+use serde_json::{Value, json};
+
+use crate::bind_proxies::{current_crd, released_crd, schema_of, validated};
+use crate::files::documents;
+
+/// The restart hash of the minimal BindProxy in every release. Their golden files have a placeholder.
+const MINIMAL_RESTART_HASH: &str = "f328b9114fb9495c";
+
+const IMMUTABLE: [&str; 5] =
+    ["selector", "serviceName", "podManagementPolicy", "revisionHistoryLimit", "volumeClaimTemplates"];
+
+/// Returns the StatefulSet of the minimal BindProxy as `release` made it, and as this operator applies it afterwards.
+fn before_and_after(release: Release) -> (Value, Value) {
+    let golden = documents(&release.file("operator/tests/golden/minimal.yaml"));
+    let mut before = golden.into_iter().find(|object| object["kind"] == "StatefulSet").unwrap();
+    before["spec"]["template"]["metadata"]["annotations"][RESTART_HASH] = MINIMAL_RESTART_HASH.into();
+    let object = json!({
+        "apiVersion": "bindproxy.io/v1alpha1",
+        "kind": "BindProxy",
+        "metadata": {"name": "corp"},
+        "spec": {
+            "image": {"repository": "localhost/bindproxy", "tag": "dev"},
+            "upstreams": [{"name": "dc1", "host": "dc1.corp.example"}],
+        },
+    });
+    let stored = apply_defaults(&schema_of(&released_crd(release)), &object);
+    let proxy = validated("the minimal BindProxy", &apply_defaults(&schema_of(&current_crd()), &stored));
+    let mut after = build(&proxy).unwrap().stateful_set;
+    keep_pods(&proxy.spec, &mut after, &serde_json::from_value(before.clone()).unwrap());
+    (before, serde_json::to_value(after).unwrap())
+}
+
+#[test]
+fn immutable_fields_are_equal() {
+    for release in releases::all() {
+        let (before, after) = before_and_after(release);
+        assert_eq!(after["metadata"]["name"], before["metadata"]["name"], "{release}");
+        for field in IMMUTABLE {
+            assert_eq!(after["spec"][field], before["spec"][field], "{field} of {release}");
+        }
+    }
+}
+
+#[test]
+fn an_update_of_the_operator_replaces_no_pinned_pod() {
+    for release in releases::all() {
+        let (before, after) = before_and_after(release);
+        assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");
+    }
+}
