@@ -71,6 +71,12 @@ impl Browser {
         });
     }
 
+    /// Waits for `autofocus`, which takes effect only when the page is drawn, some time after it has loaded.
+    pub fn wait_for_autofocus(&self) {
+        let focused = json!({"using": "css selector", "value": "[autofocus]:focus"});
+        wait::until_true("the focus", wait::PATIENCE, || self.post("/elements", &focused) != json!([]));
+    }
+
     /// The HTML of the page.
     pub fn source(&self) -> String {
         let source = send(self.driver, "GET", &format!("{}/source", self.session), &Value::Null);

@@ -12,12 +12,15 @@ fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
 
     // A link in a ticket leads to the answer by way of the login.
     browser.open(&format!("data:text/html,<a autofocus href='{}'>ticket</a>", desk.url("/status?name=alice-keyboard")));
+    browser.wait_for_autofocus();
     browser.press(&ENTER.to_string());
     browser.wait_for_title("Sign in");
+    browser.wait_for_autofocus();
     browser.press(&format!("flusher-keyboard{TAB}right{ENTER}"));
     browser.wait_for_title("alice-keyboard can log in");
 
     browser.open(&desk.url("/status"));
+    browser.wait_for_autofocus();
     browser.press(&format!("alice-keyboard{ENTER}"));
     browser.wait_for_title("alice-keyboard can log in. One device still sends an old password.");
     assert!(!browser.source().contains(OLD_PASSWORD));
