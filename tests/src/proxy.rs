@@ -37,6 +37,7 @@ pub struct Configuration {
     server_tls: String,
     arguments: Vec<String>,
     open_files: Option<u32>,
+    program: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,6 +99,12 @@ impl Configuration {
         self
     }
 
+    /// Runs another proxy, such as that of a release.
+    pub fn program(mut self, program: &Path) -> Self {
+        self.program = Some(program.to_owned());
+        self
+    }
+
     /// Starts the proxy and waits until it is ready.
     pub fn start(&self) -> Proxy {
         let scratch = Scratch::new("proxy");
@@ -117,11 +124,12 @@ impl Configuration {
         if std::env::var(DIRECT_VARIABLE).is_ok_and(|value| value == "1") {
             return proxy;
         }
+        let program = self.program.clone().unwrap_or_else(binary);
         let mut command = match self.open_files {
-            None => Command::new(binary()),
+            None => Command::new(program),
             Some(limit) => {
                 let mut command = Command::new("prlimit");
-                command.arg(format!("--nofile={limit}:{limit}")).arg(binary());
+                command.arg(format!("--nofile={limit}:{limit}")).arg(program);
                 command
             }
         };

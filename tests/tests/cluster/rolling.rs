@@ -1,5 +1,6 @@
 //! All pods are replaced, one after the other, while stale devices hammer.
 
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -7,6 +8,8 @@ use std::time::Duration;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::begin_login;
 use bindproxy_tests::ldap::{Connection, Endpoint};
+use bindproxy_tests::proxy::binary;
+use bindproxy_tests::releases::{self, Release};
 use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, Stopwatch};
 use parking_lot::RwLock;
@@ -45,8 +48,42 @@ fn attempt(connection: &mut Connection, name: &str) -> Attempt {
 
 #[test]
 fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
-    let mut lab = Lab::start(&plan(3).section("drain", "timeoutSeconds: 30"));
-    let names: Vec<String> = (0..DEVICES).map(|n| slapd().add_user(&format!("rolled-{n}"), "right")).collect();
+    roll("rolled", &binary(), &[binary()]);
+}
+
+#[test]
+fn an_update_from_the_previous_release_and_its_rollback_forget_no_failure() {
+    let Some(previous) = releases::previous().map(Release::binary) else { return };
+    roll("updated", &previous, &[binary(), previous.clone()]);
+}
+
+/// Stops the devices also when the test fails, which would otherwise wait for them for ever.
+struct Ending<'a>(&'a AtomicBool);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Each pod learns one more old password, and all others refuse it.
+fn learn_from_each_other(lab: &Lab, users: &str, names: &mut Vec<String>) {
+    for learner in lab.pods() {
+        let name = slapd().add_user(&format!("{users}-{}", names.len()), "right");
+        assert_eq!(learner.endpoint().connect().bind(&name, "stale"), 49);
+        lab.wait_until_equal((names.len() + 1) as f64, SOON);
+        assert!(lab.pods().iter().all(|pod| pod.endpoint().connect().bind(&name, "stale") == 49));
+        names.push(name);
+    }
+}
+
+/// Starts three pods with the program `first`, and replaces all of them by each of `programs` in turn.
+fn roll(users: &str, first: &Path, programs: &[PathBuf]) {
+    let mut lab = Lab::prepare(&plan(3).section("drain", "timeoutSeconds: 30"));
+    (0..3).for_each(|number| lab.pod_mut(number).set_program(first));
+    lab.launch(&[0, 1, 2]);
+    lab.wait_until_whole(SOON);
+    let mut names: Vec<String> = (0..DEVICES).map(|n| slapd().add_user(&format!("{users}-{n}"), "right")).collect();
     // As a load balancer does, a pod that is about to stop is left out: the kernel resets a connection that arrives between
     // the last accept and the closing of the listener.
     let endpoints: Vec<RwLock<Option<Endpoint>>> =
@@ -54,8 +91,10 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
     let over = AtomicBool::new(false);
     let (answered, noticed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     thread::scope(|scope| {
+        let ending = Ending(&over);
         let devices: Vec<_> = names
-            .iter()
+            .clone()
+            .into_iter()
             .enumerate()
             .map(|(device, name)| {
                 let (endpoints, over, answered, noticed) = (&endpoints, &over, &answered, &noticed);
@@ -71,7 +110,7 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
                         };
                         // A few attempts on each connection, so that all pods see all devices.
                         for _ in 0..8 {
-                            match attempt(&mut connection, name) {
+                            match attempt(&mut connection, &name) {
                                 Attempt::Answered(49) => answered.fetch_add(1, Ordering::Relaxed),
                                 Attempt::Answered(code) => panic!("{name} was answered {code}"),
                                 Attempt::Noticed => {
@@ -92,20 +131,23 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
             .collect();
         lab.wait_until_equal(DEVICES as f64, SOON);
         let watch = Stopwatch::start();
-        for (number, endpoint) in endpoints.iter().enumerate() {
+        for (program, number) in programs.iter().flat_map(|program| (0..3).map(move |number| (program, number))) {
+            let endpoint = &endpoints[number];
             let out_of_service = endpoint.write().take();
             // The listener accepts in order, so every earlier connection is accepted now.
             assert_eq!(lab.pod(number).endpoint().connect().bind(&names[0], "stale"), 49);
             let status = lab.pod_mut(number).stop();
             assert_eq!(status.code(), Some(0), "pod-{number} ends its drain in order");
+            lab.pod_mut(number).set_program(program);
             lab.pod_mut(number).start();
             *endpoint.write() = out_of_service;
             wait::until_true("devices at the new pod", SOON, || {
                 lab.pod(number).metric("bindproxy_lockout_attempts_prevented_total", &[]) >= (8 * DEVICES) as f64
             });
+            learn_from_each_other(&lab, users, &mut names);
         }
-        watch.report("three pods were replaced");
-        over.store(true, Ordering::Relaxed);
+        watch.report("the pods were replaced");
+        drop(ending);
         let dropped: Vec<String> = devices.into_iter().flat_map(|d| d.join().expect("a device's thread")).collect();
         println!(
             "{} answered, {} turned away with a notice, {} without a word: {dropped:?}",
@@ -119,7 +161,7 @@ fn the_directory_counts_one_failure_of_each_device_over_the_whole_roll() {
         assert_eq!((slapd().failures(name), slapd().binds(name)), (1, 1), "{name}");
     }
     lab.wait_until_whole(SOON);
-    lab.wait_until_equal(DEVICES as f64, SOON);
+    lab.wait_until_equal(names.len() as f64, SOON);
 }
 
 #[test]
