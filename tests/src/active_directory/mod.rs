@@ -196,6 +196,7 @@ fn tls(authority: &Authority) -> Arc<ServerConfig> {
 
 async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, state: Arc<State>) {
     while let Ok((stream, _)) = listener.accept().await {
+        stream.set_nodelay(true).expect("set TCP_NODELAY");
         tokio::spawn(welcome(stream, tls.clone(), Arc::clone(&state)));
     }
 }
