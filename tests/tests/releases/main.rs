@@ -5,9 +5,12 @@
 mod bind_proxies;
 mod examples;
 mod files;
+mod fixtures;
+mod hashes;
 mod names;
 mod narrowing;
 mod pinned;
+mod routes;
 mod schema;
 mod schemas;
 mod slow;
