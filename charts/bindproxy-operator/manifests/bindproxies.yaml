@@ -2339,6 +2339,12 @@ spec:
                     maximum: 999999
                     minimum: 0
                     type: integer
+                  reuseConnections:
+                    description: |-
+                      Lets a connection serve one client after another. With false, each client gets one new connection for its whole
+                      life and shares nothing. Write false if the upstream is a gateway that counts the binds of a connection.
+                      Default: true.
+                    type: boolean
                   sharing:
                     description: Lets clients share connections to the directory servers.
                     properties:

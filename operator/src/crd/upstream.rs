@@ -123,6 +123,11 @@ pub struct UpstreamPolicy {
     /// Seconds after which an unused connection is closed.
     #[schemars(range(min = 1, max = 86_400))]
     pub idle_timeout_seconds: i32,
+    /// Lets a connection serve one client after another. With false, each client gets one new connection for its whole
+    /// life and shares nothing. Write false if the upstream is a gateway that counts the binds of a connection.
+    /// Default: true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reuse_connections: Option<bool>,
     /// Lets clients share connections to the directory servers.
     #[serde(skip_serializing_if = "Sharing::is_default")]
     pub sharing: Sharing,
@@ -144,6 +149,7 @@ impl Default for UpstreamPolicy {
             max_connections_per_pod: 1_000,
             reserved_for_binds: None,
             idle_timeout_seconds: 600,
+            reuse_connections: None,
             sharing: Sharing::default(),
             tell_client_address: TellClientAddress::default(),
             health_check: HealthCheck::default(),

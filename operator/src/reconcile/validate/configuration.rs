@@ -247,19 +247,20 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         max_connections_per_pod,
         reserved_for_binds,
         idle_timeout_seconds,
+        reuse_connections,
         sharing: crd::Sharing { mode, connections_per_identity, after_milliseconds, max_in_flight, max_backlog_bytes },
         tell_client_address,
         health_check,
     } = from;
     let crd::HealthCheck { enabled, interval_seconds, failure_threshold, success_threshold } = health_check;
     Ok(config::UpstreamPolicy {
-        reuse_connections: true,
         strategy: *strategy,
         connect_timeout_seconds: seconds(*connect_timeout_seconds)?,
         request_timeout_seconds: seconds(*request_timeout_seconds)?,
         max_connections: u32::try_from(*max_connections_per_pod)?,
         reserved_for_binds: reserved_for_binds.map(u32::try_from).transpose()?,
         idle_timeout_seconds: seconds(*idle_timeout_seconds)?,
+        reuse_connections: reuse_connections.unwrap_or(true),
         sharing: config::Sharing {
             mode: *mode,
             connections: u32::try_from(*connections_per_identity)?,
