@@ -101,7 +101,7 @@ pub async fn connect_for_client(
     Ok(connection)
 }
 
-/// Reads the rootDSE. No other request may be outstanding on `connection`.
+/// Reads the rootDSE, and notes what it tells about the server. No other request may be outstanding on `connection`.
 async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Duration) -> Result<RootDse, CheckError> {
     let request = mark.root_search(MESSAGE_ID, "supportedControl");
     let (first, peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
@@ -120,7 +120,16 @@ async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Durat
             found => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
         }
     };
-    connection.target.state.note_answer_from(connection.transport.peer_address());
+    let (password_policy, active_directory) = match read {
+        RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
+        // The safe guesses. Without the control, a user who must change the password would get cached answers.
+        RootDse::Hidden => (true, true),
+    };
+    let state = &connection.target.state;
+    state.set_supports_password_policy(password_policy);
+    state.set_may_be_active_directory(active_directory);
+    // Last, because from then on a client's connection no longer asks for itself.
+    state.note_answer_from(connection.transport.peer_address());
     Ok(read)
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::check::{self, CheckError, RootDse};
+use super::check::{self, CheckError};
 use super::connect::Dialer;
 use super::diagnosis::diagnose;
 use super::permits::Permits;
@@ -39,16 +39,6 @@ pub async fn check(dialer: Arc<Dialer>, targets: Arc<Targets>, target: Arc<Targe
     let limit = targets.policy.connect_timeout_seconds.duration();
     let checked = check::read_root(&dialer, &target, permit, &targets.check_mark, limit).await;
     if health_check.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
-        let outcome = checked.as_ref().map(|_| ()).map_err(|error| diagnose(&target, error));
-        target.record_check(outcome, &health_check);
-    }
-    if let Ok(read) = checked {
-        let (password_policy, active_directory) = match read {
-            RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
-            // The safe guesses. Without the control, a user who must change the password would get cached answers.
-            RootDse::Hidden => (true, true),
-        };
-        target.state.set_supports_password_policy(password_policy);
-        target.state.set_may_be_active_directory(active_directory);
+        target.record_check(checked.map(drop).map_err(|error| diagnose(&target, &error)), &health_check);
     }
 }
