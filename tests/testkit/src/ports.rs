@@ -36,10 +36,13 @@ pub fn free_addresses(count: usize) -> Vec<SocketAddr> {
     (0..count).map(|_| free_address()).collect()
 }
 
-/// An address in 127.0.0.0/8 on which all of `ports` are free, for a server whose ports are fixed.
+/// An address in 127.0.0.0/8 on which all of `ports` are free, for a server whose ports are fixed. No other call in this
+/// process returns it, so a server that a test has stopped is not replaced by that of another test.
 pub fn free_loopback(ports: &[u16]) -> Ipv4Addr {
+    static NEXT: AtomicU32 = AtomicU32::new(0);
     let seed = std::process::id();
-    for step in 0..60_000_u32 {
+    for _ in 0..60_000 {
+        let step = NEXT.fetch_add(1, Ordering::Relaxed);
         let [_, _, high, low] = (seed.wrapping_mul(31).wrapping_add(step)).to_be_bytes();
         if !(1..=254).contains(&low) {
             continue;

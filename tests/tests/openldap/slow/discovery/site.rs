@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde_json::Value;
 
 use bindproxy_tests::lab::names::{Names, Service};
@@ -30,8 +29,6 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn of(servers: usize) -> Option<Self> {
-        /// Two tests must not choose the same free address.
-        static CHOOSING: Mutex<()> = Mutex::new(());
         let start = |number| {
             let names = vec![format!("dc{number}.corp.test"), "dc.evilcorp.test".to_owned()];
             let slapd = Slapd::start(&Settings { names, listens_everywhere: true, ..Settings::default() })?;
@@ -39,7 +36,6 @@ impl Site {
             Some(slapd)
         };
         let servers = (0..servers).map(start).collect::<Option<_>>()?;
-        let _choosing = CHOOSING.lock();
         let (address, scratch) = (ports::free_loopback(&[53]), Scratch::new("names"));
         let resolv_conf = scratch.write("resolv.conf", format!("nameserver {address}\noptions timeout:1 attempts:1\n"));
         Some(Self { servers, names: Names::start(address), resolv_conf, _scratch: scratch })
