@@ -1,11 +1,12 @@
 //! Starts a directory and accepts its connections.
 
 use std::future::pending;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -56,6 +57,17 @@ struct Listeners {
     plain: TcpListener,
     ldaps: Option<TcpListener>,
     socket: Option<UnixListener>,
+}
+
+impl Drop for Listeners {
+    /// A child process that another thread is starting has a copy of each socket for a moment. If they were only closed,
+    /// those copies would go on listening.
+    fn drop(&mut self) {
+        for listener in std::iter::once(&self.plain).chain(&self.ldaps) {
+            // Closing follows in any case.
+            let _ = SockRef::from(listener).shutdown(Shutdown::Read);
+        }
+    }
 }
 
 impl Directory {
