@@ -1,20 +1,40 @@
 //! All members have the same password for reading accounts. If it is wrong, it must not lock the account.
 
 use bindproxy_tests::lab::Lab;
+use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait;
+use rustix::process::Signal;
 
 use crate::stage::{SOON, slapd, strict_plan};
 
+fn surveys(pod: &Pod, result: &str) -> usize {
+    pod.log().matches(result).count()
+}
+
+/// The password changes in a whole cluster: members that are still joining may take different ones for its owner.
 #[test]
 fn one_member_tries_a_wrong_password() {
+    const REFUSED: &str = "refuses directory.bindDN";
     let reader = slapd().add_user("reading-account", "right");
     let files = Scratch::new("reading-account");
-    let password = files.write("directory.password", "wrong");
+    let password = files.write("directory.password", "right");
     let fields = format!("bindDN: '{reader}', passwordFile: {}", password.display());
-    let lab = Lab::start(&strict_plan(5).section("directory", &fields));
-    wait::until_true("each member to know", SOON, || {
-        lab.pods().iter().all(|pod| pod.log().contains("refuses directory.bindDN"))
-    });
-    assert_eq!((slapd().binds(&reader), slapd().locked(&reader)), (1, false));
+    let mut lab = Lab::start(&strict_plan(5).section("directory", &fields));
+    let all_have = |result| lab.pods().iter().all(|pod| surveys(pod, result) > 0);
+    wait::until_true("each member to have logged in", SOON, || all_have("the state of accounts"));
+    lab.pods().iter().for_each(Pod::wait_until_heard);
+    let before = slapd().binds(&reader);
+
+    std::fs::rename(files.write("next.password", "wrong"), password).unwrap();
+    lab.pods().iter().for_each(|pod| pod.process().signal(Signal::HUP));
+    wait::until_true("each member to know", SOON, || all_have(REFUSED));
+    assert_eq!((slapd().binds(&reader) - before, slapd().failures(&reader)), (1, 1));
+
+    lab.wait_until_equal(1.0, SOON);
+    lab.pod_mut(0).stop();
+    let told = surveys(lab.pod(0), REFUSED);
+    lab.pod_mut(0).start();
+    wait::until_true("a member that joins to know", SOON, || surveys(lab.pod(0), REFUSED) > told);
+    assert_eq!((slapd().binds(&reader) - before, slapd().locked(&reader)), (1, false));
 }
