@@ -1,6 +1,7 @@
 //! A reload moves new clients and leaves connected ones where they are.
 
 use bindproxy_tests::ports;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::stage::{Greeter, Guest, Relaying, one_relay, visit};
 
@@ -23,7 +24,8 @@ fn a_source_address_of_another_host_is_refused() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let proxy = Relaying::start(&one_relay(front, &[server.address], ""));
     proxy.reload(&one_relay(front, &[server.address], "sourceAddress: 192.0.2.1"), "error");
-    let log = proxy.process.log();
-    assert!(log.contains("relays[0].sourceAddress: 192.0.2.1 cannot be used: "), "{log}");
+    wait::until_true("the reason in the log", PATIENCE, || {
+        proxy.process.log().contains("relays[0].sourceAddress: 192.0.2.1 cannot be used: ")
+    });
     assert_eq!(visit(front).unwrap(), "server", "the configuration from before is in use");
 }
