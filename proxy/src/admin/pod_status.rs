@@ -8,8 +8,8 @@ pub use crate::account::safety::Safety;
 use crate::cluster::peers::MemberState;
 pub use crate::relay::{RelayReport, RelayTargetReport};
 use crate::status::StateFileReport;
-pub use crate::upstream::access::{Access, AccessReason, READER};
-pub use crate::upstream::fault::UpstreamReason;
+pub use crate::upstream::reader::access::{Access, AccessReason, READER};
+pub use crate::upstream::target::fault::UpstreamReason;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

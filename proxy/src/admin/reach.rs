@@ -10,13 +10,13 @@ use tokio::task::JoinError;
 use crate::logging::Escaped;
 use crate::relay::Relays;
 use crate::upstream::check;
-use crate::upstream::connect::Dialer;
-use crate::upstream::diagnosis::diagnose;
-use crate::upstream::endpoints::Endpoints;
-use crate::upstream::inquiry;
-use crate::upstream::permits::Permits;
+use crate::upstream::check::diagnosis::diagnose;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::target::Target;
+use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
+use crate::upstream::unpooled_reads;
 
 /// The answer to `/api/v1/check`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,7 +114,7 @@ async fn upstream(dialer: &Dialer, targets: &Targets, target: &Arc<Target>, limi
     let mut directory = None;
     if let (Some(reader), Some(permit)) = (&targets.reader, permits.try_take()) {
         let about = format!("accounts of {}", target.name);
-        match inquiry::survey(dialer, target, permit, reader, limit).await {
+        match unpooled_reads::survey(dialer, target, permit, reader, limit).await {
             Ok(surveyed) => {
                 let access = reader.access_to(&surveyed);
                 findings.push(Finding {
@@ -133,7 +133,7 @@ async fn upstream(dialer: &Dialer, targets: &Targets, target: &Arc<Target>, limi
     }
     // Without both, nobody asked for this.
     if directory.is_some() || targets.lockout.is_some() {
-        let safety = inquiry::safety(targets, directory.as_deref());
+        let safety = unpooled_reads::safety(targets, directory.as_deref());
         findings.push(Finding {
             result: if safety.is_safe() { CheckResult::Good } else { CheckResult::Warning },
             about: format!("lockout at {}", target.name),

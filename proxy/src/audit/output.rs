@@ -15,7 +15,7 @@ use crate::clock::Tick;
 use crate::config::{AuditOutput, SyslogServer};
 use crate::net::stream::Transport;
 use crate::tls::ServerNameError;
-use crate::upstream::connect::{ConnectError, Dialer, encrypt};
+use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 use crate::upstream::target::{Endpoint, TargetTls};
 use crate::worker::settings::Settings;
 

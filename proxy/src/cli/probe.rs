@@ -16,11 +16,11 @@ use crate::config::{HostPort, TlsVersion, UpstreamPolicy};
 use crate::logging::Escaped;
 use crate::metrics::Metrics;
 use crate::tls::{self, Trust};
-use crate::upstream::affinity::UpstreamHash;
 use crate::upstream::check::{self, RootDse};
-use crate::upstream::connect::Dialer;
-use crate::upstream::mark::CheckMark;
-use crate::upstream::permits::Permits;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::select::affinity::UpstreamHash;
+use crate::upstream::target::mark::CheckMark;
+use crate::upstream::target::permits::Permits;
 use crate::upstream::target::{Endpoint, Target, TargetState, TargetTls};
 
 const LDAP_PORT: u16 = 389;

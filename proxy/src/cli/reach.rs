@@ -12,7 +12,7 @@ use crate::clock::Clock;
 use crate::config::Loaded;
 use crate::metrics::Metrics;
 use crate::relay::Relays;
-use crate::upstream::connect::Dialer;
+use crate::upstream::connection::connect::Dialer;
 use crate::worker::settings::Settings;
 
 /// Connects to each upstream and relay target of a configuration, and writes what was found.

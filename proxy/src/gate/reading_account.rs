@@ -8,7 +8,7 @@ use super::{Attempt, Entry, Gate, Ruling, Turn};
 use crate::account::decide::Lesson;
 use crate::bind::{LdapVersion, Outcome, Source, Verdict};
 use crate::codec::code;
-use crate::upstream::first_login::{Asked, FirstLogin, Refused, Report};
+use crate::upstream::reader::first_login::{Asked, FirstLogin, Refused, Report};
 
 const LIMIT: Duration = Duration::from_secs(10);
 

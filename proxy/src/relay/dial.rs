@@ -13,7 +13,7 @@ use crate::metrics::RelayResult;
 use crate::net::proxy_protocol::{self, Ends};
 use crate::net::stream::Transport;
 use crate::tls::TlsFault;
-use crate::upstream::connect::{ConnectError, Dialer, encrypt};
+use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 
 /// The targets that a client has not tried yet.
 pub(super) struct Choice {

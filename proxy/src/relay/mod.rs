@@ -24,7 +24,7 @@ use self::targets::Targets;
 use crate::clock::Tick;
 use crate::config::{self, Loaded};
 use crate::metrics::{Metrics, RelayMetrics};
-use crate::upstream::connect::{ConnectError, Dialer};
+use crate::upstream::connection::connect::{ConnectError, Dialer};
 
 /// One relay that a listener uses.
 pub struct Relay {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Relays, dial};
-use crate::upstream::connect::Dialer;
+use crate::upstream::connection::connect::Dialer;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

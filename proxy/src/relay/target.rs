@@ -9,10 +9,10 @@ use crate::config::HealthCheck;
 use crate::metrics::{ConnectFailure, RelayResult, RelayTargetMetrics};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
-use crate::upstream::affinity::UpstreamHash;
-use crate::upstream::connect::ConnectError;
-use crate::upstream::health::{Finding, Health, Transition};
+use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::select::Candidate;
+use crate::upstream::select::affinity::UpstreamHash;
+use crate::upstream::target::health::{Finding, Health, Transition};
 use crate::upstream::target::{Endpoint, TargetTls};
 
 pub(super) struct Target {

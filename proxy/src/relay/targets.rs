@@ -10,7 +10,7 @@ use super::target::Target;
 use crate::clock::Tick;
 use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Strategy};
 use crate::metrics::Metrics;
-use crate::upstream::affinity::UpstreamHash;
+use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::select::{self, Candidate};
 use crate::upstream::target::{Endpoint, TargetTls};
 

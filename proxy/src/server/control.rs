@@ -18,7 +18,8 @@ use crate::bind::{SWEEP_SLOTS, Stats};
 use crate::cluster::peers::{Alone, Peers};
 use crate::metrics::Removal;
 use crate::relay::probe;
-use crate::upstream::{checker, inquiry};
+use crate::upstream::check::checker;
+use crate::upstream::unpooled_reads;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -51,7 +52,7 @@ impl Control {
         let targets = move || current.load().targets.clone();
         let (gate, counting) = (shared.gate.clone(), shared.gate.clone());
         let tell = move |lockout| counting.set_lockout(lockout);
-        let surveying = inquiry::run(targets, shared.dialer.clone(), shared.metrics.clone(), tell);
+        let surveying = unpooled_reads::run(targets, shared.dialer.clone(), shared.metrics.clone(), tell);
         tokio::spawn(async move {
             // Another member may know that the password of the reading account is wrong.
             if let Some(cluster) = gate.cluster() {

@@ -42,7 +42,7 @@ use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;
 use crate::server::state_file::StateFile;
-use crate::upstream::endpoints::TargetError;
+use crate::upstream::discover::endpoints::TargetError;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Order, Shared, Worker, WorkerHandle};
 

@@ -17,8 +17,8 @@ use crate::config::watch::Fingerprint;
 use crate::config::{self, AdminToken, Config, Loaded, Overrides, Problems, RestartOnly};
 use crate::logging::LogHandle;
 use crate::relay::{RelayError, Relays};
-use crate::upstream::endpoints::TargetError;
-use crate::upstream::refresh::Change;
+use crate::upstream::check::refresh::Change;
+use crate::upstream::discover::endpoints::TargetError;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Order, Shared};
 

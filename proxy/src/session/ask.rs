@@ -16,10 +16,10 @@ use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamRes
 use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
-use crate::upstream::holds::HeldByClients;
-use crate::upstream::own::OwnConnection;
 use crate::upstream::pool::CheckoutError;
+use crate::upstream::pool::exclusive::OwnConnection;
 use crate::upstream::shared::member::Member;
+use crate::upstream::target::session_slots::HeldByClients;
 
 /// Active Directory's sub-code for a locked account.
 const AD_LOCKED: &[u8] = b"data 775";

@@ -12,9 +12,9 @@ use crate::codec::frame::Peek;
 use crate::codec::{build, code};
 use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::holds::HeldByClients;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::member::Member;
+use crate::upstream::target::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
 
 const LOST: &str = "the connection to the directory was lost";

@@ -11,7 +11,7 @@ use crate::clock::Tick;
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::exclusive::OwnConnection;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.

@@ -10,7 +10,7 @@ use crate::codec::code;
 use crate::metrics::CloseReason;
 use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::exclusive::OwnConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
 pub(super) const LOST: Flow = Flow::Dismiss(

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use super::own::OwnConnection;
+use super::pool::exclusive::OwnConnection;
 use super::shared::member::Member;
 use super::shared::port::Port;
 use super::target::Target;

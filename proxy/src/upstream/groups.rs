@@ -8,14 +8,14 @@ use rand::RngExt as _;
 use zeroize::Zeroizing;
 
 use super::attachment::Attachment;
-use super::holds::{HeldByClients, Keeper};
-use super::own::OwnConnection;
+use super::pool::exclusive::OwnConnection;
 use super::pool::{CheckoutError, Need, Pool};
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::member::Member;
 use super::shared::port::Port;
 use super::shared::seat::Serial;
+use super::target::session_slots::{HeldByClients, Keeper};
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::affinity::NameHash;
-use super::endpoints::{Endpoints, TargetError};
-use super::holds::HeldByClients;
-use super::mark::{CheckMark, Origin};
+use super::discover::endpoints::{Endpoints, TargetError};
 use super::reader::Reader;
 use super::select;
+use super::select::affinity::NameHash;
+use super::target::mark::{CheckMark, Origin};
+use super::target::session_slots::HeldByClients;
 use super::target::{Target, TargetState};
 use crate::account::Lockout;
 use crate::account::safety::Lives;

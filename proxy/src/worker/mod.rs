@@ -29,7 +29,7 @@ use crate::metrics::Metrics;
 use crate::search_cache::news::News;
 use crate::search_cache::{SearchCache, Surroundings, Terms};
 use crate::status::{Heartbeat, Status};
-use crate::upstream::connect::Dialer;
+use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
 use crate::upstream::pool::{Plea, Pool};
 

@@ -13,10 +13,10 @@ use crate::cluster::dial_plan::MOST_ADDRESSES;
 use crate::config::{self, CertificateExpiry, Config, Loaded, Upstream};
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};
-use crate::upstream::connect::Dialer;
-use crate::upstream::endpoints::TargetError;
-use crate::upstream::mark::CheckMark;
-use crate::upstream::refresh;
+use crate::upstream::check::refresh;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::discover::endpoints::TargetError;
+use crate::upstream::target::mark::CheckMark;
 use crate::upstream::targets::Targets;
 
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.

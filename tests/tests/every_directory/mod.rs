@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use bindproxy::codec::build;
-use bindproxy::upstream::mark::CheckMark;
+use bindproxy::upstream::target::mark::CheckMark;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::test_directory::{Served, TestDirectory};
 

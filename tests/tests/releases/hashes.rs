@@ -15,8 +15,8 @@ use bindproxy::cluster::owners::Owners;
 use bindproxy::codec::search::Entry;
 use bindproxy::codec::{build, frame};
 use bindproxy::config;
-use bindproxy::upstream::affinity::{NameHash, UpstreamHash};
-use bindproxy::upstream::mark::CheckMark;
+use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
+use bindproxy::upstream::target::mark::CheckMark;
 
 const KEY: [u8; 32] = *b"0123456789abcdefghijklmnopqrstuv";
 

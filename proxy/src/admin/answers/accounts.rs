@@ -8,10 +8,10 @@ use crate::account::{AccountState, Change, DirectoryTime, Lock, Standing, read};
 use crate::admin::api::{AccountReport, DirectoryReport};
 use crate::admin::finding::Account;
 use crate::status::rfc3339;
-use crate::upstream::inquiry::{self, InquiryError};
-use crate::upstream::permits::Permits;
-use crate::upstream::questions::Found;
 use crate::upstream::reader::ReadError;
+use crate::upstream::reader::search::Found;
+use crate::upstream::target::permits::Permits;
+use crate::upstream::unpooled_reads::{self, InquiryError};
 
 /// The answer of one upstream about an account.
 pub(super) struct Asked {
@@ -29,7 +29,8 @@ pub(super) async fn ask(inquirer: &Inquirer, name: &str) -> Vec<Asked> {
         let Some(permit) = permits.try_take() else { continue };
         let (dialer, target, reader, name) = (inquirer.dialer.clone(), target.clone(), reader.clone(), name.to_owned());
         let (upstream, limit) = (target.name.to_string(), inquirer.limit);
-        let asking = async move { inquiry::account(&dialer, &target, permit, &reader, name.as_bytes(), limit).await };
+        let asking =
+            async move { unpooled_reads::account(&dialer, &target, permit, &reader, name.as_bytes(), limit).await };
         asked.push((upstream, tokio::spawn(asking)));
     }
     let mut answers = Vec::with_capacity(asked.len());

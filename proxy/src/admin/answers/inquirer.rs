@@ -7,11 +7,11 @@ use crate::account::Directory;
 use crate::account::people::{People, Person, bind_names};
 use crate::codec::search::{Entry, Search};
 use crate::config::SoftLockout;
-use crate::upstream::connect::Dialer;
-use crate::upstream::inquiry;
-use crate::upstream::permits::Permits;
-use crate::upstream::questions::Found;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::reader::search::Found;
+use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
+use crate::upstream::unpooled_reads;
 
 pub(in crate::admin) struct Inquirer {
     pub(in crate::admin) dialer: Arc<Dialer>,
@@ -44,7 +44,7 @@ impl Inquirer {
         for target in self.targets.iter().filter(|target| target.state.is_up()) {
             let Some(permit) = permits.try_take() else { continue };
             let searches = |directory: &Directory| searches(&reader.people, directory);
-            match inquiry::ask(&self.dialer, target, permit, reader, searches, self.limit).await {
+            match unpooled_reads::ask(&self.dialer, target, permit, reader, searches, self.limit).await {
                 Ok(found) => return Ok((target.name.clone(), found)),
                 Err(error) => problem = error.to_string(),
             }

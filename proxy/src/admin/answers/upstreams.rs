@@ -2,9 +2,9 @@
 
 use crate::admin::api::{EndpointReport, UpstreamReport};
 use crate::admin::pod_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
-use crate::upstream::endpoints::Endpoints;
-use crate::upstream::inquiry;
+use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::targets::Targets;
+use crate::upstream::unpooled_reads;
 use crate::worker::Shared;
 
 pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
@@ -50,7 +50,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
     let reader = targets.reader.as_ref();
     let accesses = servers.iter().filter_map(|target| reader?.open_access(&target.name));
     let directories = servers.iter().filter_map(|target| reader?.directory(&target.name));
-    let safeties = directories.map(|directory| inquiry::safety(targets, Some(&directory)));
+    let safeties = directories.map(|directory| unpooled_reads::safety(targets, Some(&directory)));
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
         name: upstream.configured.name.clone(),
@@ -58,7 +58,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
         reason,
         message,
         accounts: accesses.min_by_key(|access| (access.is_readable(), access.message.is_none())),
-        lockout: safeties.min_by_key(|safety| safety.is_safe()).or_else(|| Some(inquiry::safety(targets, None))),
+        lockout: safeties.min_by_key(|safety| safety.is_safe()).or_else(|| Some(unpooled_reads::safety(targets, None))),
         endpoints: listed
             .map(|target| EndpointHealth { address: target.endpoint.to_string(), reason: target.verdict().0 })
             .collect(),

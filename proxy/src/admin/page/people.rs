@@ -11,7 +11,7 @@ use crate::account::people::{People as Names, Person};
 use crate::admin::answers::inquirer::Inquirer;
 use crate::codec::search::{Filter, FilterError, Search};
 use crate::config::StatusPageLogin;
-use crate::upstream::connect::Dialer;
+use crate::upstream::connection::connect::Dialer;
 use crate::worker::settings::Settings;
 
 /// Time limit for a search.

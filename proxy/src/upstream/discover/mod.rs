@@ -3,6 +3,7 @@
 //! [`source`] says what to ask for and which records may be used, [`lookup`] asks, [`listing`] keeps the servers from
 //! one answer to the next, and [`rank`] orders them. [`super::refresh`] turns them into targets.
 
+pub(crate) mod endpoints;
 pub(crate) mod listing;
 pub(crate) mod lookup;
 pub(crate) mod rank;

@@ -3,7 +3,7 @@
 use rand::Rng;
 
 use crate::config::Strategy;
-use crate::upstream::affinity::NameHash;
+use crate::upstream::select::affinity::NameHash;
 use crate::upstream::select::{self, Candidate};
 
 /// The priority and the weight of an SRV record. All addresses of a name have the default.
@@ -47,7 +47,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::upstream::affinity::UpstreamHash;
+    use crate::upstream::select::affinity::UpstreamHash;
 
     #[test]
     fn priority_comes_first_and_records_of_weight_zero_share_its_last_place() {

@@ -16,8 +16,8 @@ use crate::codec::{frame, op};
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::holds::Hold;
 use crate::upstream::target::Target;
+use crate::upstream::target::session_slots::Hold;
 
 /// After this many octets of answers, the sessions get their turn.
 pub const TURN_BYTES: usize = 64 * 1024;

@@ -15,7 +15,7 @@ use super::member::Member;
 use super::seat::{Interruption, Seat};
 use crate::clock::Tick;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::exclusive::OwnConnection;
 use crate::upstream::target::Target;
 
 pub struct Port {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::{Group, Kind};
-use crate::upstream::own::OwnConnection;
+use crate::upstream::pool::exclusive::OwnConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::line::Line;
 

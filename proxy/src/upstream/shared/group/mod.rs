@@ -18,9 +18,9 @@ use super::line::{Line, PagingPlace, Role, TURN_BYTES};
 use super::seat::{Backlog, Seat, Serial};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::holds::Hold;
 use crate::upstream::pool::Pool;
 use crate::upstream::target::Target;
+use crate::upstream::target::session_slots::Hold;
 use crate::upstream::targets::Targets;
 
 /// Sessions that have lost their last connection are disconnected in this many batches.

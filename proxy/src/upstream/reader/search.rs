@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::connection::UpstreamConnection;
-use super::reader::{ReadError, Reader};
+use super::{ReadError, Reader};
 use crate::account::{Directory, DirectoryTime};
 use crate::codec::code;
 use crate::codec::search::{Entry, Search};
+use crate::upstream::connection::UpstreamConnection;
 
 const TIME_LIMIT_EXCEEDED: u32 = 3;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 
 use super::checker;
-use super::connect::Dialer;
-use super::discover::listing::Listing;
-use super::discover::lookup;
-use super::endpoints::Endpoints;
-use super::targets::Targets;
 use crate::config::HealthCheck;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::discover::endpoints::Endpoints;
+use crate::upstream::discover::listing::Listing;
+use crate::upstream::discover::lookup;
+use crate::upstream::targets::Targets;
 
 /// Returns `targets` after a lookup for each upstream that has had none.
 pub async fn first(dialer: &Arc<Dialer>, mut targets: Arc<Targets>) -> Arc<Targets> {
@@ -97,7 +97,7 @@ mod tests {
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
     use crate::upstream::discover::listing::{Addresses, Answer};
-    use crate::upstream::mark::CheckMark;
+    use crate::upstream::target::mark::CheckMark;
 
     fn loaded(domain: &str, previous: Option<&Targets>) -> Arc<Targets> {
         let text = format!(

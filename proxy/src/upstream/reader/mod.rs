@@ -1,5 +1,9 @@
 //! Reads the state of accounts, on connections that also carry their binds.
 
+pub(crate) mod access;
+pub(crate) mod first_login;
+pub(crate) mod search;
+
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -9,10 +13,10 @@ use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
-use super::access::{Access, AccessReason, READER};
-use super::bound_as::ReaderId;
+use self::access::{Access, AccessReason, READER};
+use self::first_login::{FirstLogin, Refused, Report};
+use super::connection::bound_as::ReaderId;
 use super::connection::{ExchangeError, UpstreamConnection};
-use super::first_login::{FirstLogin, Refused, Report};
 use crate::account::lookup::Lookup;
 use crate::account::people::People;
 use crate::account::survey::{self, Configured};

@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use super::check::CheckError;
-use super::connect::ConnectError;
-use super::connection::ExchangeError;
-use super::fault::{Fault, UpstreamReason};
-use super::own_identity::OwnIdentityError;
-use super::target::{Endpoint, Target};
+use super::CheckError;
 use crate::codec::frame::FrameError;
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
+use crate::upstream::connection::ExchangeError;
+use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::connection::implicit_login::OwnIdentityError;
+use crate::upstream::target::fault::{Fault, UpstreamReason};
+use crate::upstream::target::{Endpoint, Target};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
     use crate::config::UpstreamPolicy;
     use crate::metrics::Metrics;
-    use crate::upstream::affinity::UpstreamHash;
+    use crate::upstream::select::affinity::UpstreamHash;
     use crate::upstream::target::TargetState;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {

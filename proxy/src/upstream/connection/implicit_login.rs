@@ -8,7 +8,7 @@ use std::time::Duration;
 use rand::RngExt;
 use thiserror::Error;
 
-use super::connection::{ExchangeError, UpstreamConnection};
+use super::{ExchangeError, UpstreamConnection};
 use crate::codec::bind::Bind;
 use crate::codec::{build, code, extended, oid, result};
 

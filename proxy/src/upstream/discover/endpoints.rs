@@ -7,14 +7,14 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use thiserror::Error;
 
-use super::affinity::{NameHash, UpstreamHash};
-use super::discover::listing::{Listing, Server};
-use super::discover::rank::{self, Rank};
-use super::discover::source::Source;
-use super::select::Candidate;
-use super::target::{Endpoint, Target, TargetState, TargetTls};
+use super::listing::{Listing, Server};
+use super::rank::{self, Rank};
+use super::source::Source;
 use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
 use crate::metrics::{Metrics, UpstreamMetrics};
+use crate::upstream::select::Candidate;
+use crate::upstream::select::affinity::{NameHash, UpstreamHash};
+use crate::upstream::target::{Endpoint, Target, TargetState, TargetTls};
 
 /// The server name of an upstream cannot appear in a certificate.
 #[derive(Debug, Error)]

@@ -1,4 +1,4 @@
-//! Decides whether an upstream is up. Pure; [`super::checker`] runs the checks.
+//! Decides whether an upstream is up. Pure; [`crate::upstream::check::checker`] runs the checks.
 
 use std::time::Duration;
 

@@ -9,9 +9,7 @@ use thiserror::Error;
 use tokio::net::{TcpSocket, TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 
-use super::connection::{ExchangeError, UpstreamConnection};
-use super::permits::Permit;
-use super::target::{Endpoint, Target, TargetTls};
+use super::{ExchangeError, UpstreamConnection};
 use crate::clock::Clock;
 use crate::codec::{build, code, oid, result};
 use crate::metrics::ConnectFailure;
@@ -19,6 +17,8 @@ use crate::net::descriptors;
 use crate::net::resolve::{ResolveError, Resolver};
 use crate::net::stream::Transport;
 use crate::tls::TlsFault;
+use crate::upstream::target::permits::Permit;
+use crate::upstream::target::{Endpoint, Target, TargetTls};
 
 /// The directory's host counts as gone when it acknowledges nothing for this long (tcp(7), TCP_USER_TIMEOUT). A search
 /// may last for days, so only the socket can detect a dead peer.

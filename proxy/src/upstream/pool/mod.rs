@@ -1,5 +1,7 @@
 //! Lends upstream connections to the sessions of one worker.
 
+pub(crate) mod exclusive;
+
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -9,15 +11,15 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::affinity::NameHash;
+use self::exclusive::OwnConnection;
+use super::check::diagnosis::{diagnose, silence};
 use super::check::{self, CheckError};
-use super::connect::{ConnectError, Dialer};
 use super::connection::UpstreamConnection;
-use super::diagnosis::{diagnose, silence};
-use super::holds::{HeldByClients, Hold, Keeper};
-use super::own::OwnConnection;
-use super::permits::{Grant, Handover, Permit};
+use super::connection::connect::{ConnectError, Dialer};
+use super::select::affinity::NameHash;
 use super::target::Target;
+use super::target::permits::{Grant, Handover, Permit};
+use super::target::session_slots::{HeldByClients, Hold, Keeper};
 use super::targets::Targets;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;

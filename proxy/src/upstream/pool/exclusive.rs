@@ -3,23 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::connection::{ExchangeError, UpstreamConnection};
-use super::holds::Keeper;
-use super::reader::{ReadError, Reader};
-use super::target::Target;
 use crate::account::AccountState;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
+use crate::upstream::connection::{ExchangeError, UpstreamConnection};
+use crate::upstream::reader::{ReadError, Reader};
+use crate::upstream::target::Target;
+use crate::upstream::target::session_slots::Keeper;
 
 /// An upstream connection in the hands of one session.
 pub struct OwnConnection {
-    pub(super) connection: UpstreamConnection,
-    pub(super) outbox: Outbox,
+    pub(in crate::upstream) connection: UpstreamConnection,
+    pub(in crate::upstream) outbox: Outbox,
     /// Octets still to come of the message that is being passed on.
-    pub(super) streaming: usize,
-    pub(super) expects_strays: bool,
+    pub(in crate::upstream) streaming: usize,
+    pub(in crate::upstream) expects_strays: bool,
 }
 
 impl OwnConnection {
@@ -29,7 +29,7 @@ impl OwnConnection {
     }
 
     /// Returns the connection if another session may use it.
-    pub(super) fn release(self) -> Option<UpstreamConnection> {
+    pub(in crate::upstream) fn release(self) -> Option<UpstreamConnection> {
         self.is_reusable().then_some(self.connection)
     }
 
@@ -45,7 +45,7 @@ impl OwnConnection {
     }
 
     /// Counts the connection of a login among those that do not come back when other sessions wait.
-    pub(super) fn keep_for_good(&mut self) {
+    pub(in crate::upstream) fn keep_for_good(&mut self) {
         if !self.connection.is_anonymous()
             && let Some(hold) = &mut self.connection.hold
         {

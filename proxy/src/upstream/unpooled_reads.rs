@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::access::{Access, AccessReason};
-use super::connect::{ConnectError, Dialer};
-use super::permits::{Permit, Permits};
-use super::questions::Found;
+use super::connection::connect::{ConnectError, Dialer};
+use super::reader::access::{Access, AccessReason};
+use super::reader::search::Found;
 use super::reader::{ReadError, Reader};
 use super::target::Target;
+use super::target::permits::{Permit, Permits};
 use super::targets::Targets;
 use crate::account::safety::Safety;
 use crate::account::{AccountState, Directory, Lockout};

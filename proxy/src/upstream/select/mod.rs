@@ -1,8 +1,10 @@
 //! Orders the upstreams by strategy, health and load. Pure.
 
+pub mod affinity;
+
 use rand::{Rng, RngExt};
 
-use super::affinity::{NameHash, UpstreamHash};
+use self::affinity::{NameHash, UpstreamHash};
 use crate::config::Strategy;
 
 /// The facts about one upstream that decide its place in the order.
@@ -20,7 +22,7 @@ pub struct Candidate {
 /// Returns the indexes of the upstreams to try, best first.
 ///
 /// Those with weight 0 come last. Those that are down are left out, so that an outage is answered at once;
-/// [`super::health`] lets one client through now and then.
+/// [`super::target::health`] lets one client through now and then.
 ///
 /// `name` is the name of a bind. With [`Strategy::Affinity`] it alone decides among equal priorities.
 pub fn order(

@@ -1,16 +1,20 @@
 //! One health check: a marked read of the rootDSE, which shows whether the server works and which controls it supports.
 
+pub(crate) mod checker;
+pub(crate) mod diagnosis;
+pub(crate) mod refresh;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
 
-use super::connect::{ConnectError, Dialer};
+use super::connection::connect::{ConnectError, Dialer};
+use super::connection::implicit_login::{self, OwnIdentityError};
 use super::connection::{ExchangeError, UpstreamConnection};
-use super::mark::CheckMark;
-use super::own_identity::{self, OwnIdentityError};
-use super::permits::Permit;
 use super::target::Target;
+use super::target::mark::CheckMark;
+use super::target::permits::Permit;
 use super::targets::Targets;
 use crate::codec::search::Entry;
 use crate::codec::{build, code, oid, op, result};
@@ -68,7 +72,7 @@ pub async fn read_root(
 ) -> Result<RootDse, CheckError> {
     let mut connection = dialer.connect(target, permit, limit).await?;
     let read = ask(&mut connection, mark, limit).await?;
-    own_identity::shed(&mut connection, limit).await?;
+    implicit_login::shed(&mut connection, limit).await?;
     say_goodbye(&mut connection).await;
     Ok(read)
 }
@@ -94,7 +98,7 @@ pub async fn connect_for_client(
     if needs_proof {
         ask(&mut connection, &targets.check_mark, left()).await?;
     }
-    own_identity::shed(&mut connection, left()).await?;
+    implicit_login::shed(&mut connection, left()).await?;
     if needs_proof {
         target.record_health(Ok(()), &targets.policy.health_check);
     }

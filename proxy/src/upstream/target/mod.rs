@@ -1,5 +1,12 @@
 //! One directory server as all workers see it: its address, its TLS settings and its state.
 
+pub(crate) mod fault;
+pub(crate) mod health;
+pub(crate) mod idle_limit;
+pub mod mark;
+pub(crate) mod permits;
+pub(crate) mod session_slots;
+
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,12 +16,12 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
-use super::affinity::UpstreamHash;
-use super::fault::{Fault, UpstreamReason};
-use super::health::{Finding, Health, Transition};
-use super::holds::{HeldByClients, Holds};
-use super::idle_limit::IdleLimit;
-use super::permits::Permits;
+use self::fault::{Fault, UpstreamReason};
+use self::health::{Finding, Health, Transition};
+use self::idle_limit::IdleLimit;
+use self::permits::Permits;
+use self::session_slots::{HeldByClients, Holds};
+use super::select::affinity::UpstreamHash;
 use crate::clock::Tick;
 use crate::config::{HealthCheck, UpstreamPolicy};
 use crate::metrics::UpstreamMetrics;
@@ -35,7 +42,7 @@ pub struct Target {
     /// Set if connections carry the proxy's own identity (a client certificate, or the peer credentials of a unix
     /// socket), which SASL EXTERNAL would lend to any client.
     pub has_own_identity: bool,
-    /// Set once [`super::own_identity::shed`] has proved that clients do not inherit that identity. Reset when the
+    /// Set once [`super::connection::implicit_login::shed`] has proved that clients do not inherit that identity. Reset when the
     /// target goes down.
     pub proven_harmless: AtomicBool,
     pub metrics: UpstreamMetrics,

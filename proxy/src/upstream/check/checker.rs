@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::check::{self, CheckError};
-use super::connect::Dialer;
 use super::diagnosis::diagnose;
-use super::permits::Permits;
-use super::target::Target;
-use super::targets::Targets;
 use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
+use crate::upstream::check::{self, CheckError};
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::target::Target;
+use crate::upstream::target::permits::Permits;
+use crate::upstream::targets::Targets;
 
 /// With health checks off, the rootDSE is still read now and then, because `requestPasswordPolicy: Auto` and
 /// `tellClientAddress: Auto` depend on the controls that the server supports.

@@ -1,5 +1,9 @@
 //! A connection to a directory server, and the identity that decides who may use it next.
 
+pub(crate) mod bound_as;
+pub(crate) mod connect;
+pub(crate) mod implicit_login;
+
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
@@ -9,10 +13,10 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
-use super::bound_as::{BoundAs, ReaderId};
-use super::holds::Hold;
-use super::permits::Permit;
+use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
+use super::target::permits::Permit;
+use super::target::session_slots::Hold;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
