@@ -16,7 +16,7 @@ use crate::config::{AuditOutput, SyslogServer};
 use crate::net::stream::Transport;
 use crate::tls::ServerNameError;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
-use crate::upstream::target::{Endpoint, TargetTls};
+use crate::upstream::target::{TargetAddress, TargetTls};
 use crate::worker::settings::Settings;
 
 /// Time limit for connecting to the syslog server, and for sending one batch.
@@ -95,7 +95,7 @@ impl Output {
         let connection = match known {
             Some(connection) => connection,
             None => {
-                let stream = self.dialer.open(&Endpoint::of_host(&server.host, server.port), None, LIMIT).await?;
+                let stream = self.dialer.open(&TargetAddress::of_host(&server.host, server.port), None, LIMIT).await?;
                 match &settings.syslog_tls {
                     Some(config) => {
                         let server_name = server.tls.certificate_name(Some(&server.host))?;

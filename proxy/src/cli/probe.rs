@@ -21,7 +21,7 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::target::mark::CheckMark;
 use crate::upstream::target::permits::Permits;
-use crate::upstream::target::{Endpoint, Target, TargetState, TargetTls};
+use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
 
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;
@@ -36,8 +36,8 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         .map_err(|error| anyhow::anyhow!("--ldap: {} {error}", Escaped(ldap.as_bytes())))?;
     let encryption = (*tls || *starttls).then(|| encryption(&place, *starttls, ca.as_deref())).transpose()?;
     let endpoint = match place.host.parse::<IpAddr>() {
-        Ok(address) => Endpoint::Address(address, place.port),
-        Err(_) => Endpoint::Name(place.host.clone(), place.port),
+        Ok(address) => TargetAddress::Address(address, place.port),
+        Err(_) => TargetAddress::Name(place.host.clone(), place.port),
     };
     let target = Arc::new(Target {
         name: NAME.into(),

@@ -13,12 +13,12 @@ use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::target::health::{Finding, Health, Transition};
-use crate::upstream::target::{Endpoint, TargetTls};
+use crate::upstream::target::{TargetAddress, TargetTls};
 
 pub(super) struct Target {
     pub(super) name: Arc<str>,
     pub(super) relay: Arc<str>,
-    pub(super) endpoint: Endpoint,
+    pub(super) endpoint: TargetAddress,
     pub(super) tls: Option<TargetTls>,
     /// Lower values are tried first.
     pub(super) priority: u32,

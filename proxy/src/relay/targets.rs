@@ -12,7 +12,7 @@ use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Stra
 use crate::metrics::Metrics;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::select::{self, Candidate};
-use crate::upstream::target::{Endpoint, TargetTls};
+use crate::upstream::target::{TargetAddress, TargetTls};
 
 /// A relay that cannot work on this host. Nothing has changed.
 #[derive(Debug, Error)]
@@ -101,11 +101,11 @@ impl Targets {
     }
 }
 
-fn endpoint(target: &RelayTarget) -> Endpoint {
+fn endpoint(target: &RelayTarget) -> TargetAddress {
     match (&target.socket, &target.host) {
-        (Some(path), _) => Endpoint::Socket(path.clone()),
+        (Some(path), _) => TargetAddress::Socket(path.clone()),
         // The rules demand a host and a port for a target without a socket.
-        (None, host) => Endpoint::of_host(host.as_deref().unwrap_or_default(), target.port.unwrap_or_default()),
+        (None, host) => TargetAddress::of_host(host.as_deref().unwrap_or_default(), target.port.unwrap_or_default()),
     }
 }
 

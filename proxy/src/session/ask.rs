@@ -17,8 +17,8 @@ use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::CheckoutError;
-use crate::upstream::pool::exclusive::OwnConnection;
-use crate::upstream::shared::member::Member;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
 
 /// Active Directory's sub-code for a locked account.
@@ -86,8 +86,9 @@ impl Session {
                 }
             }
         }
-        let member = matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
-        if let Err(held) = self.keep_or_detach(member).await {
+        let membership =
+            matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
+        if let Err(held) = self.keep_or_detach(membership).await {
             self.login = Login::Unattached(held);
         }
         self.client.queue().extend_from_slice(&answer.message);
@@ -142,7 +143,7 @@ impl Session {
     }
 
     /// Returns a connection on which the bind may be sent.
-    pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut OwnConnection, Unanswered> {
+    pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut ExclusiveConnection, Unanswered> {
         let worker = self.worker.clone();
         self.leave_unfit_connection(bind)?;
         if self.attached.is_none() {
@@ -223,7 +224,7 @@ impl Session {
     ///
     /// # Errors
     /// The login has no connection, because the next bind of another client needs it.
-    pub(super) async fn keep_or_detach(&mut self, member: Option<Member>) -> Result<(), HeldByClients> {
+    pub(super) async fn keep_or_detach(&mut self, membership: Option<Membership>) -> Result<(), HeldByClients> {
         let worker = self.worker.clone();
         let never_shares = match self.login {
             Login::Anonymous => {
@@ -239,7 +240,7 @@ impl Session {
         }
         self.paging = Paging::default();
         if let Some(Attachment::Own(own, _)) = self.attached.take() {
-            self.attached = Some(worker.groups.keep(own, member).await?);
+            self.attached = Some(worker.groups.keep(own, membership).await?);
         }
         Ok(())
     }

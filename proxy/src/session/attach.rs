@@ -13,7 +13,7 @@ use crate::codec::{build, code};
 use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::shared::member::Member;
+use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
 
@@ -33,11 +33,11 @@ impl Session {
                 }
                 true
             }
-            (Some(Attachment::Shared(port)), Class::Shared) => {
-                (!port.is_anonymous() || is_harmless(request, peek)) && port.choose_line()
+            (Some(Attachment::Shared(channel)), Class::Shared) => {
+                (!channel.is_anonymous() || is_harmless(request, peek)) && channel.choose_connection()
             }
-            (Some(Attachment::Shared(port)), Class::Paged) => {
-                port.has_paging_place() && self.paging.allows(request, peek) && port.choose_line()
+            (Some(Attachment::Shared(channel)), Class::Paged) => {
+                channel.has_paging_place() && self.paging.allows(request, peek) && channel.choose_connection()
             }
         }
     }
@@ -77,25 +77,25 @@ impl Session {
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
             Class::Shared | Class::Own(_) => {}
         }
-        Ok(Attachment::Own(worker.pool.checkout(Need::Anonymous).await?, Some(worker.groups.anonymous_member())))
+        Ok(Attachment::Own(worker.pool.checkout(Need::Anonymous).await?, Some(worker.groups.anonymous_membership())))
     }
 
     /// Finds a connection for a logged-in session among those of its group.
     async fn attach_in_group(&mut self, request: &Peek, class: Class) -> Flow {
         const NEEDS_OWN: &str = "the request needs a connection of its own; bind again";
-        let Some(Attachment::Shared(port)) = &mut self.attached else { return LOGIN_LOST };
+        let Some(Attachment::Shared(channel)) = &mut self.attached else { return LOGIN_LOST };
         let metrics = &self.worker.shared.metrics.sharing;
-        if !port.has_paging_place() {
+        if !channel.has_paging_place() {
             self.paging = Paging::default();
         }
         let (code, text, flow) = match class {
-            _ if !port.has_line() => (code::UNAVAILABLE, LOST, LOGIN_LOST),
+            _ if !channel.has_connection() => (code::UNAVAILABLE, LOST, LOGIN_LOST),
             Class::Shared => return Flow::Continue,
             Class::Paged if !self.paging.allows(&self.client.unread[..request.total], request) => {
                 (code::UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old", Flow::Continue)
             }
             Class::Paged => {
-                if port.take_paging_place().await || !port.has_line() {
+                if channel.take_paging_place().await || !channel.has_connection() {
                     return Flow::Continue;
                 }
                 let text =
@@ -103,7 +103,7 @@ impl Session {
                 (code::BUSY, text, Flow::Continue)
             }
             Class::Own(reason) => {
-                if let Some(own) = port.claim().await {
+                if let Some(own) = channel.claim().await {
                     metrics.own_connection(reason);
                     self.attached = Some(Attachment::Own(own, None));
                     return Flow::Continue;
@@ -123,22 +123,22 @@ impl Session {
     /// Records the result of a paged search.
     pub(super) fn note_page(&mut self, result: &[u8], peek: &Peek, now: Tick) {
         self.paging.answer(result, peek);
-        if let Some(Attachment::Shared(port)) = &self.attached {
-            port.note_page(now);
+        if let Some(Attachment::Shared(channel)) = &self.attached {
+            channel.note_page(now);
         }
     }
 
     /// Lets the next client page, if this one has finished.
     pub(super) fn free_paging_place(&self) {
-        if let Some(Attachment::Shared(port)) = &self.attached
+        if let Some(Attachment::Shared(channel)) = &self.attached
             && !self.paging.is_open()
         {
-            port.free_paging_place();
+            channel.free_paging_place();
         }
     }
 
     /// Returns the membership of a session that nothing ties to its own connection.
-    pub(super) fn could_share(&self) -> Option<&Member> {
+    pub(super) fn could_share(&self) -> Option<&Membership> {
         self.attached.as_ref()?.could_share().filter(|_| !self.paging.is_open())
     }
 
@@ -147,7 +147,7 @@ impl Session {
         let is_waited_for = |attached: &Attachment| attached.target().state.is_waited_for();
         phase == Phase::IdleAttached && self.attached.as_ref().is_some_and(is_waited_for)
             || matches!(phase, Phase::Idle | Phase::IdleAttached)
-                && self.could_share().is_some_and(|member| member.is_due_to_share(cx))
+                && self.could_share().is_some_and(|membership| membership.is_due_to_share(cx))
     }
 
     /// Gives up the connection of an idle session, which keeps its identity.
@@ -182,7 +182,7 @@ impl Session {
         match (attached, &mut self.dedicated) {
             (Attachment::Own(own, _), Some(dedicated)) => dedicated.park(own),
             (Attachment::Own(own, _), None) => self.worker.pool.give_back(*own),
-            (Attachment::Shared(port), _) => drop(port),
+            (Attachment::Shared(channel), _) => drop(channel),
         }
     }
 
@@ -205,15 +205,15 @@ impl Session {
             if attached.is_mid_message() {
                 return Flow::End(CloseReason::UpstreamLost);
             }
-            if let Attachment::Shared(mut port) = attached {
-                if port.is_cut_off() {
+            if let Attachment::Shared(mut channel) = attached {
+                if channel.is_cut_off() {
                     let text = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
                     tracing::info!(source = %self.source, "a client cannot share: {text}");
                     return Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, text);
                 }
-                if port.has_line() {
-                    port.start_over();
-                    self.attached = Some(Attachment::Shared(port));
+                if channel.has_connection() {
+                    channel.start_over();
+                    self.attached = Some(Attachment::Shared(channel));
                     return Flow::Continue;
                 }
             }

@@ -11,7 +11,7 @@ use crate::clock::Tick;
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::exclusive::OwnConnection;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.
@@ -21,7 +21,7 @@ impl Session {
     /// Carries octets in both directions until one side finishes or a command ends the session.
     pub(super) async fn carry(&mut self) -> Flow {
         let from_directory =
-            self.attached.as_mut().and_then(Attachment::own).map(OwnConnection::take_held).unwrap_or_default();
+            self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
         let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
         let mut announced = Tick(0);
         loop {

@@ -10,7 +10,7 @@ use crate::codec::code;
 use crate::metrics::CloseReason;
 use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::exclusive::OwnConnection;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
 pub(super) const LOST: Flow = Flow::Dismiss(
@@ -35,11 +35,11 @@ enum Place {
     /// The session has attached it. If the session has no attachment, it is lost.
     Attached,
     /// It may still have a login that the client no longer has.
-    Parked(Box<OwnConnection>),
+    Parked(Box<ExclusiveConnection>),
 }
 
 impl Dedicated {
-    pub(super) fn park(&mut self, connection: Box<OwnConnection>) {
+    pub(super) fn park(&mut self, connection: Box<ExclusiveConnection>) {
         self.connection = Place::Parked(connection);
     }
 

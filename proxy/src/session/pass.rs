@@ -17,7 +17,7 @@ use super::{Session, Step};
 use crate::clock::Tick;
 use crate::codec::frame;
 use crate::metrics::CloseReason;
-use crate::upstream::shared::member::Member;
+use crate::upstream::shared::membership::Membership;
 use crate::worker::sessions::{Command, Phase};
 use crate::worker::{READ_BYTES, Scratch};
 
@@ -88,7 +88,7 @@ impl Session {
             Some(_) if self.login == Login::SaslUnderWay => Phase::Exchanging,
             Some(_) if self.login == Login::Anonymous && self.paging.is_open() => Phase::Paging,
             Some(_) if self.login == Login::Anonymous => Phase::IdleAttached,
-            Some(_) if self.could_share().is_some_and(Member::is_one_of_many) => Phase::IdleAttached,
+            Some(_) if self.could_share().is_some_and(Membership::is_one_of_many) => Phase::IdleAttached,
             Some(_) | None => Phase::Idle,
         }
     }

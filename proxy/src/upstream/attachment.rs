@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use super::pool::exclusive::OwnConnection;
-use super::shared::member::Member;
-use super::shared::port::Port;
+use super::pool::exclusive::ExclusiveConnection;
+use super::shared::channel::Channel;
+use super::shared::membership::Membership;
 use super::target::Target;
 use crate::codec::build;
 use crate::net::stream::Liveness;
@@ -17,19 +17,19 @@ const ABANDON_MESSAGE_ID: u32 = i32::MAX as u32;
 pub enum Attachment {
     /// A connection that no other session uses. As a member of a group, the session may share it later. Boxed,
     /// so that the many sessions without one stay small.
-    Own(Box<OwnConnection>, Option<Member>),
+    Own(Box<ExclusiveConnection>, Option<Membership>),
     /// The connections of all sessions with the same identity.
-    Shared(Port),
+    Shared(Channel),
 }
 
 impl Attachment {
     /// Returns the connection if no other session uses it. The session leaves its group, because the caller may change the
     /// identity of the connection.
     #[must_use]
-    pub fn own(&mut self) -> Option<&mut OwnConnection> {
+    pub fn own(&mut self) -> Option<&mut ExclusiveConnection> {
         match self {
-            Self::Own(own, member) => {
-                *member = None;
+            Self::Own(own, membership) => {
+                *membership = None;
                 Some(own)
             }
             Self::Shared(_) => None,
@@ -38,17 +38,17 @@ impl Attachment {
 
     /// Keeps the connection from being shared. Returns whether it could have been.
     pub fn keep_to_itself(&mut self) -> bool {
-        let Self::Own(own, member @ Some(_)) = self else { return false };
-        *member = None;
+        let Self::Own(own, membership @ Some(_)) = self else { return false };
+        *membership = None;
         own.keep_for_good();
         true
     }
 
     /// Returns the membership of a session that could give up its own connection now.
     #[must_use]
-    pub fn could_share(&self) -> Option<&Member> {
+    pub fn could_share(&self) -> Option<&Membership> {
         match self {
-            Self::Own(own, member) => member.as_ref().filter(|_| own.is_reusable()),
+            Self::Own(own, membership) => membership.as_ref().filter(|_| own.is_reusable()),
             Self::Shared(_) => None,
         }
     }
@@ -57,9 +57,9 @@ impl Attachment {
     #[must_use]
     pub fn into_shared(self) -> Self {
         match self {
-            Self::Own(mut own, Some(member)) if own.is_reusable() => {
+            Self::Own(mut own, Some(membership)) if own.is_reusable() => {
                 own.keep_for_good();
-                Self::Shared(Port::in_exchange_for(own.connection, member))
+                Self::Shared(Channel::in_exchange_for(own.connection, membership))
             }
             Self::Own(..) | Self::Shared(_) => self,
         }
@@ -69,7 +69,7 @@ impl Attachment {
     pub fn target(&self) -> &Arc<Target> {
         match self {
             Self::Own(own, _) => own.target(),
-            Self::Shared(port) => port.target(),
+            Self::Shared(channel) => channel.target(),
         }
     }
 
@@ -87,7 +87,7 @@ impl Attachment {
     pub fn is_anonymous(&self) -> bool {
         match self {
             Self::Own(own, _) => own.connection.is_anonymous(),
-            Self::Shared(port) => port.is_anonymous(),
+            Self::Shared(channel) => channel.is_anonymous(),
         }
     }
 
@@ -113,7 +113,7 @@ impl Attachment {
         let abandon = build::abandon(ABANDON_MESSAGE_ID, message_id);
         match self {
             Self::Own(own, _) => own.outbox.waiting.extend_from_slice(&abandon),
-            Self::Shared(port) => port.send(&abandon),
+            Self::Shared(channel) => channel.send(&abandon),
         }
         self.expect_strays();
     }
@@ -133,7 +133,7 @@ impl Attachment {
     pub fn expects_strays(&self) -> bool {
         match self {
             Self::Own(own, _) => own.expects_strays,
-            // A port gets only answers to requests of its session.
+            // A channel gets only answers to requests of its session.
             Self::Shared(_) => true,
         }
     }
@@ -143,7 +143,7 @@ impl Attachment {
     pub fn queued_len(&self) -> usize {
         match self {
             Self::Own(own, _) => own.outbox.waiting.len(),
-            Self::Shared(port) => port.queued_len(),
+            Self::Shared(channel) => channel.queued_len(),
         }
     }
 
@@ -151,8 +151,8 @@ impl Attachment {
     pub fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) -> io::Result<()> {
         match self {
             Self::Own(own, _) => own.outbox.send(cx, &mut own.connection.transport, octets),
-            Self::Shared(port) => {
-                port.send(octets);
+            Self::Shared(channel) => {
+                channel.send(octets);
                 Ok(())
             }
         }
@@ -162,21 +162,21 @@ impl Attachment {
     pub fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Self::Own(own, _) => own.outbox.poll_flush(cx, &mut own.connection.transport),
-            Self::Shared(port) => port.poll_flush(cx),
+            Self::Shared(channel) => channel.poll_flush(cx),
         }
     }
 
     fn held(&mut self) -> &mut Vec<u8> {
         match self {
             Self::Own(own, _) => &mut own.connection.unread,
-            Self::Shared(port) => &mut port.held,
+            Self::Shared(channel) => &mut channel.held,
         }
     }
 
     fn streaming(&mut self) -> &mut usize {
         match self {
             Self::Own(own, _) => &mut own.streaming,
-            Self::Shared(port) => &mut port.streaming,
+            Self::Shared(channel) => &mut channel.streaming,
         }
     }
 
@@ -185,7 +185,7 @@ impl Attachment {
     pub fn held_len(&self) -> usize {
         match self {
             Self::Own(own, _) => own.connection.unread.len(),
-            Self::Shared(port) => port.held.len(),
+            Self::Shared(channel) => channel.held.len(),
         }
     }
 
@@ -200,7 +200,7 @@ impl Attachment {
         let (held, rest) = buffer.split_at_mut(self.held_len());
         let received = ready!(match self {
             Self::Own(own, _) => own.connection.transport.poll_receive(cx, rest),
-            Self::Shared(port) => port.poll_receive(cx, rest),
+            Self::Shared(channel) => channel.poll_receive(cx, rest),
         })?;
         if received == 0 {
             return Poll::Ready(Err(io::Error::new(
@@ -217,7 +217,7 @@ impl Attachment {
     pub fn is_mid_message(&self) -> bool {
         match self {
             Self::Own(own, _) => own.streaming > 0,
-            Self::Shared(port) => port.streaming > 0,
+            Self::Shared(channel) => channel.streaming > 0,
         }
     }
 

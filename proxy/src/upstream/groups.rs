@@ -8,14 +8,14 @@ use rand::RngExt as _;
 use zeroize::Zeroizing;
 
 use super::attachment::Attachment;
-use super::pool::exclusive::OwnConnection;
+use super::pool::exclusive::ExclusiveConnection;
 use super::pool::{CheckoutError, Need, Pool};
+use super::shared::channel::Channel;
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
-use super::shared::member::Member;
-use super::shared::port::Port;
-use super::shared::seat::Serial;
-use super::target::session_slots::{HeldByClients, Keeper};
+use super::shared::membership::Membership;
+use super::shared::queue::Serial;
+use super::target::session_slots::{HeldByClients, SlotKind};
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 
@@ -48,7 +48,7 @@ impl Groups {
 
     /// Makes a session a member of its group, after the directory has accepted `bind` without restrictions.
     #[must_use]
-    pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Member> {
+    pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Membership> {
         if self.resources.limits.get().mode != SharingMode::SameCredentials {
             return None;
         }
@@ -59,29 +59,37 @@ impl Groups {
         let known = groups.entry(identity).or_default();
         let group = known.upgrade().unwrap_or_else(|| Group::new(Kind::LoggedIn, self.resources.clone()));
         *known = Rc::downgrade(&group);
-        Some(Member::new(group, serial))
+        Some(Membership::new(group, serial))
     }
 
     /// Lets a session keep the login on its connection.
     ///
     /// # Errors
     /// The connection was given back, because the next bind may need it.
-    pub async fn keep(&self, mut own: Box<OwnConnection>, member: Option<Member>) -> Result<Attachment, HeldByClients> {
+    pub async fn keep(
+        &self,
+        mut own: Box<ExclusiveConnection>,
+        membership: Option<Membership>,
+    ) -> Result<Attachment, HeldByClients> {
         let pool = &self.resources.pool;
-        let member = member.filter(|_| own.is_reusable());
-        let keeper = if member.as_ref().is_some_and(Member::is_one_of_many) { Keeper::Stranger } else { Keeper::Login };
-        if pool.keep(&mut own, keeper).await {
-            return Ok(Attachment::Own(own, member));
+        let membership = membership.filter(|_| own.is_reusable());
+        let kind = if membership.as_ref().is_some_and(Membership::is_one_of_many) {
+            SlotKind::Stranger
+        } else {
+            SlotKind::Login
+        };
+        if pool.keep(&mut own, kind).await {
+            return Ok(Attachment::Own(own, membership));
         }
         // A group needs no further connection for another member.
-        if let Some(member) = member {
-            own.connection.hold = member.group.make_way(member.login, own.target());
-            if own.connection.hold.is_some() {
-                return Ok(Attachment::Shared(Port::in_exchange_for(own.connection, member)));
+        if let Some(membership) = membership {
+            own.connection.slot = membership.group.make_way(membership.login, own.target());
+            if own.connection.slot.is_some() {
+                return Ok(Attachment::Shared(Channel::in_exchange_for(own.connection, membership)));
             }
-            if let Some(line) = member.group.newer_line(member.login, own.target()) {
+            if let Some(shared) = membership.group.newer_connection(membership.login, own.target()) {
                 pool.give_back(*own);
-                return Ok(Attachment::Shared(Port::open(member, line)));
+                return Ok(Attachment::Shared(Channel::open(membership, shared)));
             }
         }
         Err(pool.take_away(*own))
@@ -89,19 +97,19 @@ impl Groups {
 
     /// Returns a connection for an anonymous session whose next request can be shared.
     pub async fn attach_anonymous(&self) -> Result<Attachment, CheckoutError> {
-        let member = self.anonymous_member();
-        if !member.is_one_of_many() {
-            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous).await?, Some(member)));
+        let membership = self.anonymous_membership();
+        if !membership.is_one_of_many() {
+            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous).await?, Some(membership)));
         }
-        Ok(match self.anonymous.anonymous_line().await? {
-            Found::Line(line) => Attachment::Shared(Port::open(member, line)),
-            Found::Fallback(own) => Attachment::Own(own, Some(member)),
+        Ok(match self.anonymous.anonymous_connection().await? {
+            Found::Shared(shared) => Attachment::Shared(Channel::open(membership, shared)),
+            Found::Fallback(own) => Attachment::Own(own, Some(membership)),
         })
     }
 
     #[must_use]
-    pub fn anonymous_member(&self) -> Member {
-        Member::new(self.anonymous.clone(), self.next_serial())
+    pub fn anonymous_membership(&self) -> Membership {
+        Membership::new(self.anonymous.clone(), self.next_serial())
     }
 
     /// Follows changes of the configuration and of the servers. Called every second, and after a reload.

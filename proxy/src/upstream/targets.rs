@@ -132,8 +132,8 @@ impl Targets {
         // The next bind of the same name goes to the same upstream.
         let bound_to = up().find(|target| self.policy.strategy == Strategy::Affinity && target.name == held.upstream);
         match bound_to {
-            Some(target) => target.state.holds.has_room(),
-            None => up().any(|target| target.state.holds.has_room()),
+            Some(target) => target.state.slots.has_room(),
+            None => up().any(|target| target.state.slots.has_room()),
         }
     }
 

@@ -74,6 +74,6 @@ pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
     metrics.up.set(i64::from(up > 0));
     metrics.endpoints_up.set(up);
     metrics.endpoints_down.set(down);
-    metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.holds.is_exhausted())));
+    metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.slots.is_exhausted())));
     metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.guard.distrusts(&target.name))));
 }

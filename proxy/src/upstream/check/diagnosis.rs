@@ -11,7 +11,7 @@ use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::implicit_login::OwnIdentityError;
 use crate::upstream::target::fault::{Fault, UpstreamReason};
-use crate::upstream::target::{Endpoint, Target};
+use crate::upstream::target::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
@@ -93,11 +93,13 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             ConnectError::Resolve(ResolveError::NoResolver(_) | ResolveError::Timeout { .. }) => return None,
             ConnectError::NoDescriptor { .. } => return None,
             ConnectError::Refused { .. } => match &target.endpoint {
-                Endpoint::Listed { .. } => "correct port or the record in DNS, or start the server".to_owned(),
-                Endpoint::Socket(_) => "correct socket, or start the server".to_owned(),
-                Endpoint::Address(..) | Endpoint::Name(..) => "correct host and port, or start the server".to_owned(),
+                TargetAddress::Listed { .. } => "correct port or the record in DNS, or start the server".to_owned(),
+                TargetAddress::Socket(_) => "correct socket, or start the server".to_owned(),
+                TargetAddress::Address(..) | TargetAddress::Name(..) => {
+                    "correct host and port, or start the server".to_owned()
+                }
             },
-            ConnectError::Timeout(_) if matches!(target.endpoint, Endpoint::Listed { .. }) => {
+            ConnectError::Timeout(_) if matches!(target.endpoint, TargetAddress::Listed { .. }) => {
                 "correct port or the record in DNS, or open the firewall".to_owned()
             }
             ConnectError::Timeout(_) => "correct host and port, or open the firewall".to_owned(),
@@ -165,8 +167,10 @@ fn perhaps_clear_text(target: &Target) -> String {
 
 fn port(target: &Target) -> Option<u16> {
     match &target.endpoint {
-        Endpoint::Address(_, port) | Endpoint::Name(_, port) | Endpoint::Listed { port, .. } => Some(*port),
-        Endpoint::Socket(_) => None,
+        TargetAddress::Address(_, port) | TargetAddress::Name(_, port) | TargetAddress::Listed { port, .. } => {
+            Some(*port)
+        }
+        TargetAddress::Socket(_) => None,
     }
 }
 
@@ -186,7 +190,7 @@ mod tests {
         let target = Target {
             name: "dc1".into(),
             hash: UpstreamHash::of("dc1"),
-            endpoint: Endpoint::Name("dc1".into(), 389),
+            endpoint: TargetAddress::Name("dc1".into(), 389),
             tls: None,
             upstream: "dc1".into(),
             has_own_identity: false,

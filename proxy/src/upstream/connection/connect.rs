@@ -18,7 +18,7 @@ use crate::net::resolve::{ResolveError, Resolver};
 use crate::net::stream::Transport;
 use crate::tls::TlsFault;
 use crate::upstream::target::permits::Permit;
-use crate::upstream::target::{Endpoint, Target, TargetTls};
+use crate::upstream::target::{Target, TargetAddress, TargetTls};
 
 /// The directory's host counts as gone when it acknowledges nothing for this long (tcp(7), TCP_USER_TIMEOUT). A search
 /// may last for days, so only the socket can detect a dead peer.
@@ -101,7 +101,7 @@ impl Dialer {
     /// address that the system chooses.
     pub async fn open(
         &self,
-        endpoint: &Endpoint,
+        endpoint: &TargetAddress,
         source: Option<IpAddr>,
         limit: Duration,
     ) -> Result<Transport, ConnectError> {
@@ -109,20 +109,20 @@ impl Dialer {
         let deadline = clock.now().after(limit);
         // Resolved with a timeout of its own, so that a silent DNS server is not mistaken for a dead directory.
         let addresses = match endpoint {
-            Endpoint::Socket(_) => Vec::new(),
-            Endpoint::Address(address, _) => vec![*address],
-            Endpoint::Listed { addresses, .. } => addresses.clone(),
-            Endpoint::Name(host, _) => tokio::time::timeout(limit, self.resolver.addresses(host))
+            TargetAddress::Socket(_) => Vec::new(),
+            TargetAddress::Address(address, _) => vec![*address],
+            TargetAddress::Listed { addresses, .. } => addresses.clone(),
+            TargetAddress::Name(host, _) => tokio::time::timeout(limit, self.resolver.addresses(host))
                 .await
                 .unwrap_or_else(|_| Err(ResolveError::Timeout { host: host.clone(), limit }))?,
         };
         let opening = async {
             Ok(match endpoint {
-                Endpoint::Socket(path) => {
+                TargetAddress::Socket(path) => {
                     let opened = UnixStream::connect(path).await;
                     Transport::Unix(opened.map_err(|cause| no_socket(path.display().to_string(), cause, clock))?)
                 }
-                Endpoint::Address(_, port) | Endpoint::Name(_, port) | Endpoint::Listed { port, .. } => {
+                TargetAddress::Address(_, port) | TargetAddress::Name(_, port) | TargetAddress::Listed { port, .. } => {
                     dial(&addresses, *port, source, clock, clock.now().until(deadline)).await?
                 }
             })

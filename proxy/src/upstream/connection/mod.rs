@@ -16,7 +16,7 @@ use tokio::io::AsyncWriteExt;
 use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
 use super::target::permits::Permit;
-use super::target::session_slots::Hold;
+use super::target::session_slots::SessionSlot;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
@@ -52,7 +52,7 @@ pub struct UpstreamConnection {
     /// Octets that were received but not passed on yet: at most the start of a message.
     pub(super) unread: Vec<u8>,
     /// The right to keep the connection for longer than a bind takes.
-    pub(super) hold: Option<Hold>,
+    pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
@@ -77,7 +77,7 @@ impl UpstreamConnection {
             transport,
             target,
             unread: Vec::new(),
-            hold: None,
+            slot: None,
             bound_as,
             idle_since: Tick::default(),
             state: PoolState::Busy,

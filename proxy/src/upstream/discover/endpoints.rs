@@ -14,7 +14,7 @@ use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode}
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::{NameHash, UpstreamHash};
-use crate::upstream::target::{Endpoint, Target, TargetState, TargetTls};
+use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
 
 /// The server name of an upstream cannot appear in a certificate.
 #[derive(Debug, Error)]
@@ -80,14 +80,14 @@ impl Endpoints {
             for Server { host, place, addresses, port, rank } in listing.servers {
                 let name = format!("{name}/{place}");
                 let target =
-                    self.target(&name, Endpoint::Listed { place, addresses, port }, &host, policy, previous)?;
+                    self.target(&name, TargetAddress::Listed { place, addresses, port }, &host, policy, previous)?;
                 self.members.push((target, rank));
             }
         } else {
             let host = host.as_deref().unwrap_or_default();
             let endpoint = match socket {
-                Some(path) => Endpoint::Socket(path.clone()),
-                None => Endpoint::of_host(host, self.configured.effective_port()),
+                Some(path) => TargetAddress::Socket(path.clone()),
+                None => TargetAddress::of_host(host, self.configured.effective_port()),
             };
             self.members.push((self.target(name, endpoint, host, policy, previous)?, Rank::default()));
         }
@@ -97,7 +97,7 @@ impl Endpoints {
     fn target(
         &self,
         name: &str,
-        endpoint: Endpoint,
+        endpoint: TargetAddress,
         host: &str,
         policy: &UpstreamPolicy,
         previous: Option<&Self>,

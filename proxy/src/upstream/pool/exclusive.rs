@@ -11,10 +11,10 @@ use crate::net::stream::Transport;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::target::Target;
-use crate::upstream::target::session_slots::Keeper;
+use crate::upstream::target::session_slots::SlotKind;
 
 /// An upstream connection in the hands of one session.
-pub struct OwnConnection {
+pub struct ExclusiveConnection {
     pub(in crate::upstream) connection: UpstreamConnection,
     pub(in crate::upstream) outbox: Outbox,
     /// Octets still to come of the message that is being passed on.
@@ -22,7 +22,7 @@ pub struct OwnConnection {
     pub(in crate::upstream) expects_strays: bool,
 }
 
-impl OwnConnection {
+impl ExclusiveConnection {
     #[must_use]
     pub fn new(connection: UpstreamConnection) -> Box<Self> {
         Box::new(Self { connection, outbox: Outbox::default(), streaming: 0, expects_strays: false })
@@ -47,9 +47,9 @@ impl OwnConnection {
     /// Counts the connection of a login among those that do not come back when other sessions wait.
     pub(in crate::upstream) fn keep_for_good(&mut self) {
         if !self.connection.is_anonymous()
-            && let Some(hold) = &mut self.connection.hold
+            && let Some(slot) = &mut self.connection.slot
         {
-            hold.pass_to(Keeper::Login);
+            slot.pass_to(SlotKind::Login);
         }
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use self::exclusive::OwnConnection;
+use self::exclusive::ExclusiveConnection;
 use super::check::diagnosis::{diagnose, silence};
 use super::check::{self, CheckError};
 use super::connection::UpstreamConnection;
@@ -19,7 +19,7 @@ use super::connection::connect::{ConnectError, Dialer};
 use super::select::affinity::NameHash;
 use super::target::Target;
 use super::target::permits::{Grant, Handover, Permit};
-use super::target::session_slots::{HeldByClients, Hold, Keeper};
+use super::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
 use super::targets::Targets;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;
@@ -42,11 +42,11 @@ pub enum Need {
 }
 
 impl Need {
-    fn keeper(self) -> Keeper {
+    fn slot_kind(self) -> SlotKind {
         match self {
-            Self::SimpleBind(_) | Self::OpaqueBind => Keeper::Bind,
-            Self::Anonymous => Keeper::Stranger,
-            Self::Dedicated(_) => Keeper::Login,
+            Self::SimpleBind(_) | Self::OpaqueBind => SlotKind::Bind,
+            Self::Anonymous => SlotKind::Stranger,
+            Self::Dedicated(_) => SlotKind::Login,
         }
     }
 
@@ -165,13 +165,17 @@ impl Pool {
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. A bind whose name has a server of its own waits for that one, because
     /// another server would count a failure separately.
-    pub async fn checkout(&self, need: Need) -> Result<Box<OwnConnection>, CheckoutError> {
-        self.find(need).await.map(OwnConnection::new)
+    pub async fn checkout(&self, need: Need) -> Result<Box<ExclusiveConnection>, CheckoutError> {
+        self.find(need).await.map(ExclusiveConnection::new)
     }
 
     /// Lends a connection to `target` on which an account can be read, within `limit`.
-    pub async fn checkout_for_reading(&self, target: &Arc<Target>, limit: Duration) -> Option<Box<OwnConnection>> {
-        self.lend(target, Need::SimpleBind(None), None, limit, limit).await.ok().map(OwnConnection::new)
+    pub async fn checkout_for_reading(
+        &self,
+        target: &Arc<Target>,
+        limit: Duration,
+    ) -> Option<Box<ExclusiveConnection>> {
+        self.lend(target, Need::SimpleBind(None), None, limit, limit).await.ok().map(ExclusiveConnection::new)
     }
 
     pub(super) async fn find(&self, need: Need) -> Result<UpstreamConnection, CheckoutError> {
@@ -188,9 +192,9 @@ impl Pool {
             }
             let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MOST_SHARES);
             let patience = if targets.len() > 1 { RETURN_GRACE } else { left() };
-            let lent = match self.hold_soon(target, need.keeper()).await {
+            let lent = match self.slot_soon(target, need.slot_kind()).await {
                 None if !waits_if_full || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-                hold => self.lend(target, need, hold, patience, share).await,
+                slot => self.lend(target, need, slot, patience, share).await,
             };
             match lent {
                 Ok(connection) => return Ok(connection),
@@ -214,8 +218,8 @@ impl Pool {
                 }
                 self.lend(first, need, None, left(), left()).await
             }
-            Need::Anonymous | Need::Dedicated(_) => match self.hold(first, need.keeper(), left()).await {
-                Some(hold) => self.lend(first, need, Some(hold), left(), left()).await,
+            Need::Anonymous | Need::Dedicated(_) => match self.slot(first, need.slot_kind(), left()).await {
+                Some(slot) => self.lend(first, need, Some(slot), left(), left()).await,
                 None => Err(Failure::Full),
             },
         };
@@ -229,16 +233,20 @@ impl Pool {
     }
 
     /// Lets the session that has bound on a connection keep it. Returns false if the next bind may need the connection.
-    pub(super) async fn keep(&self, OwnConnection { connection, .. }: &mut OwnConnection, keeper: Keeper) -> bool {
-        if connection.hold.is_none() {
+    pub(super) async fn keep(
+        &self,
+        ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
+        kind: SlotKind,
+    ) -> bool {
+        if connection.slot.is_none() {
             let target = connection.target.clone();
-            connection.hold = self.hold_soon(&target, Keeper::Login).await;
+            connection.slot = self.slot_soon(&target, SlotKind::Login).await;
         }
-        connection.hold.as_mut().map(|hold| hold.pass_to(keeper)).is_some()
+        connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
     }
 
     /// Takes a connection from a session that may not keep it.
-    pub(super) fn take_away(&self, own: OwnConnection) -> HeldByClients {
+    pub(super) fn take_away(&self, own: ExclusiveConnection) -> HeldByClients {
         let held = HeldByClients { upstream: own.target().name.clone() };
         self.refused(own.target());
         self.give_back(own);
@@ -272,7 +280,7 @@ impl Pool {
     }
 
     /// Takes a connection back, and closes it if it cannot be lent again.
-    pub fn give_back(&self, own: OwnConnection) {
+    pub fn give_back(&self, own: ExclusiveConnection) {
         if let Some(connection) = own.release() {
             self.take_back(connection);
         }
@@ -287,8 +295,8 @@ impl Pool {
             // The connection worked, so the upstream counts as reachable.
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
-        // Dropped last, so that the session that gets the hold also finds the connection.
-        let _hold = connection.hold.take();
+        // Dropped last, so that the session that gets the slot also finds the connection.
+        let _slot = connection.slot.take();
         let now = self.now();
         let name = connection.target.name.clone();
         match connection.target.state.permits.next_local(self.worker, now) {
@@ -397,7 +405,7 @@ impl Pool {
         &self,
         target: &Arc<Target>,
         need: Need,
-        hold: Option<Hold>,
+        slot: Option<SessionSlot>,
         patience: Duration,
         limit: Duration,
     ) -> Result<UpstreamConnection, Failure> {
@@ -407,7 +415,7 @@ impl Pool {
         if let Some(idle) = self.take_idle(target, need, self.now())
             && let Some(mut connection) = self.prepared(idle, need, left()).await
         {
-            connection.hold = hold;
+            connection.slot = slot;
             return Ok(connection);
         }
         let is_dedicated = matches!(need, Need::Dedicated(_));
@@ -426,25 +434,25 @@ impl Pool {
         };
         connection.is_dedicated = is_dedicated;
         let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
-        connection.hold = hold;
+        connection.slot = slot;
         Ok(connection)
     }
 
-    /// Takes a hold of `target` if one is free, or if idle anonymous sessions can give one back in time.
-    async fn hold_soon(&self, target: &Target, keeper: Keeper) -> Option<Hold> {
-        let patience = if target.state.holds.some_can_be_returned() { RETURN_GRACE } else { Duration::ZERO };
-        self.hold(target, keeper, patience).await
+    /// Takes a slot of `target` if one is free, or if idle anonymous sessions can give one back in time.
+    async fn slot_soon(&self, target: &Target, kind: SlotKind) -> Option<SessionSlot> {
+        let patience = if target.state.slots.some_can_be_returned() { RETURN_GRACE } else { Duration::ZERO };
+        self.slot(target, kind, patience).await
     }
 
-    async fn hold(&self, target: &Target, keeper: Keeper, patience: Duration) -> Option<Hold> {
-        let holds = &target.state.holds;
-        if let Some(hold) = holds.try_take(keeper) {
-            return Some(hold);
+    async fn slot(&self, target: &Target, kind: SlotKind, patience: Duration) -> Option<SessionSlot> {
+        let slots = &target.state.slots;
+        if let Some(slot) = slots.try_take(kind) {
+            return Some(slot);
         }
         if patience.is_zero() {
             return None;
         }
-        let granted = holds.wait(keeper).ok()?;
+        let granted = slots.wait(kind).ok()?;
         let _waiting = Waiting::for_connection(self, target);
         tokio::time::timeout(patience, granted).await.ok()?.ok()
     }
@@ -452,9 +460,9 @@ impl Pool {
     /// Records that a session got no connection to `target`. Returns the reason if clients that stay connected are the
     /// cause.
     fn refused(&self, target: &Target) -> Option<HeldByClients> {
-        let holds = &target.state.holds;
-        let held = holds.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
-        if holds.is_news(self.now()) {
+        let slots = &target.state.slots;
+        let held = slots.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
+        if slots.is_news(self.now()) {
             tracing::warn!("{held}: new clients can log in and do nothing else; raise upstreamPolicy.maxConnections");
         }
         Some(held)

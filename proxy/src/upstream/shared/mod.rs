@@ -1,12 +1,12 @@
 //! Connections to a directory that several sessions of one worker use.
 //!
-//! Sessions that are anonymous, or that proved the same name and password, are [`member`]s of one [`group`], which they
-//! find in [`crate::upstream::groups`]. When a group has more members than it may have connections, each gives its connection to the
-//! group and gets a [`port`] instead. The port sends requests on a [`mod@line`] of the group, which puts the answers into
-//! the session's [`seat`].
+//! Sessions that are anonymous, or that proved the same name and password, have a [`membership`] of one [`group`], which
+//! they find in [`crate::upstream::groups`]. A member that shares gives its connection to the group and gets a
+//! [`channel`] instead. The channel sends requests on a [`connection`] of the group, which puts the answers into the
+//! channel's [`queue`].
 
+pub(super) mod channel;
+mod connection;
 pub(super) mod group;
-mod line;
-pub(crate) mod member;
-pub(super) mod port;
-pub(super) mod seat;
+pub(crate) mod membership;
+pub(super) mod queue;

@@ -20,7 +20,7 @@ use self::fault::{Fault, UpstreamReason};
 use self::health::{Finding, Health, Transition};
 use self::idle_limit::IdleLimit;
 use self::permits::Permits;
-use self::session_slots::{HeldByClients, Holds};
+use self::session_slots::{HeldByClients, SessionSlots};
 use super::select::affinity::UpstreamHash;
 use crate::clock::Tick;
 use crate::config::{HealthCheck, UpstreamPolicy};
@@ -37,7 +37,7 @@ pub struct Target {
     pub upstream: Arc<str>,
     /// The hash of `name`, for [`crate::config::Strategy::Affinity`].
     pub hash: UpstreamHash,
-    pub endpoint: Endpoint,
+    pub endpoint: TargetAddress,
     pub tls: Option<TargetTls>,
     /// Set if connections carry the proxy's own identity (a client certificate, or the peer credentials of a unix
     /// socket), which SASL EXTERNAL would lend to any client.
@@ -51,7 +51,7 @@ pub struct Target {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Endpoint {
+pub enum TargetAddress {
     /// An IP address, which needs no DNS.
     Address(IpAddr, u16),
     Name(String, u16),
@@ -64,7 +64,7 @@ pub enum Endpoint {
     Socket(PathBuf),
 }
 
-impl Endpoint {
+impl TargetAddress {
     /// Returns the endpoint for a host name or an IP address, which may be in brackets.
     #[must_use]
     pub fn of_host(host: &str, port: u16) -> Self {
@@ -73,7 +73,7 @@ impl Endpoint {
     }
 }
 
-impl std::fmt::Display for Endpoint {
+impl std::fmt::Display for TargetAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Address(address, port) => write!(f, "{}", std::net::SocketAddr::new(*address, *port)),
@@ -97,7 +97,7 @@ pub struct TargetTls {
 pub struct TargetState {
     pub permits: Arc<Permits>,
     /// The limit on connections that sessions keep.
-    pub holds: Arc<Holds>,
+    pub slots: Arc<SessionSlots>,
     /// Sessions that wait for a connection.
     pub(super) waiting: AtomicU32,
     health: Mutex<Health>,
@@ -125,7 +125,7 @@ impl TargetState {
     pub fn new(policy: &UpstreamPolicy) -> Arc<Self> {
         Arc::new(Self {
             permits: Permits::new(policy.max_connections),
-            holds: Holds::new(policy.connections_to_keep()),
+            slots: SessionSlots::new(policy.connections_to_keep()),
             waiting: AtomicU32::new(0),
             health: Mutex::new(Health::default()),
             up: AtomicBool::new(true),
@@ -143,7 +143,7 @@ impl TargetState {
     /// Applies the limits of a changed configuration.
     pub fn set_limits(&self, policy: &UpstreamPolicy) {
         self.permits.set_limit(policy.max_connections);
-        self.holds.set_limit(policy.connections_to_keep());
+        self.slots.set_limit(policy.connections_to_keep());
     }
 
     /// Returns whether a session waits for a connection.
@@ -155,7 +155,7 @@ impl TargetState {
     /// Returns whether sessions wait for a connection, or were recently not allowed to keep one.
     #[must_use]
     pub fn is_short_of_connections(&self) -> bool {
-        self.is_waited_for() || self.holds.is_exhausted()
+        self.is_waited_for() || self.slots.is_exhausted()
     }
 
     #[must_use]
@@ -275,7 +275,7 @@ impl Target {
     }
 
     fn exhausted(&self) -> Option<HeldByClients> {
-        self.state.holds.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
+        self.state.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
     }
 
     /// Returns whether clients may use connections that carry the proxy's own identity.

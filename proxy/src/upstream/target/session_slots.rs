@@ -1,6 +1,6 @@
 //! Limits how many sessions keep a connection to one upstream for longer than a bind takes, and queues the others.
 //!
-//! The limit is lower than that of all connections ([`super::permits`]), and a bind works without a hold. So a login
+//! The limit is lower than that of all connections ([`super::permits`]), and a bind works without a slot. So a login
 //! finds a connection however many clients stay connected.
 
 use std::collections::VecDeque;
@@ -26,7 +26,7 @@ pub struct HeldByClients {
 
 /// The kind of session that keeps a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keeper {
+pub enum SlotKind {
     /// A session that can return the connection between two operations: it is anonymous, or can share one.
     Stranger,
     /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions.
@@ -37,7 +37,7 @@ pub enum Keeper {
 }
 
 #[derive(Debug)]
-pub struct Holds {
+pub struct SessionSlots {
     inner: Mutex<Inner>,
 }
 
@@ -55,18 +55,18 @@ struct Inner {
 
 #[derive(Debug)]
 struct Waiter {
-    keeper: Keeper,
-    grant: oneshot::Sender<Hold>,
+    kind: SlotKind,
+    grant: oneshot::Sender<SessionSlot>,
 }
 
 /// The right to keep one connection. Dropping it gives it back.
 #[derive(Debug)]
-pub struct Hold {
-    holds: Arc<Holds>,
-    keeper: Keeper,
+pub struct SessionSlot {
+    slots: Arc<SessionSlots>,
+    kind: SlotKind,
 }
 
-impl Holds {
+impl SessionSlots {
     #[must_use]
     pub fn new(limit: u32) -> Arc<Self> {
         Arc::new(Self {
@@ -82,7 +82,7 @@ impl Holds {
         })
     }
 
-    /// Changes the limit. Holds above a lowered limit stay valid until they are given back.
+    /// Changes the limit. Slots above a lowered limit stay valid until they are given back.
     pub fn set_limit(self: &Arc<Self>, limit: u32) {
         {
             let mut inner = self.inner.lock();
@@ -92,18 +92,18 @@ impl Holds {
         self.serve();
     }
 
-    /// Takes a hold if there is room.
+    /// Takes a slot if there is room.
     #[must_use]
-    pub fn try_take(self: &Arc<Self>, keeper: Keeper) -> Option<Hold> {
+    pub fn try_take(self: &Arc<Self>, kind: SlotKind) -> Option<SessionSlot> {
         let mut inner = self.inner.lock();
         inner.has_room().then(|| {
-            *inner.count(keeper) += 1;
-            Hold { holds: self.clone(), keeper }
+            *inner.count(kind) += 1;
+            SessionSlot { slots: self.clone(), kind }
         })
     }
 
-    /// Queues for a hold. Fails if [`MAX_WAITERS`] are waiting already.
-    pub fn wait(self: &Arc<Self>, keeper: Keeper) -> Result<oneshot::Receiver<Hold>, QueueFull> {
+    /// Queues for a slot. Fails if [`MAX_WAITERS`] are waiting already.
+    pub fn wait(self: &Arc<Self>, kind: SlotKind) -> Result<oneshot::Receiver<SessionSlot>, QueueFull> {
         let (grant, granted) = oneshot::channel();
         {
             let mut inner = self.inner.lock();
@@ -111,9 +111,9 @@ impl Holds {
             if inner.waiting.len() >= MAX_WAITERS {
                 return Err(QueueFull);
             }
-            inner.waiting.push_back(Waiter { keeper, grant });
+            inner.waiting.push_back(Waiter { kind, grant });
         }
-        // A hold may have become free since the caller found none.
+        // A slot may have become free since the caller found none.
         self.serve();
         Ok(granted)
     }
@@ -124,13 +124,13 @@ impl Holds {
         self.inner.lock().has_room()
     }
 
-    /// Returns whether waiting may help, because anonymous sessions can give holds back.
+    /// Returns whether waiting may help, because anonymous sessions can give slots back.
     #[must_use]
     pub fn some_can_be_returned(&self) -> bool {
         self.inner.lock().strangers > 0
     }
 
-    /// Records that a session got no hold in time. Returns whether clients that stay connected are the cause.
+    /// Records that a session got no slot in time. Returns whether clients that stay connected are the cause.
     pub fn record_refusal(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.exhausted = inner.is_held_by_clients();
@@ -147,23 +147,23 @@ impl Holds {
         is_news
     }
 
-    /// Returns whether sessions were refused a hold and few have become free since.
+    /// Returns whether sessions were refused a slot and few have become free since.
     #[must_use]
     pub fn is_exhausted(&self) -> bool {
         self.inner.lock().exhausted
     }
 
-    /// Gives holds to waiting sessions while there is room.
+    /// Gives slots to waiting sessions while there is room.
     fn serve(self: &Arc<Self>) {
         loop {
-            let Waiter { keeper, grant } = {
+            let Waiter { kind, grant } = {
                 let mut inner = self.inner.lock();
                 let Some(waiter) = inner.next_waiter() else { return };
-                *inner.count(waiter.keeper) += 1;
+                *inner.count(waiter.kind) += 1;
                 waiter
             };
-            // If the waiter has just given up, the hold comes back and is dropped here.
-            let _ = grant.send(Hold { holds: self.clone(), keeper });
+            // If the waiter has just given up, the slot comes back and is dropped here.
+            let _ = grant.send(SessionSlot { slots: self.clone(), kind });
         }
     }
 }
@@ -179,11 +179,11 @@ impl Inner {
         self.strangers + self.logins >= self.limit - self.limit / 10
     }
 
-    fn count(&mut self, keeper: Keeper) -> &mut u32 {
-        match keeper {
-            Keeper::Stranger => &mut self.strangers,
-            Keeper::Bind => &mut self.binds,
-            Keeper::Login => &mut self.logins,
+    fn count(&mut self, kind: SlotKind) -> &mut u32 {
+        match kind {
+            SlotKind::Stranger => &mut self.strangers,
+            SlotKind::Bind => &mut self.binds,
+            SlotKind::Login => &mut self.logins,
         }
     }
 
@@ -193,29 +193,29 @@ impl Inner {
             return None;
         }
         self.waiting.retain(|waiter| !waiter.grant.is_closed());
-        let due = self.waiting.iter().position(|waiter| waiter.keeper != Keeper::Stranger).unwrap_or(0);
+        let due = self.waiting.iter().position(|waiter| waiter.kind != SlotKind::Stranger).unwrap_or(0);
         self.waiting.remove(due)
     }
 }
 
-impl Hold {
-    /// Counts the hold as that of another kind of session.
-    pub fn pass_to(&mut self, keeper: Keeper) {
-        let mut inner = self.holds.inner.lock();
-        *inner.count(self.keeper) -= 1;
-        self.keeper = keeper;
-        *inner.count(keeper) += 1;
+impl SessionSlot {
+    /// Counts the slot as that of another kind of session.
+    pub fn pass_to(&mut self, kind: SlotKind) {
+        let mut inner = self.slots.inner.lock();
+        *inner.count(self.kind) -= 1;
+        self.kind = kind;
+        *inner.count(kind) += 1;
     }
 }
 
-impl Drop for Hold {
+impl Drop for SessionSlot {
     fn drop(&mut self) {
         {
-            let mut inner = self.holds.inner.lock();
-            *inner.count(self.keeper) -= 1;
+            let mut inner = self.slots.inner.lock();
+            *inner.count(self.kind) -= 1;
             inner.exhausted &= inner.is_held_by_clients();
         }
-        self.holds.serve();
+        self.slots.serve();
     }
 }
 
@@ -223,97 +223,97 @@ impl Drop for Hold {
 mod tests {
     use super::*;
 
-    fn take(holds: &Arc<Holds>, count: usize, keeper: Keeper) -> Vec<Hold> {
-        (0..count).map_while(|_| holds.try_take(keeper)).collect()
+    fn take(slots: &Arc<SessionSlots>, count: usize, kind: SlotKind) -> Vec<SessionSlot> {
+        (0..count).map_while(|_| slots.try_take(kind)).collect()
     }
 
     #[test]
     fn a_login_is_served_before_a_stranger_that_waits_longer() {
-        let holds = Holds::new(1);
-        let held = holds.try_take(Keeper::Stranger).unwrap();
-        assert!(holds.try_take(Keeper::Login).is_none());
-        let mut stranger = holds.wait(Keeper::Stranger).unwrap();
-        let mut login = holds.wait(Keeper::Login).unwrap();
+        let slots = SessionSlots::new(1);
+        let held = slots.try_take(SlotKind::Stranger).unwrap();
+        assert!(slots.try_take(SlotKind::Login).is_none());
+        let mut stranger = slots.wait(SlotKind::Stranger).unwrap();
+        let mut login = slots.wait(SlotKind::Login).unwrap();
         drop(held);
         assert!(stranger.try_recv().is_err());
         drop(login.try_recv().unwrap());
         drop(stranger.try_recv().unwrap());
-        assert!(holds.has_room());
+        assert!(slots.has_room());
     }
 
     #[test]
     fn waiters_that_gave_up_are_skipped() {
-        let holds = Holds::new(1);
-        let held = holds.try_take(Keeper::Login).unwrap();
-        drop(holds.wait(Keeper::Login).unwrap());
-        let mut patient = holds.wait(Keeper::Stranger).unwrap();
+        let slots = SessionSlots::new(1);
+        let held = slots.try_take(SlotKind::Login).unwrap();
+        drop(slots.wait(SlotKind::Login).unwrap());
+        let mut patient = slots.wait(SlotKind::Stranger).unwrap();
         drop(held);
         assert!(patient.try_recv().is_ok());
     }
 
     #[test]
     fn who_queues_when_there_is_room_again_is_served_at_once() {
-        assert!(Holds::new(1).wait(Keeper::Stranger).unwrap().try_recv().is_ok());
+        assert!(SessionSlots::new(1).wait(SlotKind::Stranger).unwrap().try_recv().is_ok());
     }
 
     #[test]
     fn a_changed_limit_holds_for_what_comes() {
-        let holds = Holds::new(2);
-        let mut held = take(&holds, 3, Keeper::Login);
+        let slots = SessionSlots::new(2);
+        let mut held = take(&slots, 3, SlotKind::Login);
         assert_eq!(held.len(), 2);
-        let mut waiter = holds.wait(Keeper::Login).unwrap();
-        holds.set_limit(1);
+        let mut waiter = slots.wait(SlotKind::Login).unwrap();
+        slots.set_limit(1);
         held.pop();
         assert!(waiter.try_recv().is_err(), "one is held, and one is allowed");
-        holds.set_limit(2);
+        slots.set_limit(2);
         assert!(waiter.try_recv().is_ok());
     }
 
     #[test]
     fn only_what_strangers_hold_can_be_returned() {
-        let holds = Holds::new(1);
-        let mut hold = holds.try_take(Keeper::Stranger).unwrap();
-        assert!(holds.some_can_be_returned());
-        hold.pass_to(Keeper::Login);
-        assert!(!holds.some_can_be_returned());
-        drop(hold);
-        assert!(holds.has_room());
+        let slots = SessionSlots::new(1);
+        let mut slot = slots.try_take(SlotKind::Stranger).unwrap();
+        assert!(slots.some_can_be_returned());
+        slot.pass_to(SlotKind::Login);
+        assert!(!slots.some_can_be_returned());
+        drop(slot);
+        assert!(slots.has_room());
     }
 
     #[test]
     fn exhaustion_ends_when_a_tenth_is_free() {
-        let holds = Holds::new(20);
-        let mut held = take(&holds, 20, Keeper::Login);
-        assert!(!holds.is_exhausted(), "nobody was refused");
-        assert!(holds.record_refusal());
+        let slots = SessionSlots::new(20);
+        let mut held = take(&slots, 20, SlotKind::Login);
+        assert!(!slots.is_exhausted(), "nobody was refused");
+        assert!(slots.record_refusal());
         held.truncate(18);
-        assert!(holds.is_exhausted());
+        assert!(slots.is_exhausted());
         held.pop();
-        assert!(!holds.is_exhausted());
+        assert!(!slots.is_exhausted());
     }
 
     #[test]
     fn a_raised_limit_ends_exhaustion() {
-        let holds = Holds::new(1);
-        let _held = holds.try_take(Keeper::Login).unwrap();
-        assert!(holds.record_refusal());
-        holds.set_limit(2);
-        assert!(!holds.is_exhausted());
+        let slots = SessionSlots::new(1);
+        let _held = slots.try_take(SlotKind::Login).unwrap();
+        assert!(slots.record_refusal());
+        slots.set_limit(2);
+        assert!(!slots.is_exhausted());
     }
 
     #[test]
     fn binds_in_flight_are_no_clients_that_stay() {
-        let holds = Holds::new(4);
-        let mut binds = take(&holds, 4, Keeper::Bind);
-        assert!(!holds.has_room() && !holds.record_refusal());
-        binds.iter_mut().for_each(|hold| hold.pass_to(Keeper::Login));
-        assert!(holds.record_refusal());
+        let slots = SessionSlots::new(4);
+        let mut binds = take(&slots, 4, SlotKind::Bind);
+        assert!(!slots.has_room() && !slots.record_refusal());
+        binds.iter_mut().for_each(|slot| slot.pass_to(SlotKind::Login));
+        assert!(slots.record_refusal());
     }
 
     #[test]
     fn the_log_tells_once_a_minute() {
-        let holds = Holds::new(1);
-        let news = [0, 59_999, 60_000, 60_001].map(|at| holds.is_news(Tick(at)));
+        let slots = SessionSlots::new(1);
+        let news = [0, 59_999, 60_000, 60_001].map(|at| slots.is_news(Tick(at)));
         assert_eq!(news, [true, false, true, false]);
     }
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::{Group, Kind};
-use crate::upstream::pool::exclusive::OwnConnection;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::shared::line::Line;
+use crate::upstream::shared::connection::SharedConnection;
 
 /// Pause after a further connection could not be opened.
 const RETRY: Duration = Duration::from_secs(1);
@@ -22,22 +22,22 @@ pub struct Opening {
 }
 
 pub enum Found {
-    Line(Rc<Line>),
+    Shared(Rc<SharedConnection>),
     /// A connection to a server that only helps out. It serves one session.
-    Fallback(Box<OwnConnection>),
+    Fallback(Box<ExclusiveConnection>),
 }
 
 impl Group {
-    pub fn most_anonymous_lines(&self) -> usize {
+    pub fn most_anonymous_connections(&self) -> usize {
         let targets = self.resources.pool.targets();
         self.resources.limits.get().connections
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
     }
 
-    /// Returns a line, and opens one if there is none.
-    pub async fn anonymous_line(self: &Rc<Self>) -> Result<Found, CheckoutError> {
-        let is_good = |line: &&Rc<Line>| line.is_serving() && line.has_good_server();
-        let good = || self.lines.borrow().iter().find(is_good).cloned();
+    /// Returns a connection, and opens one if there is none.
+    pub async fn anonymous_connection(self: &Rc<Self>) -> Result<Found, CheckoutError> {
+        let is_good = |shared: &&Rc<SharedConnection>| shared.is_serving() && shared.has_good_server();
+        let good = || self.connections.borrow().iter().find(is_good).cloned();
         let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
         if good().is_none()
             && let Some(mut other) = other
@@ -46,8 +46,8 @@ impl Group {
         {
             return Err(error.clone());
         }
-        if let Some(line) = good() {
-            return Ok(Found::Line(line));
+        if let Some(shared) = good() {
+            return Ok(Found::Shared(shared));
         }
         let (failed, waiting) = watch::channel(None);
         self.opening.first.replace(Some(waiting));
@@ -58,22 +58,22 @@ impl Group {
         let connection = self.resources.pool.find(Need::Anonymous).await?;
         let is_wanted = self.wants(&connection.target);
         Ok(if is_wanted {
-            Found::Line(self.add_line(self.resources.next_serial(), connection))
+            Found::Shared(self.add_connection(self.resources.next_serial(), connection))
         } else {
-            Found::Fallback(OwnConnection::new(connection))
+            Found::Fallback(ExclusiveConnection::new(connection))
         })
     }
 
-    /// Opens a further connection in the background if even the best line has requests in flight.
-    pub fn grow(self: &Rc<Self>, best: &Line) {
+    /// Opens a further connection in the background if even the best connection has requests in flight.
+    pub fn grow(self: &Rc<Self>, best: &SharedConnection) {
         if self.kind != Kind::Anonymous || best.load.get() == 0 || self.opening.is_growing.replace(true) {
             return;
         }
-        let most = self.most_anonymous_lines().min(self.seats.borrow().len());
-        let may_grow = self.lines.borrow().len() < most && best.target.state.holds.has_room();
+        let most = self.most_anonymous_connections().min(self.queues.borrow().len());
+        let may_grow = self.connections.borrow().len() < most && best.target.state.slots.has_room();
         let group = self.clone();
         tokio::task::spawn_local(async move {
-            if !(may_grow && matches!(group.open().await, Ok(Found::Line(_)))) {
+            if !(may_grow && matches!(group.open().await, Ok(Found::Shared(_)))) {
                 tokio::time::sleep(RETRY).await;
             }
             group.opening.is_growing.set(false);

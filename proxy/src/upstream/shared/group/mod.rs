@@ -14,13 +14,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
-use super::line::{Line, PagingPlace, Role, TURN_BYTES};
-use super::seat::{Backlog, Seat, Serial};
+use super::connection::{PagingPlace, Role, SharedConnection, TURN_BYTES};
+use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::Pool;
 use crate::upstream::target::Target;
-use crate::upstream::target::session_slots::Hold;
+use crate::upstream::target::session_slots::SessionSlot;
 use crate::upstream::targets::Targets;
 
 /// Sessions that have lost their last connection are disconnected in this many batches.
@@ -93,11 +93,11 @@ pub struct Group {
     /// The idle members that still have their own connection.
     pub to_remind: RefCell<BTreeMap<Serial, Waker>>,
     pub has_reminder: Cell<bool>,
-    seats: RefCell<BTreeMap<Serial, Rc<Seat>>>,
+    queues: RefCell<BTreeMap<Serial, Rc<ChannelQueue>>>,
     /// The newest first.
-    lines: RefCell<Vec<Rc<Line>>>,
+    connections: RefCell<Vec<Rc<SharedConnection>>>,
     /// The sessions that wait for a paging place.
-    pagers: RefCell<VecDeque<Rc<Seat>>>,
+    pagers: RefCell<VecDeque<Rc<ChannelQueue>>>,
     opening: anonymous::Opening,
 }
 
@@ -109,8 +109,8 @@ impl Group {
             members: Cell::new(0),
             to_remind: RefCell::default(),
             has_reminder: Cell::new(false),
-            seats: RefCell::default(),
-            lines: RefCell::default(),
+            queues: RefCell::default(),
+            connections: RefCell::default(),
             pagers: RefCell::default(),
             opening: anonymous::Opening::default(),
         })
@@ -127,29 +127,29 @@ impl Group {
         is_allowed && self.members.get() > limits.connections
     }
 
-    pub fn add_seat(&self, login: Serial, server: &Arc<Target>) -> Rc<Seat> {
-        let seat = Seat::new(login, server.clone(), self.resources.backlog.clone());
-        let mut seats = self.seats.borrow_mut();
-        self.resources.pool.metrics.sharing.identities.add(i64::from(seats.is_empty()));
-        seats.insert(login, seat.clone());
-        seat
+    pub fn add_queue(&self, login: Serial, server: &Arc<Target>) -> Rc<ChannelQueue> {
+        let queue = ChannelQueue::new(login, server.clone(), self.resources.backlog.clone());
+        let mut queues = self.queues.borrow_mut();
+        self.resources.pool.metrics.sharing.identities.add(i64::from(queues.is_empty()));
+        queues.insert(login, queue.clone());
+        queue
     }
 
-    pub fn remove_seat(&self, seat: &Seat) {
-        self.seats.borrow_mut().remove(&seat.login);
-        self.resources.pool.metrics.sharing.identities.sub(i64::from(self.seats.borrow().is_empty()));
-        self.stop_paging(seat);
+    pub fn remove_queue(&self, queue: &ChannelQueue) {
+        self.queues.borrow_mut().remove(&queue.login);
+        self.resources.pool.metrics.sharing.identities.sub(i64::from(self.queues.borrow().is_empty()));
+        self.stop_paging(queue);
     }
 
     /// Shares a connection whose last bind had the number `bound`.
-    pub fn add_line(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<Line> {
-        let line = Line::new(bound, connection, self.resources.limits.get().in_flight);
-        line.is_wanted.set(self.wants(&line.target));
-        let mut lines = self.lines.borrow_mut();
-        let place = lines.partition_point(|newer| newer.bound > bound);
-        lines.insert(place, line.clone());
-        tokio::task::spawn_local(self.clone().run(line.clone()));
-        line
+    pub fn add_connection(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<SharedConnection> {
+        let shared = SharedConnection::new(bound, connection, self.resources.limits.get().in_flight);
+        shared.is_wanted.set(self.wants(&shared.target));
+        let mut connections = self.connections.borrow_mut();
+        let place = connections.partition_point(|newer| newer.bound > bound);
+        connections.insert(place, shared.clone());
+        tokio::task::spawn_local(self.clone().run(shared.clone()));
+        shared
     }
 
     fn wants(&self, server: &Arc<Target>) -> bool {
@@ -160,74 +160,81 @@ impl Group {
         }
     }
 
-    /// Returns how well a line suits a session, the lowest being best, or `None` if the session must not use it.
+    /// Returns how well a connection suits a session, the lowest being best, or `None` if the session must not use it.
     ///
     /// A logged-in session stays with its server as long as it can, because a replica may not have its writes yet.
-    fn rank(&self, line: &Line, seat: &Seat) -> Option<(bool, bool)> {
-        let is_good = line.has_good_server();
+    fn rank(&self, shared: &SharedConnection, queue: &ChannelQueue) -> Option<(bool, bool)> {
+        let is_good = shared.has_good_server();
         match self.kind {
-            _ if !line.is_serving() => None,
+            _ if !shared.is_serving() => None,
             Kind::Anonymous => is_good.then_some((false, false)),
-            Kind::LoggedIn => (line.bound >= seat.login).then(|| (!is_good, !line.leads_to(&seat.server.borrow()))),
+            Kind::LoggedIn => {
+                (shared.bound >= queue.login).then(|| (!is_good, !shared.leads_to(&queue.server.borrow())))
+            }
         }
     }
 
-    /// Returns the line for the next request of a session.
-    pub fn choose(&self, seat: &Seat) -> Option<Rc<Line>> {
-        let lines = self.lines.borrow();
-        let ranked = lines.iter().filter_map(|line| Some(((self.rank(line, seat)?, line.load.get()), line)));
-        ranked.min_by_key(|(order, _)| *order).map(|(_, line)| line.clone())
+    /// Returns the connection for the next request of a session.
+    pub fn choose(&self, queue: &ChannelQueue) -> Option<Rc<SharedConnection>> {
+        let connections = self.connections.borrow();
+        let ranked =
+            connections.iter().filter_map(|shared| Some(((self.rank(shared, queue)?, shared.load.get()), shared)));
+        ranked.min_by_key(|(order, _)| *order).map(|(_, shared)| shared.clone())
     }
 
-    /// Returns a line to `server` that was bound after `login`.
-    pub fn newer_line(&self, login: Serial, server: &Target) -> Option<Rc<Line>> {
-        self.lines
+    /// Returns a connection to `server` that was bound after `login`.
+    pub fn newer_connection(&self, login: Serial, server: &Target) -> Option<Rc<SharedConnection>> {
+        self.connections
             .borrow()
             .iter()
-            .find(|line| line.is_serving() && line.leads_to(server) && line.bound > login)
+            .find(|shared| shared.is_serving() && shared.leads_to(server) && shared.bound > login)
             .cloned()
     }
 
-    /// Retires the oldest line to `server` in favour of a newer connection, and returns its hold.
-    pub fn make_way(&self, newer: Serial, server: &Target) -> Option<Hold> {
-        let lines = self.lines.borrow();
-        let oldest = lines.iter().rfind(|line| line.is_serving() && line.leads_to(server) && line.bound < newer)?;
-        // A line that stays in use without a hold would take a connection that is reserved for binds.
+    /// Retires the oldest connection to `server` in favour of a newer connection, and returns its slot.
+    pub fn make_way(&self, newer: Serial, server: &Target) -> Option<SessionSlot> {
+        let connections = self.connections.borrow();
+        let oldest = connections
+            .iter()
+            .rfind(|shared| shared.is_serving() && shared.leads_to(server) && shared.bound < newer)?;
+        // A connection that stays in use without a slot would take a connection that is reserved for binds.
         if matches!(*oldest.paging.borrow(), PagingPlace::Taken(..)) {
             return None;
         }
-        oldest.take_hold().inspect(|_| oldest.role.set(Role::Retiring))
+        oldest.take_slot().inspect(|_| oldest.role.set(Role::Retiring))
     }
 
-    /// Retires the lines that the group does not need, gives them back when they are unused, and serves the sessions that
+    /// Retires the connections that the group does not need, gives them back when they are unused, and serves the sessions that
     /// wait for a paging place.
     pub fn tidy(&self) {
-        let lines = self.lines.borrow().clone();
-        for (place, line) in lines.iter().enumerate() {
-            if line.is_serving() && !self.needs(line, &lines[..place]) {
-                line.role.set(Role::Retiring);
+        let connections = self.connections.borrow().clone();
+        for (place, shared) in connections.iter().enumerate() {
+            if shared.is_serving() && !self.needs(shared, &connections[..place]) {
+                shared.role.set(Role::Retiring);
             }
-            if line.role.get() == Role::Retiring
-                && !line.is_used()
-                && let Some(connection) = line.end()
+            if shared.role.get() == Role::Retiring
+                && !shared.is_used()
+                && let Some(connection) = shared.end()
             {
                 self.resources.pool.take_back_surplus(connection, self.resources.limits.get().connections);
             }
         }
-        self.lines.borrow_mut().retain(|line| line.role.get() != Role::Ended);
+        self.connections.borrow_mut().retain(|shared| shared.role.get() != Role::Ended);
         self.serve_pagers();
     }
 
-    fn needs(&self, line: &Line, newer: &[Rc<Line>]) -> bool {
-        let seats = self.seats.borrow();
+    fn needs(&self, shared: &SharedConnection, newer: &[Rc<SharedConnection>]) -> bool {
+        let queues = self.queues.borrow();
         let mut newer = newer.iter().filter(|newer| newer.is_serving());
         match self.kind {
-            Kind::Anonymous => line.is_wanted.get() && newer.count() < self.most_anonymous_lines().min(seats.len()),
+            Kind::Anonymous => {
+                shared.is_wanted.get() && newer.count() < self.most_anonymous_connections().min(queues.len())
+            }
             Kind::LoggedIn => {
-                let is_usable = seats.first_key_value().is_some_and(|(oldest, _)| *oldest <= line.bound);
-                let most = self.resources.limits.get().connections.min(seats.len());
-                let has_room = newer.clone().filter(|newer| newer.leads_to(&line.target)).count() < most;
-                is_usable && has_room && (line.is_wanted.get() || !newer.any(|newer| newer.is_wanted.get()))
+                let is_usable = queues.first_key_value().is_some_and(|(oldest, _)| *oldest <= shared.bound);
+                let most = self.resources.limits.get().connections.min(queues.len());
+                let has_room = newer.clone().filter(|newer| newer.leads_to(&shared.target)).count() < most;
+                is_usable && has_room && (shared.is_wanted.get() || !newer.any(|newer| newer.is_wanted.get()))
             }
         }
     }
@@ -235,35 +242,39 @@ impl Group {
     /// Follows changes of the configuration and of the servers. Called every second.
     pub fn sweep(&self) {
         let pool = &self.resources.pool;
-        for line in self.lines.borrow().iter() {
-            line.is_wanted.set(self.wants(&line.target));
+        for shared in self.connections.borrow().iter() {
+            shared.is_wanted.set(self.wants(&shared.target));
             let max_idle = pool.targets().policy.idle_timeout_seconds.duration();
-            line.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
+            shared.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
         }
         self.free_forgotten_places();
         self.tidy();
     }
 
-    async fn run(self: Rc<Self>, line: Rc<Line>) {
+    async fn run(self: Rc<Self>, shared: Rc<SharedConnection>) {
         let Resources { pool, limits, backlog, buffer, last_serial: _ } = &*self.resources;
         let ended = poll_fn(|cx| {
             // Before the read, so that only answers count that the sessions had a chance to pass on.
             if let cut @ 1.. = backlog.enforce(limits.get().backlog_bytes) {
                 pool.metrics.sharing.backlog_closed.inc_by(cut);
             }
-            let polled = line.poll(cx, &mut buffer.borrow_mut(), |notification| {
-                let seats = self.seats.borrow();
-                seats.values().filter(|seat| seat.line.get() == line.bound).for_each(|seat| seat.deliver(notification));
+            let polled = shared.poll(cx, &mut buffer.borrow_mut(), |notification| {
+                let queues = self.queues.borrow();
+                queues
+                    .values()
+                    .filter(|queue| queue.connection.get() == shared.bound)
+                    .for_each(|queue| queue.deliver(notification));
             });
-            let may_be_free = line.role.get() == Role::Retiring || matches!(*line.paging.borrow(), PagingPlace::Left);
+            let may_be_free =
+                shared.role.get() == Role::Retiring || matches!(*shared.paging.borrow(), PagingPlace::Left);
             if may_be_free && matches!(polled, Poll::Pending) {
                 self.tidy();
             }
             polled
         });
         if let Err(error) = ended.await {
-            tracing::debug!(upstream = %line.target.name, %error, "shared connection lost");
-            drop(line.end());
+            tracing::debug!(upstream = %shared.target.name, %error, "shared connection lost");
+            drop(shared.end());
             self.tidy();
             Box::pin(self.dismiss_stranded()).await;
         }
@@ -272,12 +283,12 @@ impl Group {
     /// Interrupts the sessions that have no connection left. It takes `connectTimeoutSeconds`, so that thousands of
     /// clients do not return at once.
     async fn dismiss_stranded(&self) {
-        let is_stranded = |seat: &&Rc<Seat>| self.kind == Kind::LoggedIn && self.choose(seat).is_none();
-        let stranded: Vec<Rc<Seat>> = self.seats.borrow().values().filter(is_stranded).cloned().collect();
+        let is_stranded = |queue: &&Rc<ChannelQueue>| self.kind == Kind::LoggedIn && self.choose(queue).is_none();
+        let stranded: Vec<Rc<ChannelQueue>> = self.queues.borrow().values().filter(is_stranded).cloned().collect();
         let pause = self.resources.pool.targets().policy.connect_timeout_seconds.duration() / DISMISSAL_BATCHES;
         for batch in stranded.chunks(stranded.len().div_ceil(DISMISSAL_BATCHES as usize).max(1)) {
             // A new login may have brought a connection meanwhile. A busy session finds out at its next request.
-            batch.iter().filter(is_stranded).filter(|seat| !seat.is_busy()).for_each(|seat| seat.lose());
+            batch.iter().filter(is_stranded).filter(|queue| !queue.is_busy()).for_each(|queue| queue.lose());
             tokio::time::sleep(pause).await;
         }
     }

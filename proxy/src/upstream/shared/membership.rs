@@ -5,24 +5,24 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use super::group::{Group, Kind};
-use super::seat::Serial;
+use super::queue::Serial;
 use crate::clock::Tick;
 
 /// While a group is crowded, its idle members check at this interval whether they are due to share.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
-pub struct Member {
+pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
     since: Tick,
 }
 
-impl Member {
+impl Membership {
     pub fn new(group: Rc<Group>, login: Serial) -> Self {
         group.members.set(group.members.get() + 1);
-        let member = Self { since: group.resources.pool.now(), group, login };
-        member.start_reminder();
-        member
+        let membership = Self { since: group.resources.pool.now(), group, login };
+        membership.start_reminder();
+        membership
     }
 
     /// Returns whether the group has more members than it may have connections.
@@ -63,7 +63,7 @@ impl Member {
     }
 }
 
-impl Drop for Member {
+impl Drop for Membership {
     fn drop(&mut self) {
         self.group.members.set(self.group.members.get() - 1);
         self.group.to_remind.borrow_mut().remove(&self.login);

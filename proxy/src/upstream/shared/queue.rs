@@ -25,15 +25,15 @@ pub enum Interruption {
     CutOff,
 }
 
-pub struct Seat {
+pub struct ChannelQueue {
     pub login: Serial,
     /// The server of the last request.
     pub server: RefCell<Arc<Target>>,
-    /// The line of the last request.
-    pub line: Cell<Serial>,
+    /// The connection of the last request.
+    pub connection: Cell<Serial>,
     /// Requests that wait until the directory has answered others.
     pub waiting: RefCell<Vec<u8>>,
-    /// The number of requests on the line whose answers have not arrived completely.
+    /// The number of requests on the connection whose answers have not arrived completely.
     pub in_flight: Cell<usize>,
     pub interruption: Cell<Option<Interruption>>,
     answers: RefCell<Vec<u8>>,
@@ -48,24 +48,24 @@ pub struct Seat {
 #[derive(Default)]
 pub struct Backlog {
     octets: Cell<usize>,
-    /// The seats that may have more than [`WHOLE_ANSWER_BYTES`].
-    long: RefCell<Vec<Weak<Seat>>>,
+    /// The queues that may have more than [`WHOLE_ANSWER_BYTES`].
+    long: RefCell<Vec<Weak<ChannelQueue>>>,
     /// Empty buffers for the next answers.
     spare: RefCell<Vec<Vec<u8>>>,
 }
 
-impl PartialEq for Seat {
+impl PartialEq for ChannelQueue {
     fn eq(&self, other: &Self) -> bool {
         self.login == other.login
     }
 }
 
-impl Seat {
+impl ChannelQueue {
     pub fn new(login: Serial, server: Arc<Target>, backlog: Rc<Backlog>) -> Rc<Self> {
         Rc::new(Self {
             login,
             server: RefCell::new(server),
-            line: Cell::new(login),
+            connection: Cell::new(login),
             waiting: RefCell::default(),
             in_flight: Cell::new(0),
             interruption: Cell::new(None),
@@ -77,7 +77,7 @@ impl Seat {
         })
     }
 
-    /// Returns whether the session has requests on its line, and so cannot change to another one.
+    /// Returns whether the session has requests on its connection, and so cannot change to another one.
     pub fn is_busy(&self) -> bool {
         self.in_flight.get() > 0 || !self.waiting.borrow().is_empty()
     }
@@ -143,7 +143,7 @@ impl Seat {
         *answers = answers[self.read.take()..][..kept].to_vec();
     }
 
-    /// Tells the session that its line has ended.
+    /// Tells the session that its connection has ended.
     pub fn lose(&self) {
         self.in_flight.set(0);
         self.waiting.take();
@@ -152,7 +152,7 @@ impl Seat {
     }
 }
 
-impl Drop for Seat {
+impl Drop for ChannelQueue {
     fn drop(&mut self) {
         self.keep_only(0);
     }
@@ -177,19 +177,19 @@ impl Backlog {
         let mut long = self.long.borrow_mut();
         let mut cut = 0;
         loop {
-            long.retain(|seat| {
-                let Some(seat) = seat.upgrade() else { return false };
-                seat.is_listed.set(seat.unread() > WHOLE_ANSWER_BYTES);
-                seat.is_listed.get()
+            long.retain(|queue| {
+                let Some(queue) = queue.upgrade() else { return false };
+                queue.is_listed.set(queue.unread() > WHOLE_ANSWER_BYTES);
+                queue.is_listed.get()
             });
-            let slowest = long.iter().filter_map(Weak::upgrade).max_by_key(|seat| seat.unread());
-            let Some(seat) = slowest.filter(|seat| seat.unread() > limit || self.octets.get() > 2 * limit) else {
+            let slowest = long.iter().filter_map(Weak::upgrade).max_by_key(|queue| queue.unread());
+            let Some(queue) = slowest.filter(|queue| queue.unread() > limit || self.octets.get() > 2 * limit) else {
                 return cut;
             };
             // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
-            seat.keep_only(WHOLE_ANSWER_BYTES);
-            seat.interruption.set(Some(Interruption::CutOff));
-            seat.wake();
+            queue.keep_only(WHOLE_ANSWER_BYTES);
+            queue.interruption.set(Some(Interruption::CutOff));
+            queue.wake();
             cut += 1;
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use super::seat::{Seat, Serial};
+use super::queue::{ChannelQueue, Serial};
 use crate::clock::Tick;
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{frame, op};
@@ -17,7 +17,7 @@ use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::target::Target;
-use crate::upstream::target::session_slots::Hold;
+use crate::upstream::target::session_slots::SessionSlot;
 
 /// After this many octets of answers, the sessions get their turn.
 pub const TURN_BYTES: usize = 64 * 1024;
@@ -34,16 +34,16 @@ pub enum Role {
     Ended,
 }
 
-/// The right to run paged searches on a line. slapd remembers only one for each connection.
+/// The right to run paged searches on a connection. slapd remembers only one for each connection.
 pub enum PagingPlace {
     Free,
     /// With the time of the last page.
-    Taken(Rc<Seat>, Tick),
+    Taken(Rc<ChannelQueue>, Tick),
     /// Free as soon as the directory has dropped the abandoned requests. A late page would replace the next cookie.
     Left,
 }
 
-pub struct Line {
+pub struct SharedConnection {
     pub bound: Serial,
     pub target: Arc<Target>,
     pub role: Cell<Role>,
@@ -51,29 +51,29 @@ pub struct Line {
     pub is_wanted: Cell<bool>,
     pub paging: RefCell<PagingPlace>,
     /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
-    /// turn choose the same line.
+    /// turn choose the same connection.
     pub load: Cell<usize>,
-    /// `None` when the line has ended.
+    /// `None` when the connection has ended.
     open: RefCell<Option<Box<Open>>>,
 }
 
 struct Open {
     connection: UpstreamConnection,
     outbox: Outbox,
-    multiplexer: Multiplexer<Rc<Seat>>,
+    multiplexer: Multiplexer<Rc<ChannelQueue>>,
     max_in_flight: usize,
     /// Requests for the next write.
     requests: Vec<u8>,
     /// The number of turns for which the next write was put off, and the length of `requests` at the last of them.
     gathered: (u8, usize),
     /// The sessions whose requests wait for room, in the order of their turns.
-    queue: VecDeque<Rc<Seat>>,
+    turns: VecDeque<Rc<ChannelQueue>>,
     /// `None` if something was written since the last sweep.
     idle_since: Option<Tick>,
     task: Option<Waker>,
 }
 
-impl Line {
+impl SharedConnection {
     pub fn new(bound: Serial, mut connection: UpstreamConnection, max_in_flight: usize) -> Rc<Self> {
         connection.count_as(PoolState::Shared);
         Rc::new(Self {
@@ -90,7 +90,7 @@ impl Line {
                 max_in_flight,
                 requests: Vec::new(),
                 gathered: (0, 0),
-                queue: VecDeque::new(),
+                turns: VecDeque::new(),
                 idle_since: None,
                 task: None,
             }))),
@@ -110,19 +110,19 @@ impl Line {
         self.is_wanted.get() && self.target.state.is_up()
     }
 
-    /// Returns whether the line leads to this server. A reload may replace the target of a server, but not its state.
+    /// Returns whether the connection leads to this server. A reload may replace the target of a server, but not its state.
     pub fn leads_to(&self, server: &Target) -> bool {
         Arc::ptr_eq(&self.target.state, &server.state)
     }
 
-    pub fn is_paged_by(&self, seat: &Seat) -> bool {
-        matches!(&*self.paging.borrow(), PagingPlace::Taken(holder, _) if **holder == *seat)
+    pub fn is_paged_by(&self, queue: &ChannelQueue) -> bool {
+        matches!(&*self.paging.borrow(), PagingPlace::Taken(holder, _) if **holder == *queue)
     }
 
-    /// Returns whether a session would notice if the line ended.
+    /// Returns whether a session would notice if the connection ended.
     pub fn is_used(&self) -> bool {
         matches!(*self.paging.borrow(), PagingPlace::Taken(..))
-            || self.if_open(|open| open.multiplexer.has_clients() || !open.queue.is_empty()) == Some(true)
+            || self.if_open(|open| open.multiplexer.has_clients() || !open.turns.is_empty()) == Some(true)
     }
 
     pub fn is_abandoning(&self) -> bool {
@@ -145,18 +145,18 @@ impl Line {
         self.if_open(is_clean) == Some(true)
     }
 
-    pub fn take_hold(&self) -> Option<Hold> {
-        self.if_open(|open| open.connection.hold.take()).flatten()
+    pub fn take_slot(&self) -> Option<SessionSlot> {
+        self.if_open(|open| open.connection.slot.take()).flatten()
     }
 
-    /// Sends whole requests. Those for which there is no room wait in the seat.
-    pub fn send(&self, seat: &Rc<Seat>, requests: &[u8]) {
+    /// Sends whole requests. Those for which there is no room wait in the queue.
+    pub fn send(&self, queue: &Rc<ChannelQueue>, requests: &[u8]) {
         let sent = self.if_open(|open| {
-            let mut waiting = seat.waiting.borrow_mut();
-            let taken = if waiting.is_empty() { open.take(seat, requests, usize::MAX) } else { 0 };
+            let mut waiting = queue.waiting.borrow_mut();
+            let taken = if waiting.is_empty() { open.take(queue, requests, usize::MAX) } else { 0 };
             if taken < requests.len() {
                 if waiting.is_empty() {
-                    open.queue.push_back(seat.clone());
+                    open.turns.push_back(queue.clone());
                 }
                 waiting.extend_from_slice(&requests[taken..]);
             }
@@ -166,18 +166,18 @@ impl Line {
             open.wake();
         });
         if sent.is_none() {
-            seat.lose();
+            queue.lose();
         }
     }
 
     /// Abandons the requests of a session.
-    pub fn leave(&self, seat: &Rc<Seat>) {
-        if seat.is_busy() {
-            seat.waiting.take();
-            seat.in_flight.set(0);
+    pub fn leave(&self, queue: &Rc<ChannelQueue>) {
+        if queue.is_busy() {
+            queue.waiting.take();
+            queue.in_flight.set(0);
             self.if_open(|open| {
-                open.queue.retain(|other| other != seat);
-                open.multiplexer.leave(seat);
+                open.turns.retain(|other| other != queue);
+                open.multiplexer.leave(queue);
                 open.wake();
             });
         }
@@ -199,19 +199,19 @@ impl Line {
         });
     }
 
-    /// Ends the line, and returns the connection if it can be used again.
+    /// Ends the connection, and returns the connection if it can be used again.
     pub fn end(&self) -> Option<UpstreamConnection> {
         let is_clean = self.is_clean();
         self.role.set(Role::Ended);
         self.paging.replace(PagingPlace::Free);
         let mut open = self.open.take()?;
         open.wake();
-        open.multiplexer.clients().chain(&open.queue).for_each(|seat| seat.lose());
+        open.multiplexer.clients().chain(&open.turns).for_each(|queue| queue.lose());
         open.connection.count_as(PoolState::Busy);
         is_clean.then_some(open.connection)
     }
 
-    /// Moves requests and answers until the line ends. `notify` gets unsolicited notifications.
+    /// Moves requests and answers until the connection ends. `notify` gets unsolicited notifications.
     pub fn poll(&self, cx: &mut Context<'_>, buffer: &mut [u8], notify: impl Fn(&Piece<'_>)) -> Poll<io::Result<()>> {
         let mut open = self.open.borrow_mut();
         let Some(open) = open.as_deref_mut() else { return Poll::Ready(Ok(())) };
@@ -241,7 +241,7 @@ impl Open {
     }
 
     fn load(&self) -> usize {
-        self.multiplexer.outstanding() + self.queue.len()
+        self.multiplexer.outstanding() + self.turns.len()
     }
 
     /// Returns whether to put off the write for a turn, because the last one brought requests. Several requests in one
@@ -262,18 +262,18 @@ impl Open {
     }
 
     /// Takes up to `most` requests for the next write while there is room, and returns the number of their octets.
-    fn take(&mut self, seat: &Rc<Seat>, octets: &[u8], most: usize) -> usize {
+    fn take(&mut self, queue: &Rc<ChannelQueue>, octets: &[u8], most: usize) -> usize {
         let mut at = 0;
         for _ in 0..most {
             // The session has checked that these are whole requests.
             let Ok(Some(peek)) = frame::peek(&octets[at..], usize::MAX) else { return octets.len() };
             let request = &octets[at..at + peek.total];
             if peek.op == op::ABANDON_REQUEST {
-                let abandoned = self.multiplexer.abandon(seat, request, &peek);
-                seat.in_flight.set(seat.in_flight.get() - usize::from(abandoned));
+                let abandoned = self.multiplexer.abandon(queue, request, &peek);
+                queue.in_flight.set(queue.in_flight.get() - usize::from(abandoned));
             } else if self.has_room() {
-                self.multiplexer.request(seat.clone(), request, &peek, &mut self.requests);
-                seat.in_flight.set(seat.in_flight.get() + 1);
+                self.multiplexer.request(queue.clone(), request, &peek, &mut self.requests);
+                queue.in_flight.set(queue.in_flight.get() + 1);
             } else {
                 break;
             }
@@ -285,16 +285,16 @@ impl Open {
     fn write(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         // One request of each session in turn, so that a client with many does not delay the others.
         while self.has_room()
-            && let Some(seat) = self.queue.pop_front()
+            && let Some(queue) = self.turns.pop_front()
         {
-            let mut waiting = seat.waiting.take();
-            let taken = self.take(&seat, &waiting, 1);
+            let mut waiting = queue.waiting.take();
+            let taken = self.take(&queue, &waiting, 1);
             if taken == waiting.len() {
-                seat.wake();
+                queue.wake();
             } else {
                 waiting.drain(..taken);
-                seat.waiting.replace(waiting);
-                self.queue.push_back(seat);
+                queue.waiting.replace(waiting);
+                self.turns.push_back(queue);
             }
         }
         self.multiplexer.send_abandons(&mut self.requests);
@@ -320,7 +320,7 @@ impl Open {
         buffer[..held].copy_from_slice(&self.connection.unread);
         let octets = &buffer[..held + received];
         let taken = self.multiplexer.answers(octets, |receiver, piece| match receiver {
-            Receiver::One(seat) => seat.deliver(piece),
+            Receiver::One(queue) => queue.deliver(piece),
             Receiver::All => notify(piece),
         });
         self.connection.unread = octets[taken.map_err(io::Error::other)?..].to_vec();
