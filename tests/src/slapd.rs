@@ -39,6 +39,9 @@ pub struct Settings {
     pub global: &'static str,
     /// The provider side of syncrepl (RFC 4533).
     pub provides_sync: bool,
+    /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished one until its connection ends, at
+    /// most 5 for a connection and 8 in all.
+    pub sorts: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
     /// Listens on all addresses, for clients in other network namespaces.
@@ -220,6 +223,8 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     let certificates = if settings.demands_certificates { "demand" } else { "try" };
     let sync_module = if settings.provides_sync { "moduleload syncprov" } else { "" };
     let sync = if settings.provides_sync { "overlay syncprov" } else { "" };
+    let sort_module = if settings.sorts { "moduleload sssvlv" } else { "" };
+    let sort = if settings.sorts { "overlay sssvlv" } else { "" };
     let provider = settings.follows.as_ref().map_or(String::new(), |provider| {
         format!(
             "syncrepl rid=1 provider={} type=refreshOnly interval=00:00:00:05 retry=\"1 +\" searchbase={PEOPLE}
@@ -239,6 +244,7 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
 moduleload back_mdb
 moduleload ppolicy
 {sync_module}
+{sort_module}
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -267,6 +273,7 @@ overlay ppolicy
 ppolicy_default cn=default,ou=policies,{SUFFIX}
 {lockout}
 {sync}
+{sort}
 {provider}
 "
     )

@@ -9,6 +9,12 @@ pub const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
 pub const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
 /// Simple paged results (RFC 2696).
 pub const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
+/// Server side sorting (RFC 2891).
+pub const SORT: &str = "1.2.840.113556.1.4.473";
+/// Virtual list view (draft-ietf-ldapext-ldapv3-vlv).
+pub const VIEW: &str = "2.16.840.1.113730.3.4.9";
+/// Proxied authorization (RFC 4370).
+pub const PROXIED_AUTHORIZATION: &str = "2.16.840.1.113730.3.4.18";
 /// Relax rules (draft-zeilenga-ldap-relax): slapd lets the root DN set operational attributes.
 pub const RELAX: &str = "1.3.6.1.4.1.4203.666.5.12";
 /// Who am I? (RFC 4532).
@@ -185,4 +191,18 @@ pub fn cookie(value: &[u8]) -> Vec<u8> {
     // SEQUENCE { INTEGER size, OCTET STRING cookie }, all of them short.
     let after_size = 4 + usize::from(value[3]);
     value[after_size + 2..].to_vec()
+}
+
+/// A critical control that sorts by `attribute`. It names caseIgnoreOrderingMatch, because `cn` and `uid` have no
+/// ordering rule in slapd's schema.
+pub fn sort(attribute: &str, reverse: bool) -> Vec<u8> {
+    let reverse = if reverse { ber::element(0x81, &[0xFF]) } else { Vec::new() };
+    let key = ber::sequence(&[&ber::octets(attribute), &ber::element(0x80, b"2.5.13.3"), &reverse]);
+    control(SORT, true, Some(&ber::sequence(&[&key])))
+}
+
+/// A critical control that opens a view of `count` entries from `offset` on, counted from 1. It needs [`sort`] too.
+pub fn view(offset: i32, count: i32) -> Vec<u8> {
+    let target = ber::constructed(0xA0, &[&ber::integer(2, offset), &ber::integer(2, 0)]);
+    control(VIEW, true, Some(&ber::sequence(&[&ber::integer(2, 0), &ber::integer(2, count - 1), &target])))
 }
