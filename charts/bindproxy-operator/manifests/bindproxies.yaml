@@ -576,11 +576,9 @@ spec:
               limits:
                 default:
                   handshakeTimeoutSeconds: 10
-                  idleTimeoutSeconds: 900
                   maxConnectionAgeSeconds: 0
                   maxConnectionsPerClient: 0
                   maxConnectionsPerPod: 10000
-                  maxMessageBytes: 1048576
                   maxPipelinedRequests: 64
                   messageTimeoutSeconds: 30
                 description: Limits for clients, per pod.
@@ -593,8 +591,9 @@ spec:
                     minimum: 1
                     type: integer
                   idleTimeoutSeconds:
-                    default: 900
-                    description: Seconds after which a silent client is disconnected; 0 = never.
+                    description: |-
+                      Seconds after which a silent client is disconnected; 0 = never.
+                      Default: 900 while connections of clients or to the directory are short, otherwise never.
                     format: int32
                     maximum: 31622400
                     minimum: 0
@@ -623,8 +622,9 @@ spec:
                     minimum: 1
                     type: integer
                   maxMessageBytes:
-                    default: 1048576
-                    description: The longest request in bytes. Before a client has logged in, at most 65536.
+                    description: |-
+                      The longest request in bytes. Before a client has logged in, at most 262144.
+                      Default: 16777216 (16 MiB).
                     format: int32
                     maximum: 1073741824
                     minimum: 4096
@@ -1500,8 +1500,9 @@ spec:
                     description: |-
                       CPU and memory, as in `kubectl explain pod.spec.containers.resources`. Your value replaces the whole default.
                       Default: requests of 50m and 64Mi, no CPU limit, and a memory limit that a healthy pod does not reach. The limit
-                      is the sum of 96 KiB for each of limits.maxConnectionsPerPod, 256 bytes for each of cache.maxEntries, 64 times
-                      limits.maxMessageBytes and 128 MiB, rounded up to 1, 2, 4, 8… Gi: 2Gi if none of the three is set.
+                      is the sum of 96 KiB for each of limits.maxConnectionsPerPod, 256 bytes for each of cache.maxEntries, 3 times
+                      limits.maxMessageBytes (at least 96 MiB; 64 times with image.tag or image.digest) and 128 MiB, rounded up to
+                      1, 2, 4, 8… Gi: 2Gi if none of the three is set.
                     properties:
                       claims:
                         items:
@@ -2348,6 +2349,14 @@ spec:
                   sharing:
                     description: Lets clients share connections to the directory servers.
                     properties:
+                      aboveConnections:
+                        description: |-
+                          With WhenNeeded: when the clients of one pod keep more connections than this to one server, the accounts with the
+                          most clients begin to share. Default: four fifths of maxConnectionsPerPod, minus reservedForBinds.
+                        format: int32
+                        maximum: 999999
+                        minimum: 0
+                        type: integer
                       afterMilliseconds:
                         default: 500
                         description: Milliseconds for which a client keeps its own connection after its login.
@@ -2367,8 +2376,8 @@ spec:
                       maxBacklogBytes:
                         default: 8388608
                         description: |-
-                          The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
-                          disconnected.
+                          A client with many unread answers gets its shared connection for itself. It is disconnected only if it has more
+                          unread bytes than this and keeps other clients waiting.
                         format: int32
                         maximum: 1073741824
                         minimum: 65536
@@ -2388,6 +2397,7 @@ spec:
                         - "Off"
                         - Anonymous
                         - SameCredentials
+                        - WhenNeeded
                         type: string
                     type: object
                   strategy:
@@ -2415,6 +2425,8 @@ spec:
                 x-kubernetes-validations:
                 - message: "upstreamPolicy.reservedForBinds leaves no connections for logged-in clients: write less than maxConnectionsPerPod"
                   rule: "!has(self.reservedForBinds) || self.reservedForBinds < self.maxConnectionsPerPod"
+                - message: "upstreamPolicy.sharing.aboveConnections leaves no room for shared connections: write less than maxConnectionsPerPod minus reservedForBinds"
+                  rule: "!has(self.sharing) || !has(self.sharing.aboveConnections) || self.sharing.aboveConnections < self.maxConnectionsPerPod - (has(self.reservedForBinds) ? self.reservedForBinds : self.maxConnectionsPerPod < 64 ? self.maxConnectionsPerPod / 4 : 16)"
               upstreams:
                 default: []
                 description: The directory servers; at least one, unless every listener has relay.

@@ -13,9 +13,11 @@ pub struct Limits {
     /// The most client connections from one address; 0 = unlimited.
     #[schemars(range(min = 0, max = 1_000_000))]
     pub max_connections_per_client: i32,
-    /// The longest request in bytes. Before a client has logged in, at most 65536.
+    /// The longest request in bytes. Before a client has logged in, at most 262144.
+    /// Default: 16777216 (16 MiB).
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 4096, max = 1_073_741_824))]
-    pub max_message_bytes: i32,
+    pub max_message_bytes: Option<i32>,
     /// Seconds in which a request must arrive completely. Each further 64 KiB may take as long again.
     #[schemars(range(min = 1, max = 3600))]
     pub message_timeout_seconds: i32,
@@ -23,8 +25,10 @@ pub struct Limits {
     #[schemars(range(min = 1, max = 65536))]
     pub max_pipelined_requests: i32,
     /// Seconds after which a silent client is disconnected; 0 = never.
+    /// Default: 900 while connections of clients or to the directory are short, otherwise never.
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 31_622_400))]
-    pub idle_timeout_seconds: i32,
+    pub idle_timeout_seconds: Option<i32>,
     /// Seconds for the PROXY header and the TLS handshake together.
     #[schemars(range(min = 1, max = 3600))]
     pub handshake_timeout_seconds: i32,
@@ -38,10 +42,10 @@ impl Default for Limits {
         Self {
             max_connections_per_pod: 10_000,
             max_connections_per_client: 0,
-            max_message_bytes: 1_048_576,
+            max_message_bytes: None,
             message_timeout_seconds: 30,
             max_pipelined_requests: 64,
-            idle_timeout_seconds: 900,
+            idle_timeout_seconds: None,
             handshake_timeout_seconds: 10,
             max_connection_age_seconds: 0,
         }

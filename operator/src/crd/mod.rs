@@ -139,6 +139,8 @@ pub struct BindProxySpec {
     #[serde(default)]
     #[x_kube(validation = Rule::new("!has(self.reservedForBinds) || self.reservedForBinds < self.maxConnectionsPerPod")
         .message("upstreamPolicy.reservedForBinds leaves no connections for logged-in clients: write less than maxConnectionsPerPod"))]
+    #[x_kube(validation = Rule::new("!has(self.sharing) || !has(self.sharing.aboveConnections) || self.sharing.aboveConnections < self.maxConnectionsPerPod - (has(self.reservedForBinds) ? self.reservedForBinds : self.maxConnectionsPerPod < 64 ? self.maxConnectionsPerPod / 4 : 16)")
+        .message("upstreamPolicy.sharing.aboveConnections leaves no room for shared connections: write less than maxConnectionsPerPod minus reservedForBinds"))]
     pub upstream_policy: UpstreamPolicy,
     /// Servers of other protocols, for listeners with relay.
     #[serde(default)]

@@ -67,8 +67,9 @@ pub struct Pod {
     pub annotations: BTreeMap<String, String>,
     /// CPU and memory, as in `kubectl explain pod.spec.containers.resources`. Your value replaces the whole default.
     /// Default: requests of 50m and 64Mi, no CPU limit, and a memory limit that a healthy pod does not reach. The limit
-    /// is the sum of 96 KiB for each of limits.maxConnectionsPerPod, 256 bytes for each of cache.maxEntries, 64 times
-    /// limits.maxMessageBytes and 128 MiB, rounded up to 1, 2, 4, 8… Gi: 2Gi if none of the three is set.
+    /// is the sum of 96 KiB for each of limits.maxConnectionsPerPod, 256 bytes for each of cache.maxEntries, 3 times
+    /// limits.maxMessageBytes (at least 96 MiB; 64 times with image.tag or image.digest) and 128 MiB, rounded up to
+    /// 1, 2, 4, 8… Gi: 2Gi if none of the three is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
     /// Labels that a node must have to run the pods.

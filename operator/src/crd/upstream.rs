@@ -161,11 +161,17 @@ impl Default for UpstreamPolicy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Sharing {
-    /// Which clients share connections: Off (none), Anonymous (those that have not logged in) or SameCredentials (also
-    /// those that have logged in with the same name and password).
-    /// Default: SameCredentials, or Anonymous if cache.requestPasswordPolicy is Never.
+    /// Which clients share connections: Off (none), Anonymous (those that have not logged in), SameCredentials (also
+    /// those that have logged in with the same name and password) or WhenNeeded (these too, but only while the server's
+    /// connections are short).
+    /// Default: WhenNeeded, or Anonymous if cache.requestPasswordPolicy is Never.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<SharingMode>,
+    /// With WhenNeeded: when the clients of one pod keep more connections than this to one server, the accounts with the
+    /// most clients begin to share. Default: four fifths of maxConnectionsPerPod, minus reservedForBinds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 999_999))]
+    pub above_connections: Option<i32>,
     /// The shared connections of one identity from one pod to one server. They are divided among the threads, rounded up.
     #[schemars(range(min = 1, max = 1000))]
     pub connections_per_identity: i32,
@@ -175,8 +181,8 @@ pub struct Sharing {
     /// The most unanswered requests on one shared connection. OpenLDAP closes a connection with more than 100.
     #[schemars(range(min = 1, max = 90))]
     pub max_in_flight: i32,
-    /// The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
-    /// disconnected.
+    /// A client with many unread answers gets its shared connection for itself. It is disconnected only if it has more
+    /// unread bytes than this and keeps other clients waiting.
     #[schemars(range(min = 65_536, max = 1_073_741_824))]
     pub max_backlog_bytes: i32,
 }
@@ -185,6 +191,7 @@ impl Default for Sharing {
     fn default() -> Self {
         Self {
             mode: None,
+            above_connections: None,
             connections_per_identity: 4,
             after_milliseconds: 500,
             max_in_flight: 64,

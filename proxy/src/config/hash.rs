@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Config, RelayTlsMode, UpstreamTlsMode, brief};
+use super::{Config, RelayTlsMode, Seconds, UpstreamTlsMode, brief};
 
 /// A short hash over the effective configuration, in hexadecimal.
 ///
@@ -22,16 +22,18 @@ const SHOWN_BYTES: usize = 8;
 /// For each release that hashes differently, the fields that it lacks and that are hashed here even at their default.
 ///
 /// A new field needs no entry if it has `skip_serializing_if` for its default.
-const LACKING_IN_RELEASES: [&[&str]; 1] = [
+const LACKING_IN_RELEASES: [&[&str]; 2] = [
     // e53b5ad
     &["/limits/messageTimeoutSeconds"],
+    // a7f345f
+    &[],
 ];
 
 impl ConfigHash {
     /// Hashes `config`, whose paths must still be as written in the file.
     #[must_use]
     pub fn of(config: &Config) -> Self {
-        Self::of_fields(&fields(config))
+        Self::of_fields(&fields(with_current_defaults(config)))
     }
 
     /// Returns the other hashes that proxies of earlier releases report when they run the [`brief`] form of `config`.
@@ -41,7 +43,7 @@ impl ConfigHash {
         // A release that lacks a written field rejects the file. Its hash would be that of the file without the field.
         let accepting =
             LACKING_IN_RELEASES.iter().filter(|lacking| lacking.iter().all(|field| written.pointer(field).is_none()));
-        accepting.map(|lacking| Self::of_fields(&without(fields(config), lacking))).collect()
+        accepting.map(|lacking| Self::of_fields(&without(fields(with_earlier_defaults(config)), lacking))).collect()
     }
 
     fn of_fields(fields: &Value) -> Self {
@@ -63,7 +65,26 @@ impl fmt::Display for ConfigHash {
     }
 }
 
-fn fields(config: &Config) -> Value {
+/// Because `sharing` is filled in, no hash of this release equals one of an earlier release. Otherwise a pod that still
+/// runs a file with the earlier defaults written out would seem to run the file without them.
+fn with_current_defaults(config: &Config) -> Config {
+    let mut config = config.clone();
+    let policy = &mut config.upstream_policy;
+    policy.sharing.mode = Some(policy.sharing.effective_mode(config.cache.request_password_policy));
+    policy.sharing.above_connections = Some(policy.sharing_threshold());
+    config.limits.max_message_bytes = Some(config.limits.message_bytes());
+    config
+}
+
+/// Fills in what e53b5ad and a7f345f take for the limits that a file leaves out.
+fn with_earlier_defaults(config: &Config) -> Config {
+    let mut config = config.clone();
+    config.limits.max_message_bytes.get_or_insert(1 << 20);
+    config.limits.idle_timeout_seconds.get_or_insert(Seconds(900));
+    config
+}
+
+fn fields(config: Config) -> Value {
     // Serialising plain data cannot fail. If it did, the hash would be that of an empty value.
     serde_json::to_value(normalised(config)).unwrap_or_default()
 }
@@ -78,8 +99,7 @@ fn without(mut fields: Value, pointers: &[&str]) -> Value {
 }
 
 /// Fills in the defaults that depend on other fields and are therefore absent in the type.
-fn normalised(config: &Config) -> Config {
-    let mut config = config.clone();
+fn normalised(mut config: Config) -> Config {
     for upstream in &mut config.upstreams {
         if let Some(host) = &upstream.host {
             upstream.port = Some(upstream.effective_port());

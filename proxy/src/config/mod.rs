@@ -149,14 +149,18 @@ pub struct Limits {
     pub max_connections: u32,
     /// The most client connections from one address; 0 = no limit.
     pub max_connections_per_client: u32,
-    /// The longest request in bytes. Clients that have not logged in may send at most 64 KiB.
-    pub max_message_bytes: u32,
+    /// The longest request in bytes. Clients that have not logged in may send at most 256 KiB.
+    /// Default: 16777216 (16 MiB).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_message_bytes: Option<u32>,
     /// Seconds from the first byte of a request to its last. Each further 64 KiB may take as long again.
     pub message_timeout_seconds: Seconds,
     /// The most requests of one client that may be in progress. Further requests wait.
     pub max_pipelined_requests: u32,
     /// Seconds after which a client that sends nothing is disconnected; 0 = never.
-    pub idle_timeout_seconds: Seconds,
+    /// Default: 900 while connections of clients or to the directory are short, otherwise never.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout_seconds: Option<Seconds>,
     /// Seconds for the PROXY header and the TLS handshake together.
     pub handshake_timeout_seconds: Seconds,
     /// Seconds after which a client connection is closed as soon as it is idle; 0 = never.
@@ -175,14 +179,25 @@ impl Default for Limits {
         Self {
             max_connections: 10_000,
             max_connections_per_client: 0,
-            max_message_bytes: 1_048_576,
+            max_message_bytes: None,
             message_timeout_seconds: Seconds(30),
             max_pipelined_requests: 64,
-            idle_timeout_seconds: Seconds(900),
+            idle_timeout_seconds: None,
             handshake_timeout_seconds: Seconds(10),
             max_connection_age_seconds: Seconds(0),
             retire_after_sessions: 0,
         }
+    }
+}
+
+impl Limits {
+    /// What OpenLDAP takes from a client that has logged in.
+    pub const DEFAULT_MESSAGE_BYTES: u32 = 16 << 20;
+
+    /// Returns `maxMessageBytes` or its default.
+    #[must_use]
+    pub fn message_bytes(&self) -> u32 {
+        self.max_message_bytes.unwrap_or(Self::DEFAULT_MESSAGE_BYTES)
     }
 }
 

@@ -12,8 +12,10 @@ use super::{Loaded, Problems};
 /// keys and passwords, not their contents. Paths are absolute, so that the text can be loaded from any folder.
 pub fn show(loaded: &Loaded, out: &mut impl Write) -> io::Result<()> {
     let options = || serde_saphyr::ser_options! { prefer_block_scalars: false };
+    let mut config = loaded.config.clone();
+    config.limits.max_message_bytes = Some(config.limits.message_bytes());
     // The text is parsed again, because a tree keeps the order of the fields and a JSON value does not.
-    let text = serde_saphyr::to_string_with_options(&loaded.config, options()).map_err(io::Error::other)?;
+    let text = serde_saphyr::to_string_with_options(&config, options()).map_err(io::Error::other)?;
     let root = tree::parse(&text).map_err(|problem| io::Error::other(Problems(vec![problem])))?;
     let shown = Shown { node: &root, path: String::new(), loaded };
     out.write_all(serde_saphyr::to_string_with_options(&shown, options()).map_err(io::Error::other)?.as_bytes())

@@ -172,8 +172,18 @@ impl UpstreamPolicy {
     /// Returns how many connections to one upstream clients may keep for longer than a bind takes.
     #[must_use]
     pub fn connections_to_keep(&self) -> u32 {
-        let reserved = self.reserved_for_binds.unwrap_or_else(|| (self.max_connections / 4).min(16));
-        self.max_connections.saturating_sub(reserved)
+        self.max_connections.saturating_sub(self.reserved())
+    }
+
+    /// Returns `sharing.aboveConnections` or its default.
+    #[must_use]
+    pub fn sharing_threshold(&self) -> u32 {
+        let four_fifths = self.max_connections - self.max_connections.div_ceil(5);
+        self.sharing.above_connections.unwrap_or_else(|| four_fifths.saturating_sub(self.reserved()))
+    }
+
+    fn reserved(&self) -> u32 {
+        self.reserved_for_binds.unwrap_or_else(|| (self.max_connections / 4).min(16))
     }
 }
 
@@ -182,23 +192,35 @@ impl UpstreamPolicy {
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Sharing {
     /// Which clients share connections.
-    /// Default: SameCredentials, or Anonymous if cache.requestPasswordPolicy is Never.
+    /// Default: WhenNeeded, or Anonymous if cache.requestPasswordPolicy is Never.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<SharingMode>,
+    /// With WhenNeeded: when clients keep more connections than this to one server, the accounts with the most clients
+    /// begin to share. Must be less than `maxConnections` minus `reservedForBinds`.
+    /// Default: four fifths of `maxConnections`, minus `reservedForBinds`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub above_connections: Option<u32>,
     /// The shared connections of one identity to one server. They are divided among the threads, rounded up.
     pub connections: u32,
     /// Milliseconds for which a client keeps its own connection after its login.
     pub after_milliseconds: u32,
     /// The most unanswered requests on one shared connection.
     pub max_in_flight: u32,
-    /// The most bytes of answers from a shared connection that one client has not read yet. Above it, the client is
-    /// disconnected.
+    /// A client with many unread answers gets its shared connection for itself. It is disconnected only if it has more
+    /// unread bytes than this and keeps other clients waiting.
     pub max_backlog_bytes: u32,
 }
 
 impl Default for Sharing {
     fn default() -> Self {
-        Self { mode: None, connections: 4, after_milliseconds: 500, max_in_flight: 64, max_backlog_bytes: 8 << 20 }
+        Self {
+            mode: None,
+            above_connections: None,
+            connections: 4,
+            after_milliseconds: 500,
+            max_in_flight: 64,
+            max_backlog_bytes: 8 << 20,
+        }
     }
 }
 
@@ -207,7 +229,7 @@ impl Sharing {
     #[must_use]
     pub fn effective_mode(&self, control: RequestPasswordPolicy) -> SharingMode {
         self.mode.unwrap_or(match control {
-            RequestPasswordPolicy::Auto | RequestPasswordPolicy::Always => SharingMode::SameCredentials,
+            RequestPasswordPolicy::Auto | RequestPasswordPolicy::Always => SharingMode::WhenNeeded,
             RequestPasswordPolicy::Never => SharingMode::Anonymous,
         })
     }
@@ -227,6 +249,8 @@ pub enum SharingMode {
     Anonymous,
     /// So do clients that have logged in with the same name and password.
     SameCredentials,
+    /// As SameCredentials, but clients that have logged in share only while the server's connections are short.
+    WhenNeeded,
 }
 
 /// When requests carry the session tracking control, which OpenLDAP and newer versions of 389 DS log.

@@ -49,7 +49,7 @@ impl Groups {
     /// Makes a session a member of its group, after the directory has accepted `bind` without restrictions.
     #[must_use]
     pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Membership> {
-        if self.resources.limits.get().mode != SharingMode::SameCredentials {
+        if !matches!(self.resources.limits.get().mode, SharingMode::SameCredentials | SharingMode::WhenNeeded) {
             return None;
         }
         let password = bind.ordinary_password()?;

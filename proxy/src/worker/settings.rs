@@ -76,7 +76,7 @@ impl Settings {
             most_clients: most_clients(&config, &targets),
             targets,
             check_accounts_after: config.directory.as_ref().map(|directory| directory.check_seconds.duration()),
-            max_message_bytes: config.limits.max_message_bytes as usize,
+            max_message_bytes: config.limits.message_bytes() as usize,
             max_pipelined: config.limits.max_pipelined_requests as usize,
             request_timeout: config.upstream_policy.request_timeout_seconds.duration(),
             answer_delay: Duration::from_millis(u64::from(config.cache.answer_delay_milliseconds)),
@@ -100,7 +100,7 @@ impl Settings {
     pub fn time_limits(&self, draining: bool) -> TimeLimits {
         let limits = &self.config.limits;
         TimeLimits {
-            idle: limits.idle_timeout_seconds.duration(),
+            idle: limits.idle_timeout_seconds.map_or(Duration::from_secs(900), config::Seconds::duration),
             age: limits.max_connection_age_seconds.duration(),
             request: self.request_timeout,
             connections_are_short: self.targets.iter().any(|target| target.state.is_short_of_connections()),

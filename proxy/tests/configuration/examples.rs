@@ -194,6 +194,9 @@ fn defaults_are_what_the_contract_says() {
     let folder = Folder::new();
     let text = fs::read_to_string(deploy().join("examples/minimal.yaml")).unwrap();
     let Config { upstream_policy, cache, limits, drain, admin, logging, .. } = folder.load(&text).unwrap().config;
+    assert_eq!(limits.message_bytes(), 16 << 20);
+    assert_eq!(upstream_policy.sharing.effective_mode(cache.request_password_policy), config::SharingMode::WhenNeeded);
+    assert_eq!(upstream_policy.sharing_threshold(), 784);
     let shown = serde_json::json!({
         "upstreamPolicy": upstream_policy, "cache": cache, "limits": limits, "drain": drain, "admin": admin, "logging": logging,
     });
@@ -211,8 +214,8 @@ fn defaults_are_what_the_contract_says() {
                 "requestPasswordPolicy": "Auto", "rejectUnauthenticated": false,
             },
             "limits": {
-                "maxConnections": 10000, "maxConnectionsPerClient": 0, "maxMessageBytes": 1_048_576,
-                "messageTimeoutSeconds": 30, "maxPipelinedRequests": 64, "idleTimeoutSeconds": 900, "handshakeTimeoutSeconds": 10,
+                "maxConnections": 10000, "maxConnectionsPerClient": 0,
+                "messageTimeoutSeconds": 30, "maxPipelinedRequests": 64, "handshakeTimeoutSeconds": 10,
                 "maxConnectionAgeSeconds": 0,
             },
             "drain": {"timeoutSeconds": 25},

@@ -560,15 +560,38 @@ fn sharing() {
         ],
     );
     let without_control = format!("{BASE}cache: {{requestPasswordPolicy: Never}}\n");
-    expect(
-        &format!("{without_control}upstreamPolicy: {{sharing: {{mode: SameCredentials}}}}\n"),
-        &[
-            "upstreamPolicy.sharing.mode: SameCredentials needs cache.requestPasswordPolicy Auto or Always, or users who must change their password could not be told apart; or write Anonymous",
-        ],
-    );
+    for mode in ["SameCredentials", "WhenNeeded"] {
+        expect(
+            &format!("{without_control}upstreamPolicy: {{sharing: {{mode: {mode}}}}}\n"),
+            &[&format!(
+                "upstreamPolicy.sharing.mode: {mode} needs cache.requestPasswordPolicy Auto or Always, or users who must change their password could not be told apart; or write Anonymous"
+            )],
+        );
+    }
     let config = Folder::new().load(&without_control).unwrap().config;
     let mode = config.upstream_policy.sharing.effective_mode(config.cache.request_password_policy);
     assert_eq!(mode, bindproxy::config::SharingMode::Anonymous);
+}
+
+#[test]
+fn sharing_begins_while_there_is_room() {
+    expect(
+        &format!("{BASE}upstreamPolicy: {{sharing: {{aboveConnections: 984}}}}\n"),
+        &[
+            "upstreamPolicy.sharing.aboveConnections: 984 leaves no room for shared connections; write less than 984, which is maxConnections minus reservedForBinds",
+        ],
+    );
+    for (policy, threshold) in [
+        ("sharing: {aboveConnections: 983}", 983),
+        ("sharing: {aboveConnections: 0}", 0),
+        ("maxConnections: 1", 0),
+        ("maxConnections: 9", 5),
+        ("maxConnections: 100, reservedForBinds: 0", 80),
+        ("maxConnections: 100, reservedForBinds: 99", 0),
+    ] {
+        let config = Folder::new().load(&format!("{BASE}upstreamPolicy: {{{policy}}}\n")).unwrap().config;
+        assert_eq!(config.upstream_policy.sharing_threshold(), threshold, "{policy}");
+    }
 }
 
 #[test]

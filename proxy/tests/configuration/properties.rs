@@ -205,7 +205,8 @@ listeners:
 serverTLS: ~
 cache: {ttlSeconds: 900, maxTTLSeconds: 86400, verdicts: {preset: auto, rules: []}}
 drain:
-limits: {}
+upstreamPolicy: {sharing: {mode: WhenNeeded, aboveConnections: 784}}
+limits: {maxMessageBytes: 16777216}
 ";
     assert_eq!(hash(SMALL), hash(written));
 }
@@ -220,6 +221,7 @@ fn the_hash_sees_every_change_but_not_the_folder() {
         SMALL.replace("ca.crt", "./ca.crt"),
         format!("{SMALL}cache: {{ttlSeconds: 901}}\n"),
         format!("{SMALL}logging: {{level: debug}}\n"),
+        format!("{SMALL}limits: {{idleTimeoutSeconds: 900}}\n"),
     ];
     let hashes: std::collections::BTreeSet<String> = changes.iter().map(|text| hash(text).to_string()).collect();
     assert_eq!(hashes.len(), changes.len());
@@ -230,7 +232,9 @@ fn the_hash_sees_every_change_but_not_the_folder() {
 /// An operator and a pod of different releases compare this text, so it must not drift unseen.
 #[test]
 fn the_hash_of_a_known_configuration_is_pinned() {
-    assert_eq!(hash(SMALL).as_str(), "f38a67ce13a5af56");
+    assert_eq!(hash(SMALL).as_str(), "e934b22759ef1688");
+    let earlier = ConfigHash::in_earlier_releases(&serde_saphyr::from_str(SMALL).unwrap());
+    assert_eq!(earlier[1].as_str(), "f38a67ce13a5af56");
 }
 
 /// Each case loads a full configuration with all its certificates.

@@ -39,6 +39,24 @@ fn tls_that_nobody_uses() {
 }
 
 #[test]
+fn a_threshold_of_sharing_without_its_mode() {
+    let with = |policy| warnings(&Folder::new(), &format!("{BASE}upstreamPolicy: {{{policy}}}\n"));
+    assert_eq!(with("sharing: {aboveConnections: 5}"), Vec::<String>::new());
+    assert_eq!(
+        with("sharing: {mode: SameCredentials, aboveConnections: 5}"),
+        [
+            "upstreamPolicy.sharing.aboveConnections: it has no effect, because the mode is SameCredentials; remove the field, or write `mode: WhenNeeded`"
+        ]
+    );
+    assert_eq!(
+        with("reuseConnections: false, sharing: {aboveConnections: 5}"),
+        [
+            "upstreamPolicy.sharing.aboveConnections: it has no effect, because with reuseConnections: false, clients do not share connections; remove the field"
+        ]
+    );
+}
+
+#[test]
 fn a_rule_that_is_never_reached() {
     let text = format!(
         "{BASE}cache: {{verdicts: {{rules: [{{code: 49, action: Cache}}, {{code: 49, diagnosticContains: x, action: Ignore}}, {{code: 50, action: Ignore}}]}}}}\n"

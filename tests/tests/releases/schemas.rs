@@ -12,22 +12,29 @@ use crate::schema::{inlined, items, refusals};
 
 const CHARTS: [&str; 2] = ["charts/bindproxy-operator", "charts/bindproxy-crds"];
 
-/// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/src/config/brief.rs`.
+/// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/src/config/brief.rs`, or known to `config/hash.rs`.
 const IN_THE_CONFIGURATION: &[&str] = &[
     // A corrected result: 64 clients that stayed logged in stopped all logins.
     ".upstreamPolicy.maxConnections: default 64 is now 1000",
+    // Corrected results: the proxy disconnected clients that the directory serves.
+    ".limits.maxMessageBytes: default 1048576 is now null",
+    ".limits.idleTimeoutSeconds: default 900 is now null",
 ];
 
 /// A rule belongs here only if it holds for every BindProxy that a release without it accepted.
 const IN_THE_CRD: &[&str] = &[
     // As in the configuration. A stored BindProxy keeps its 64.
     ".spec.upstreamPolicy.maxConnectionsPerPod: default 64 is now 1000",
+    // As in the configuration. A stored BindProxy keeps both values.
+    ".spec.limits.maxMessageBytes: default 1048576 is now null",
+    ".spec.limits.idleTimeoutSeconds: default 900 is now null",
     // Each of these refuses only BindProxies that use a field or value which came with the rule.
     ".spec.listeners[]: new rule !self.requireTLS || (self.tls in ['StartTLS', 'LDAPS'])",
     ".spec.listeners[]: new rule !has(self.relay) || !(self.tls in ['StartTLS', 'LDAPS'])",
     ".spec.listeners[]: new rule !has(self.relay) || !has(self.cacheMode)",
     ".spec.listeners[]: new rule has(self.relay) || self.tls != 'TLS'",
     ".spec.upstreamPolicy: new rule !has(self.reservedForBinds) || self.reservedForBinds < self.maxConnectionsPerPod",
+    ".spec.upstreamPolicy: new rule !has(self.sharing) || !has(self.sharing.aboveConnections) || self.sharing.aboveConnections < self.maxConnectionsPerPod - (has(self.reservedForBinds) ? self.reservedForBinds : self.maxConnectionsPerPod < 64 ? self.maxConnectionsPerPod / 4 : 16)",
     ".spec.upstreams[]: new rule !has(self.tls.ca) || !has(self.tls.pinnedCertificate)",
     ".spec: new rule !self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))",
     ".spec: new rule self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))",

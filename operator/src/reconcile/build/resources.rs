@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use bindproxy::config::Limits;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
@@ -14,14 +15,20 @@ const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// The process needs 9 MB. Up to 14 peers may have 4 MiB each waiting to be sent.
+/// The process needs 9 MB. Up to 14 peers may have 4 MiB each waiting to be sent. The long requests of clients that have
+/// not logged in take up to 12 MiB.
 const PROCESS: u64 = 128 * MIB;
 /// A failed bind takes 101 bytes. As many names may be remembered with their last good password.
 const ENTRY: u64 = 256;
-/// 64 KiB for the incomplete request of a client that has not logged in, and 9 KB for TLS on either side.
+/// 64 KiB for a request that is too short to count against the budget, and 9 KB for TLS on either side.
 const CONNECTION: u64 = 96 * KIB;
-/// Requests of the greatest length that logged-in clients may have open at the same time.
-const MESSAGES: u64 = 64;
+/// Long requests take turns on a budget of this size, or of one request if that may be longer.
+const REQUEST_BUDGET: u64 = 32 * MIB;
+const COPIES_OF_A_REQUEST: u64 = 3;
+/// Releases up to a7f345f have no such budget. They get room for this many requests of the greatest length.
+const REQUESTS_WITHOUT_BUDGET: u64 = 64;
+/// Their default of `limits.maxMessageBytes`.
+const REQUEST_WITHOUT_BUDGET: u64 = MIB;
 
 /// There is no CPU limit, because it would only slow down logins.
 pub(super) fn default_resources(spec: &BindProxySpec) -> ResourceRequirements {
@@ -45,9 +52,20 @@ fn memory_gibibytes(spec: &BindProxySpec) -> u64 {
         // Twice, because the allocator does not pass memory that one thread has freed on to the others at once.
         times(spec.search_cache.as_ref().map_or(0, |cache| cache.max_bytes), 2),
         times(spec.limits.max_connections_per_pod, CONNECTION),
-        times(spec.limits.max_message_bytes, MESSAGES),
+        long_requests(spec),
     ];
     octets.into_iter().fold(0, u64::saturating_add).div_ceil(GIB).next_power_of_two()
+}
+
+/// A pinned image may be of any release, and its pods must keep the limit that they have. For a later release that is
+/// enough too, with what `PROCESS` has to spare.
+fn long_requests(spec: &BindProxySpec) -> u64 {
+    let longest = spec.limits.max_message_bytes.and_then(|bytes| u64::try_from(bytes).ok());
+    if spec.image.as_ref().is_some_and(|image| image.tag.is_some() || image.digest.is_some()) {
+        REQUESTS_WITHOUT_BUDGET * longest.unwrap_or(REQUEST_WITHOUT_BUDGET)
+    } else {
+        COPIES_OF_A_REQUEST * longest.unwrap_or(Limits::DEFAULT_MESSAGE_BYTES.into()).max(REQUEST_BUDGET)
+    }
 }
 
 #[cfg(test)]
@@ -64,7 +82,10 @@ mod tests {
             ("cache: {maxEntries: 1000000}", 2),
             ("cache: {maxEntries: 10000000}", 4),
             ("limits: {maxConnectionsPerPod: 100000}", 16),
-            ("limits: {maxMessageBytes: 67108864}", 8),
+            ("limits: {maxMessageBytes: 67108864}", 2),
+            ("limits: {maxMessageBytes: 1073741824}", 8),
+            ("image: {tag: a7f345f}", 2),
+            ("image: {tag: a7f345f}\nlimits: {maxMessageBytes: 67108864}", 8),
             ("cache: {maxEntries: 2147483647}\nlimits: {maxConnectionsPerPod: 2147483647}", 262_144),
         ] {
             let spec = serde_saphyr::from_str(&format!("{MINIMAL}\n{bounds}")).unwrap();

@@ -248,7 +248,15 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         reserved_for_binds,
         idle_timeout_seconds,
         reuse_connections,
-        sharing: crd::Sharing { mode, connections_per_identity, after_milliseconds, max_in_flight, max_backlog_bytes },
+        sharing:
+            crd::Sharing {
+                mode,
+                above_connections,
+                connections_per_identity,
+                after_milliseconds,
+                max_in_flight,
+                max_backlog_bytes,
+            },
         tell_client_address,
         health_check,
     } = from;
@@ -263,6 +271,7 @@ fn policy_config(from: &crd::UpstreamPolicy) -> Result<config::UpstreamPolicy, T
         reuse_connections: reuse_connections.unwrap_or(true),
         sharing: config::Sharing {
             mode: *mode,
+            above_connections: above_connections.map(u32::try_from).transpose()?,
             connections: u32::try_from(*connections_per_identity)?,
             after_milliseconds: u32::try_from(*after_milliseconds)?,
             max_in_flight: u32::try_from(*max_in_flight)?,
@@ -385,10 +394,10 @@ fn limits_config(from: &crd::Limits) -> Result<config::Limits, TryFromIntError> 
     Ok(config::Limits {
         max_connections: u32::try_from(*max_connections_per_pod)?,
         max_connections_per_client: u32::try_from(*max_connections_per_client)?,
-        max_message_bytes: u32::try_from(*max_message_bytes)?,
+        max_message_bytes: max_message_bytes.map(u32::try_from).transpose()?,
         message_timeout_seconds: seconds(*message_timeout_seconds)?,
         max_pipelined_requests: u32::try_from(*max_pipelined_requests)?,
-        idle_timeout_seconds: seconds(*idle_timeout_seconds)?,
+        idle_timeout_seconds: idle_timeout_seconds.map(seconds).transpose()?,
         handshake_timeout_seconds: seconds(*handshake_timeout_seconds)?,
         max_connection_age_seconds: seconds(*max_connection_age_seconds)?,
         // Kubernetes decides when pods are replaced.

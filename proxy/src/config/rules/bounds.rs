@@ -15,7 +15,15 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         reserved_for_binds: _,
         idle_timeout_seconds: upstream_idle,
         reuse_connections: _,
-        sharing: Sharing { mode: _, connections: shared, after_milliseconds, max_in_flight: _, max_backlog_bytes },
+        sharing:
+            Sharing {
+                mode: _,
+                above_connections: _,
+                connections: shared,
+                after_milliseconds,
+                max_in_flight: _,
+                max_backlog_bytes,
+            },
         tell_client_address: _,
         health_check: HealthCheck { enabled: _, interval_seconds, failure_threshold, success_threshold },
     } = &config.upstream_policy;
@@ -37,7 +45,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
     let Limits {
         max_connections,
         max_connections_per_client,
-        max_message_bytes,
+        max_message_bytes: _,
         message_timeout_seconds,
         max_pipelined_requests,
         idle_timeout_seconds,
@@ -65,10 +73,10 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         ("limits.maxConnections", *max_connections, 1, 10_000_000),
         ("limits.maxConnectionsPerClient", *max_connections_per_client, 0, 10_000_000),
         // A bind with a certificate or a Kerberos ticket does not fit into less.
-        ("limits.maxMessageBytes", *max_message_bytes, 4_096, 1 << 30),
+        ("limits.maxMessageBytes", config.limits.message_bytes(), 4_096, 1 << 30),
         ("limits.messageTimeoutSeconds", message_timeout_seconds.0, 1, HOUR),
         ("limits.maxPipelinedRequests", *max_pipelined_requests, 1, 65_536),
-        ("limits.idleTimeoutSeconds", idle_timeout_seconds.0, 0, YEAR),
+        ("limits.idleTimeoutSeconds", idle_timeout_seconds.map_or(0, |seconds| seconds.0), 0, YEAR),
         ("limits.handshakeTimeoutSeconds", handshake_timeout_seconds.0, 1, HOUR),
         ("limits.maxConnectionAgeSeconds", max_connection_age_seconds.0, 0, YEAR),
         ("limits.retireAfterSessions", *retire_after_sessions, 0, 1_000_000_000),

@@ -102,15 +102,46 @@ fn sharing(config: &Config, report: &mut Report) {
             "remove the mode, or write Off",
         );
     }
-    if sharing.mode == Some(SharingMode::SameCredentials)
+    if let Some(mode @ (SharingMode::SameCredentials | SharingMode::WhenNeeded)) = sharing.mode
         && config.cache.request_password_policy == RequestPasswordPolicy::Never
     {
         report.problem(
             "upstreamPolicy.sharing.mode",
             &["cache.requestPasswordPolicy"],
-            "SameCredentials needs cache.requestPasswordPolicy Auto or Always, or users who must change their password \
-             could not be told apart",
+            format!(
+                "{mode:?} needs cache.requestPasswordPolicy Auto or Always, or users who must change their password \
+                 could not be told apart"
+            ),
             "or write Anonymous",
+        );
+    }
+    threshold(config, report);
+}
+
+/// `sharing.aboveConnections < maxConnections - reservedForBinds`.
+fn threshold(config: &Config, report: &mut Report) {
+    const PATH: &str = "upstreamPolicy.sharing.aboveConnections";
+    let policy = &config.upstream_policy;
+    let Some(above) = policy.sharing.above_connections else { return };
+    let kept = policy.connections_to_keep();
+    let mode = policy.sharing.effective_mode(config.cache.request_password_policy);
+    // That clients may keep no connection at all is reported elsewhere.
+    if kept > 0 && above >= kept {
+        report.problem(
+            PATH,
+            &["upstreamPolicy.maxConnections", "upstreamPolicy.reservedForBinds"],
+            format!("{above} leaves no room for shared connections"),
+            format!("write less than {kept}, which is maxConnections minus reservedForBinds"),
+        );
+    } else if !policy.reuse_connections {
+        let cause = "it has no effect, because with reuseConnections: false, clients do not share connections";
+        report.warning(PATH, &["upstreamPolicy.reuseConnections"], cause, "remove the field");
+    } else if mode != SharingMode::WhenNeeded {
+        report.warning(
+            PATH,
+            &["upstreamPolicy.sharing.mode", "cache.requestPasswordPolicy"],
+            format!("it has no effect, because the mode is {mode:?}"),
+            "remove the field, or write `mode: WhenNeeded`",
         );
     }
 }

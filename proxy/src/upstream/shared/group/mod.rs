@@ -122,7 +122,7 @@ impl Group {
         let is_allowed = match limits.mode {
             SharingMode::Off => false,
             SharingMode::Anonymous => self.kind == Kind::Anonymous,
-            SharingMode::SameCredentials => true,
+            SharingMode::SameCredentials | SharingMode::WhenNeeded => true,
         };
         is_allowed && self.members.get() > limits.connections
     }
