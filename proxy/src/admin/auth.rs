@@ -8,7 +8,7 @@ use crate::config::AdminToken;
 
 /// The client address of a request.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Peer(pub(super) SocketAddr);
+pub(crate) struct Peer(pub(crate) SocketAddr);
 
 /// The address of this host to which a request was sent.
 #[derive(Clone, Copy, Debug)]
@@ -71,7 +71,7 @@ fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
 }
 
 /// Returns true if the request was sent to this host under a name that only this host has.
-pub(super) fn has_local_host(headers: &HeaderMap) -> bool {
+pub(crate) fn has_local_host(headers: &HeaderMap) -> bool {
     let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else { return false };
     if let Ok(address) = host.parse::<SocketAddr>() {
         return address.ip().to_canonical().is_loopback();

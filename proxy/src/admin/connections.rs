@@ -54,7 +54,7 @@ const ROOM_PAUSE: Duration = Duration::from_millis(10);
 
 /// An HTTP server of this process.
 #[derive(Clone)]
-pub(super) struct Site {
+pub(crate) struct Site {
     /// The name in the log.
     pub name: &'static str,
     pub router: Router,
@@ -67,7 +67,7 @@ pub(super) struct Site {
 
 /// Serves a site until `shutdown` completes, then lets requests in progress finish for at most [`LAST_ANSWERS`]. The
 /// listener is closed when this returns.
-pub(super) async fn serve(listener: TcpListener, site: Site, shutdown: impl Future) {
+pub(crate) async fn serve(listener: TcpListener, site: Site, shutdown: impl Future) {
     let Site { name, clock, .. } = site;
     let (ending, ended) = watch::channel(());
     let most = descriptors::most_admin_connections();

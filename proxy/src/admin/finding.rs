@@ -6,7 +6,7 @@ use super::api::{AccountReport, Finding, Offender};
 /// A device that was silent for longer no longer sends an old password.
 const STILL_SECONDS: u64 = 24 * 3600;
 /// One person's devices may have two old passwords. More than this are guesses.
-pub(super) const FEW_PASSWORDS: u32 = 2;
+pub(crate) const FEW_PASSWORDS: u32 = 2;
 
 /// What the directories say about an account.
 #[derive(Clone, Debug, PartialEq, Eq)]

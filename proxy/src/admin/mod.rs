@@ -4,11 +4,10 @@
 
 pub mod answers;
 pub mod api;
-mod auth;
-mod connections;
+pub(crate) mod auth;
+pub(crate) mod connections;
 pub mod finding;
 mod flush_body;
-pub mod page;
 pub mod pod_status;
 mod query;
 pub mod reach;

@@ -12,11 +12,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::admin::AdminApi;
-use crate::admin::page::StatusPage;
 use crate::config::{CacheMode, ListenerTls};
 use crate::listener::admission::{Admission, AdmissionLimits};
 use crate::listener::handshake::{self, Accepted, AcceptedSocket};
 use crate::session::listener::ListenerContext;
+use crate::status_page::StatusPage;
 use crate::worker::settings::Settings;
 use crate::worker::{Message, Shared};
 

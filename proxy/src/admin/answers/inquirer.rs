@@ -13,18 +13,18 @@ use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 
-pub(in crate::admin) struct Inquirer {
-    pub(in crate::admin) dialer: Arc<Dialer>,
-    pub(in crate::admin) targets: Arc<Targets>,
-    pub(in crate::admin) soft_lockout: Option<SoftLockout>,
-    pub(in crate::admin) limit: Duration,
+pub(crate) struct Inquirer {
+    pub(crate) dialer: Arc<Dialer>,
+    pub(crate) targets: Arc<Targets>,
+    pub(crate) soft_lockout: Option<SoftLockout>,
+    pub(crate) limit: Duration,
 }
 
 /// People whose names match, with the directory that knows them.
-pub(in crate::admin) struct Matches {
-    pub(in crate::admin) people: Vec<(Entry, Person)>,
-    pub(in crate::admin) directory: Arc<Directory>,
-    pub(in crate::admin) truncated: bool,
+pub(crate) struct Matches {
+    pub(crate) people: Vec<(Entry, Person)>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) truncated: bool,
 }
 
 impl Inquirer {
@@ -32,7 +32,7 @@ impl Inquirer {
     ///
     /// # Errors
     /// The reason why no directory answered, for people.
-    pub(in crate::admin) async fn ask(
+    pub(crate) async fn ask(
         &self,
         searches: impl Fn(&People, &Directory) -> Vec<Search>,
     ) -> Result<(Arc<str>, Found), String> {
@@ -53,7 +53,7 @@ impl Inquirer {
     }
 
     /// Finds people by a bind name, else by their exact login, mail address or name, else by a part of it.
-    pub(in crate::admin) async fn people(&self, who: &str) -> Result<Matches, String> {
+    pub(crate) async fn people(&self, who: &str) -> Result<Matches, String> {
         let found = self.exactly(who).await?;
         if !found.people.is_empty() {
             return Ok(found);
@@ -63,7 +63,7 @@ impl Inquirer {
     }
 
     /// Finds people by a bind name, else by their exact login, mail address or name.
-    pub(in crate::admin) async fn exactly(&self, who: &str) -> Result<Matches, String> {
+    pub(crate) async fn exactly(&self, who: &str) -> Result<Matches, String> {
         let by_bind_name = |people: &People, directory: &Directory| {
             people.owner_of(who, directory).map(|owner| owner.searches).unwrap_or_default()
         };
@@ -85,7 +85,7 @@ impl Inquirer {
     }
 
     /// Returns the people behind bind names, each with all of their names.
-    pub(in crate::admin) async fn owners(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
+    pub(crate) async fn owners(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
         let searches = |people: &People, directory: &Directory| {
             let owners = names.iter().filter_map(|name| people.owner_of(name, directory));
             owners.flat_map(|owner| owner.searches).collect()
@@ -95,7 +95,7 @@ impl Inquirer {
         Ok(people.into_iter().map(|(entry, person)| (bind_names(&entry, &directory), person)).collect())
     }
 
-    pub(in crate::admin) fn with_persons(&self, entries: Vec<Entry>) -> Vec<(Entry, Person)> {
+    pub(crate) fn with_persons(&self, entries: Vec<Entry>) -> Vec<(Entry, Person)> {
         let Some(reader) = &self.targets.reader else { return Vec::new() };
         let with_person = |entry| {
             let person = reader.people.person(&entry);
@@ -105,7 +105,7 @@ impl Inquirer {
     }
 
     /// Returns the number of failures from which on the soft lockout holds back passwords.
-    pub(in crate::admin) fn held_back_from(&self, upstream: &str) -> Option<u32> {
+    pub(crate) fn held_back_from(&self, upstream: &str) -> Option<u32> {
         let policy = self.targets.reader.as_ref()?.directory(upstream)?.policy()?;
         Some(policy.max_failures.saturating_sub(self.soft_lockout.as_ref()?.reserve))
     }

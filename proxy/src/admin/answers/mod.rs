@@ -26,7 +26,7 @@ mod accounts;
 mod explain;
 mod explained;
 mod flush;
-pub(super) mod inquirer;
+pub(crate) mod inquirer;
 mod offending;
 mod owners;
 mod query;

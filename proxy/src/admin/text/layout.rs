@@ -65,7 +65,7 @@ pub(super) fn without(missing: &[String]) -> String {
 }
 
 /// Formats a number as in `12,480`.
-pub(in crate::admin) fn grouped(number: u64) -> String {
+pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (at, digit) in digits.chars().enumerate() {

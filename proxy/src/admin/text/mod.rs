@@ -19,10 +19,11 @@ use layout::{facts, list, safe};
 
 pub use check::check;
 pub(super) use explanation::explanation;
-pub(super) use layout::grouped;
+pub(crate) use layout::grouped;
 pub(super) use offenders::offenders;
 pub(super) use people::{locked, people};
-pub(super) use report::{csv, report};
+pub(crate) use report::csv;
+pub(super) use report::report;
 pub(super) use search::search;
 pub(super) use status::status;
 

@@ -53,7 +53,7 @@ fn verdict(shadow: &ShadowReport) -> String {
 }
 
 /// Formats the devices as CSV (RFC 4180).
-pub(in crate::admin) fn csv(report: &Report) -> String {
+pub(crate) fn csv(report: &Report) -> String {
     let mut text = "person,login,mail,bind name,source,source name,hint,refused here,forwarded,passwords,\
                     first seen seconds ago,last seen seconds ago\r\n"
         .to_owned();

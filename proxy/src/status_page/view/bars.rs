@@ -5,8 +5,8 @@ use std::time::Duration;
 use maud::{Markup, html};
 use time::{Date, OffsetDateTime};
 
-use crate::admin::page::words::number;
 use crate::admin::report::DayReport;
+use crate::status_page::words::number;
 
 const DAYS: i64 = 7;
 const DAY_SECONDS: i64 = 86_400;

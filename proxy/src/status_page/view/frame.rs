@@ -4,13 +4,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::admin::page::visitor::Visitor;
 use crate::status::rfc3339;
+use crate::status_page::visitor::Visitor;
 
 const STYLE: &str = include_str!("../style.css");
 
 /// Returns the policy under which a browser shows the pages: this style sheet, and nothing from anywhere else.
-pub(in crate::admin::page) fn content_security_policy() -> String {
+pub(in crate::status_page) fn content_security_policy() -> String {
     let hash = STANDARD.encode(ring::digest::digest(&ring::digest::SHA256, STYLE.as_bytes()));
     format!(
         "default-src 'none'; style-src 'sha256-{hash}'; img-src 'self'; form-action 'self'; base-uri 'none'; \
@@ -19,7 +19,7 @@ pub(in crate::admin::page) fn content_security_policy() -> String {
 }
 
 /// What the frame shows around the contents of a page.
-pub(in crate::admin::page) struct Frame {
+pub(in crate::status_page) struct Frame {
     /// The name of the cluster, if there is one.
     pub cluster: Option<String>,
     /// True if a directory server answers.
@@ -29,7 +29,7 @@ pub(in crate::admin::page) struct Frame {
 }
 
 impl Frame {
-    pub(in crate::admin::page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Markup) -> Markup {
+    pub(in crate::status_page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Markup) -> Markup {
         let Self { cluster, logins_work, now } = self;
         let cluster = cluster.as_deref();
         let body = html! {
@@ -56,7 +56,7 @@ impl Frame {
 }
 
 /// Returns a whole document.
-pub(in crate::admin::page) fn document(title: &str, body: &Markup) -> Markup {
+pub(in crate::status_page) fn document(title: &str, body: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {

@@ -6,13 +6,13 @@ use maud::{Markup, html};
 
 use super::{answer, devices, forms, health, locked};
 use crate::admin::api::{Explanation, LockedAccounts, Offenders, Report, StatusReport, Unresolved};
-use crate::admin::page::visitor::Visitor;
 use crate::admin::pod_status::PodStatus;
+use crate::status_page::visitor::Visitor;
 
 /// Devices on this page. Another page has all of them.
 const FEW: usize = 5;
 
-pub(in crate::admin::page) struct Overview<'a> {
+pub(in crate::status_page) struct Overview<'a> {
     /// The name to look up; empty on the first visit.
     pub name: &'a str,
     pub explained: Option<Result<Explanation, Unresolved>>,
@@ -28,7 +28,7 @@ pub(in crate::admin::page) struct Overview<'a> {
 
 impl Overview<'_> {
     /// Returns the title and the contents of the page.
-    pub(in crate::admin::page) fn page(self, visitor: &Visitor) -> (String, Markup) {
+    pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Markup) {
         let Self { name, explained, mut locked, mut offenders, status, pod, report, now } = self;
         let [who_is_locked, who_has_a_device] = match &explained {
             Some(Ok(_)) => ["Who else is locked out?", "Who else has a device that sends an old password?"],
@@ -57,7 +57,7 @@ impl Overview<'_> {
 }
 
 /// Returns the title and the contents of the answer about somebody who was not found.
-pub(in crate::admin::page) fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
+pub(in crate::status_page) fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
     let (title, advice) = match unresolved {
         Unresolved::Several(people) => return ("Who is meant?".to_owned(), forms::choice(name, people)),
         Unresolved::Nobody => {

@@ -4,11 +4,11 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::frame::token;
 use crate::admin::api::{FlushReport, People, Person};
-use crate::admin::page::visitor::Visitor;
-use crate::admin::page::words;
+use crate::status_page::visitor::Visitor;
+use crate::status_page::words;
 
 /// The form at the top of each page. It has the focus where nothing was asked yet.
-pub(in crate::admin::page) fn search(name: Option<&str>) -> Markup {
+pub(in crate::status_page) fn search(name: Option<&str>) -> Markup {
     const LABEL: &str = "Who cannot log in? Login, name or e-mail";
     html! {
         form.find action="/status" role="search" {
@@ -20,7 +20,7 @@ pub(in crate::admin::page) fn search(name: Option<&str>) -> Markup {
 }
 
 /// The people who match what was typed.
-pub(in crate::admin::page) fn choice(name: &str, people: &People) -> Markup {
+pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
     html! {
         section.card id="answer" aria-labelledby="a" {
             div.head {
@@ -54,7 +54,7 @@ pub(super) fn query(path: &str, name: &str) -> String {
     format!("{path}?name={}", percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC))
 }
 
-pub(in crate::admin::page) fn sign_in(next: &str, form_token: &str, error: Option<&str>) -> Markup {
+pub(in crate::status_page) fn sign_in(next: &str, form_token: &str, error: Option<&str>) -> Markup {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" {
             h1 id="a" { "Sign in" }
@@ -75,7 +75,7 @@ pub(in crate::admin::page) fn sign_in(next: &str, form_token: &str, error: Optio
 }
 
 /// Asks before failures are forgotten.
-pub(in crate::admin::page) fn forget(name: &str, visitor: &Visitor) -> Markup {
+pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
     html! {
         section.card id="answer" aria-labelledby="a" {
             h1 id="a" { "Forget the failed logins of " (name) "?" }
@@ -93,7 +93,7 @@ pub(in crate::admin::page) fn forget(name: &str, visitor: &Visitor) -> Markup {
     }
 }
 
-pub(in crate::admin::page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
+pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
     let FlushReport { names: _, acknowledged: _, unreachable, removed, lasting } = report;
     html! {
         section.card id="answer" aria-labelledby="a" {
@@ -113,14 +113,14 @@ pub(in crate::admin::page) fn forgotten(name: &str, report: &FlushReport) -> Mar
 }
 
 /// A page that only says something.
-pub(in crate::admin::page) fn message(title: &str, text: &str) -> Markup {
+pub(in crate::status_page) fn message(title: &str, text: &str) -> Markup {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { (text) } }
     }
 }
 
 /// Leads the browser to `path` at once.
-pub(in crate::admin::page) fn go_on(path: &str) -> Markup {
+pub(in crate::status_page) fn go_on(path: &str) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {

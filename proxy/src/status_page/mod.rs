@@ -1,8 +1,8 @@
 //! The status page, on which the help desk sees why somebody cannot log in. It has an address and a login of its own.
 
 mod context;
+mod cookie;
 mod login;
-mod pass;
 mod people;
 mod routes;
 mod sign_in;
@@ -19,8 +19,8 @@ use tokio::net::{TcpListener, UnixStream};
 
 use self::people::People;
 use self::visitor::Entrance;
-use super::api::AdminApi;
-use super::connections::{self, Site};
+use crate::admin::api::AdminApi;
+use crate::admin::connections::{self, Site};
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 

@@ -5,9 +5,9 @@ use maud::{Markup, html};
 use super::devices::place;
 use super::forms::link_to;
 use crate::admin::api::{Finding, LockedAccount, LockedAccounts};
-use crate::admin::page::words;
+use crate::status_page::words;
 
-pub(in crate::admin::page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
+pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
     let LockedAccounts { accounts, truncated, error } = locked;
     html! {
         section.card aria-labelledby="l" {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use thiserror::Error;
 
-use super::pass::Role;
+use super::cookie::Role;
 use crate::account::people::{People as Names, Person};
 use crate::admin::answers::inquirer::Inquirer;
 use crate::codec::search::{Filter, FilterError, Search};

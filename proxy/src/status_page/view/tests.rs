@@ -10,11 +10,11 @@ use crate::admin::api::{
     Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
 };
 use crate::admin::finding::Account;
-use crate::admin::page::pass::Role;
-use crate::admin::page::visitor::Visitor;
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth, UpstreamReason};
 use crate::admin::report::DayReport;
 use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
+use crate::status_page::cookie::Role;
+use crate::status_page::visitor::Visitor;
 
 const MINUTE: u64 = 60;
 const DAY: u64 = 86_400;

@@ -21,7 +21,7 @@ pub(super) enum Role {
 
 /// The contents of the cookie.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Pass {
+pub(super) struct LoginCookie {
     /// The name that was typed, for display and the log.
     pub login: String,
     /// The entry in the directory.
@@ -32,24 +32,24 @@ pub(super) struct Pass {
 }
 
 /// Signs with the first key, and accepts the signatures of all.
-pub(super) struct Seal(pub(super) Vec<Zeroizing<[u8; 32]>>);
+pub(super) struct Signer(pub(super) Vec<Zeroizing<[u8; 32]>>);
 
-impl Seal {
-    pub(super) fn sealed(&self, pass: &Pass) -> String {
+impl Signer {
+    pub(super) fn signed(&self, login: &LoginCookie) -> String {
         // Writing text and numbers as JSON cannot fail.
-        let content = serde_json::to_vec(pass).unwrap_or_default();
+        let content = serde_json::to_vec(login).unwrap_or_default();
         let signature = self.0.first().map(|key| signature(key, "pass", &content));
         let signature = signature.as_ref().map_or(&[][..], |signature| signature.as_bytes());
         format!("{}.{}", URL_SAFE_NO_PAD.encode(content), URL_SAFE_NO_PAD.encode(signature))
     }
 
-    /// Returns the pass if it was signed here and is still valid at `now`, the time since 1970.
-    pub(super) fn opened(&self, text: &str, now: Duration) -> Option<Pass> {
+    /// Returns the login if it was signed here and is still valid at `now`, the time since 1970.
+    pub(super) fn verified(&self, text: &str, now: Duration) -> Option<LoginCookie> {
         let (content, signature) = text.split_once('.')?;
         let content = URL_SAFE_NO_PAD.decode(content).ok()?;
         self.is_signed("pass", &content, signature).then_some(())?;
-        let pass: Pass = serde_json::from_slice(&content).ok()?;
-        (now.as_secs() < pass.ends).then_some(pass)
+        let login: LoginCookie = serde_json::from_slice(&content).ok()?;
+        (now.as_secs() < login.ends).then_some(login)
     }
 
     /// Returns the token for the forms of `owner`, which another site cannot know.
@@ -80,47 +80,47 @@ fn signature(key: &[u8; 32], purpose: &str, content: &[u8]) -> blake3::Hash {
 mod tests {
     use super::*;
 
-    fn seal(keys: &[u8]) -> Seal {
-        Seal(keys.iter().map(|octet| Zeroizing::new([*octet; 32])).collect())
+    fn signer(keys: &[u8]) -> Signer {
+        Signer(keys.iter().map(|octet| Zeroizing::new([*octet; 32])).collect())
     }
 
-    fn pass(role: Role) -> Pass {
-        Pass { login: "jonas".to_owned(), dn: "uid=jonas,dc=example".to_owned(), role, ends: 100 }
+    fn login(role: Role) -> LoginCookie {
+        LoginCookie { login: "jonas".to_owned(), dn: "uid=jonas,dc=example".to_owned(), role, ends: 100 }
     }
 
     #[test]
-    fn a_pass_is_valid_until_it_ends_and_while_its_key_is() {
-        let text = seal(&[1]).sealed(&pass(Role::Viewer));
-        let at = |keys: &[u8], seconds| seal(keys).opened(&text, Duration::from_secs(seconds));
-        assert_eq!(at(&[1], 99), Some(pass(Role::Viewer)));
-        assert_eq!(at(&[2, 1], 99), Some(pass(Role::Viewer)), "during the rotation of the key");
+    fn a_login_cookie_is_valid_until_it_ends_and_while_its_key_is() {
+        let text = signer(&[1]).signed(&login(Role::Viewer));
+        let at = |keys: &[u8], seconds| signer(keys).verified(&text, Duration::from_secs(seconds));
+        assert_eq!(at(&[1], 99), Some(login(Role::Viewer)));
+        assert_eq!(at(&[2, 1], 99), Some(login(Role::Viewer)), "during the rotation of the key");
         assert_eq!((at(&[1], 100), at(&[2], 99), at(&[], 99)), (None, None, None));
     }
 
     #[test]
-    fn a_pass_cannot_be_changed_or_made_from_a_token() {
-        let seal = seal(&[1]);
+    fn a_login_cookie_cannot_be_changed_or_made_from_a_token() {
+        let signer = signer(&[1]);
         let now = Duration::from_secs(1);
-        let [viewer, flusher] = [Role::Viewer, Role::Flusher].map(|role| seal.sealed(&pass(role)));
+        let [viewer, flusher] = [Role::Viewer, Role::Flusher].map(|role| signer.signed(&login(role)));
         let (content, _) = flusher.split_once('.').unwrap();
         let (_, signature) = viewer.split_once('.').unwrap();
         let content_as_text = String::from_utf8(URL_SAFE_NO_PAD.decode(content).unwrap()).unwrap();
         for forged in [
             format!("{content}.{signature}"),
             format!("{content}."),
-            format!("{content}.{}", seal.form_token(&content_as_text)),
+            format!("{content}.{}", signer.form_token(&content_as_text)),
             String::new(),
             ".".to_owned(),
         ] {
-            assert_eq!(seal.opened(&forged, now), None, "{forged}");
+            assert_eq!(signer.verified(&forged, now), None, "{forged}");
         }
     }
 
     #[test]
     fn a_token_belongs_to_its_owner() {
-        let token = seal(&[1]).form_token("a");
-        assert!(seal(&[1]).is_token_of("a", &token) && seal(&[2, 1]).is_token_of("a", &token));
-        assert!(!seal(&[1]).is_token_of("b", &token) && !seal(&[2]).is_token_of("a", &token));
-        assert!(!seal(&[1]).is_token_of("a", "") && !seal(&[]).is_token_of("a", ""));
+        let token = signer(&[1]).form_token("a");
+        assert!(signer(&[1]).is_token_of("a", &token) && signer(&[2, 1]).is_token_of("a", &token));
+        assert!(!signer(&[1]).is_token_of("b", &token) && !signer(&[2]).is_token_of("a", &token));
+        assert!(!signer(&[1]).is_token_of("a", "") && !signer(&[]).is_token_of("a", ""));
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct Wanted {
 
 pub(super) async fn form(State(page): ThisPage, Query(wanted): Query<Wanted>, headers: HeaderMap) -> Response {
     let next = own_path(&wanted.next);
-    if page.entrance.has_pass(&headers) {
+    if page.entrance.is_signed_in(&headers) {
         return Redirect::to(next).into_response();
     }
     let comes_from_elsewhere = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site");
@@ -72,7 +72,7 @@ pub(super) async fn log_in(
 ) -> Response {
     let LogIn { name, password, next, token } = form;
     let (name, password, next) = (name.trim(), Zeroizing::new(password), own_path(&next));
-    if !page.entrance.seal().is_token_of(SIGN_IN_FORM, &token) {
+    if !page.entrance.signer().is_token_of(SIGN_IN_FORM, &token) {
         return page.refuse_form();
     }
     match page.signed_in(name, &password, peer).await {
@@ -111,7 +111,7 @@ impl LogInError {
 
 impl Page {
     fn sign_in_form(&self, status: StatusCode, next: &str, error: Option<&str>) -> Response {
-        let token = self.entrance.seal().form_token(SIGN_IN_FORM);
+        let token = self.entrance.signer().form_token(SIGN_IN_FORM);
         self.shown(status, "Sign in", None, &forms::sign_in(next, &token, error))
     }
 

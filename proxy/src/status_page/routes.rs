@@ -11,8 +11,8 @@ use axum::{Form, Router};
 use serde::Deserialize;
 
 use super::context::{Page, ThisPage};
+use super::cookie::Role;
 use super::login;
-use super::pass::Role;
 use super::view::frame::{content_security_policy, document};
 use super::view::overview::{Overview, unknown};
 use super::view::{devices, forms, health, locked};
@@ -24,7 +24,7 @@ use crate::bind::days::MOST_DAYS;
 
 /// Name, password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;
-const ICON: &str = include_str!("../../../../docs/icon.svg");
+const ICON: &str = include_str!("../../../docs/icon.svg");
 /// The most devices on one page.
 const MANY: usize = 1000;
 /// The days of the report, unless others are asked for.

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::forms::{link_to, query};
 use crate::admin::api::{Offender, Offenders};
 use crate::admin::finding::FEW_PASSWORDS;
-use crate::admin::page::words::{ago, counted, length, number};
+use crate::status_page::words::{ago, counted, length, number};
 
 /// Returns the name of the place that the device's binds come from, or its address.
 pub(super) fn place(device: &Offender) -> &str {
@@ -52,7 +52,7 @@ pub(super) fn card(device: &Offender) -> Markup {
 }
 
 /// Lists the people whose devices send wrong passwords. Above `most` rows, a link leads to the others.
-pub(in crate::admin::page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
+pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
     let people: BTreeSet<&str> = offenders.offenders.iter().map(|device| &*device.short_hash).collect();
     let shown = most.unwrap_or(usize::MAX);
     html! {

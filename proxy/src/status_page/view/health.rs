@@ -6,11 +6,11 @@ use maud::{Markup, html};
 
 use super::bars;
 use crate::admin::api::{Report, StatusReport, UpstreamReport};
-use crate::admin::page::words;
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth};
 use crate::cluster::peers::{ClusterReport, MemberState};
+use crate::status_page::words;
 
-pub(in crate::admin::page) fn logins(status: &StatusReport) -> Markup {
+pub(in crate::status_page) fn logins(status: &StatusReport) -> Markup {
     html! {
         section.card aria-labelledby="s" {
             div.head { h2 id="s" { "Does login work for everybody?" } }
@@ -57,7 +57,7 @@ fn proxies(cluster: &ClusterReport) -> Markup {
 }
 
 /// The short form, which links to [`arithmetic`].
-pub(in crate::admin::page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
+pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
     let Report { total, by_day, .. } = report;
     let safeties = || pod.upstreams.iter().filter_map(|upstream| upstream.lockout);
     let worst = safeties().find(|safety| !safety.is_safe()).or_else(|| safeties().next());
@@ -108,7 +108,7 @@ fn sentence(safety: Safety) -> String {
     rest.next().map(|first| format!("{}{}.", first.to_uppercase(), rest.as_str())).unwrap_or_default()
 }
 
-pub(in crate::admin::page) fn arithmetic(pod: &PodStatus) -> Markup {
+pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Markup {
     html! {
         section.card id="answer" aria-labelledby="a" {
             h1 id="a" { "Can an old password lock its owner out?" }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use thiserror::Error;
 
-use super::pass::{KEY_CONTEXT, Pass, Role, Seal};
+use super::cookie::{KEY_CONTEXT, LoginCookie, Role, Signer};
 use super::people::{People, PeopleError};
 use crate::admin::auth::has_local_host;
 use crate::config::cidr::Cidr;
@@ -63,11 +63,11 @@ impl Entrance {
         peer: SocketAddr,
         headers: &HeaderMap,
     ) -> Result<Visitor, Refused> {
-        let seal = self.seal();
+        let signer = self.signer();
         let visitor = |login: Option<String>, role, owner: &str, can_sign_out| Visitor {
             login,
             role,
-            form_token: seal.form_token(owner),
+            form_token: signer.form_token(owner),
             can_sign_out,
         };
         if let Some(login) = page.proxy_login.as_ref().and_then(|proxy| forwarded_login(proxy, peer, headers)) {
@@ -83,13 +83,13 @@ impl Entrance {
         match (&page.login, &page.proxy_login) {
             (Some(groups), _) => {
                 let cookie = cookie(headers).ok_or(Refused::SignIn)?;
-                let pass = seal.opened(cookie, self.shared.clock.since_1970()).ok_or(Refused::SignIn)?;
-                let role = match self.people.role(&pass.dn, groups).await {
+                let signed = signer.verified(cookie, self.shared.clock.since_1970()).ok_or(Refused::SignIn)?;
+                let role = match self.people.role(&signed.dn, groups).await {
                     Ok(role) => role.ok_or(Refused::NotAllowed)?,
                     // While the directory is down, the page is needed most.
-                    Err(_) => pass.role,
+                    Err(_) => signed.role,
                 };
-                Ok(visitor(Some(pass.login), role, cookie, true))
+                Ok(visitor(Some(signed.login), role, cookie, true))
             }
             (None, Some(_)) => Err(Refused::SignInElsewhere),
             // The configuration allows this only on a loopback address.
@@ -99,19 +99,19 @@ impl Entrance {
     }
 
     /// Returns the keys for cookies and forms, which change with the key of the cache.
-    pub(super) fn seal(&self) -> Seal {
-        Seal(self.shared.gate.guard.derived_keys(KEY_CONTEXT))
+    pub(super) fn signer(&self) -> Signer {
+        Signer(self.shared.gate.guard.derived_keys(KEY_CONTEXT))
     }
 
-    pub(super) fn has_pass(&self, headers: &HeaderMap) -> bool {
-        cookie(headers).and_then(|cookie| self.seal().opened(cookie, self.shared.clock.since_1970())).is_some()
+    pub(super) fn is_signed_in(&self, headers: &HeaderMap) -> bool {
+        cookie(headers).and_then(|cookie| self.signer().verified(cookie, self.shared.clock.since_1970())).is_some()
     }
 
     /// Returns the header that signs somebody in.
     pub(super) fn sign_in(&self, login: &str, dn: &str, role: Role, page: &StatusPage) -> (HeaderName, HeaderValue) {
         let ends = self.shared.clock.since_1970() + page.session_seconds.duration();
-        let pass = Pass { login: login.to_owned(), dn: dn.to_owned(), role, ends: ends.as_secs() };
-        set_cookie(&self.seal().sealed(&pass), page.session_seconds.0)
+        let cookie = LoginCookie { login: login.to_owned(), dn: dn.to_owned(), role, ends: ends.as_secs() };
+        set_cookie(&self.signer().signed(&cookie), page.session_seconds.0)
     }
 }
 

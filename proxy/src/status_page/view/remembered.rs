@@ -6,7 +6,7 @@ use maud::{Markup, html};
 
 use super::devices::missing;
 use crate::admin::api::{AccountReport, DirectoryReport, ExplainedEntry, Explanation};
-use crate::admin::page::words;
+use crate::status_page::words;
 
 pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
     html! {

@@ -7,9 +7,9 @@ use maud::{Markup, PreEscaped, html};
 use super::forms::query;
 use super::{devices, remembered};
 use crate::admin::api::{AccountReport, Explanation, Finding, Offender, Person};
-use crate::admin::page::pass::Role;
-use crate::admin::page::visitor::Visitor;
-use crate::admin::page::words;
+use crate::status_page::cookie::Role;
+use crate::status_page::visitor::Visitor;
+use crate::status_page::words;
 
 /// How good or bad a finding is, for the colour and the picture beside it.
 #[derive(Clone, Copy)]
