@@ -1,0 +1,156 @@
+//! Takes connections back, keeps them while they are idle, and closes them.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::exclusive::ExclusiveConnection;
+use super::{Need, Pool};
+use crate::clock::Tick;
+use crate::net::stream::Liveness;
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::target::Target;
+use crate::upstream::target::permits::{Grant, Handover};
+
+/// How long a connection that sharing has made unnecessary waits for the next login.
+const SURPLUS_IDLE: Duration = Duration::from_millis(800);
+
+impl Pool {
+    /// Takes back a connection that sharing has made unnecessary. Unless a session needs it soon, it is closed, down to
+    /// `spare` idle connections to its server.
+    pub(in crate::upstream) fn take_back_surplus(self: &Rc<Self>, mut connection: UpstreamConnection, spare: usize) {
+        connection.is_surplus = true;
+        self.take_back(connection);
+        if !self.closes_surplus.replace(true) {
+            tokio::task::spawn_local(self.clone().close_surplus(spare));
+        }
+    }
+
+    async fn close_surplus(self: Rc<Self>, spare: usize) {
+        let has_surplus =
+            |idle: &Vec<UpstreamConnection>| idle.len() > spare && idle.iter().any(|idle| idle.is_surplus);
+        while self.idle.borrow().values().any(has_surplus) {
+            tokio::time::sleep(SURPLUS_IDLE / 10).await;
+            let now = self.now();
+            let is_due = |idle: &mut UpstreamConnection| idle.is_surplus && idle.idle_for(now) >= SURPLUS_IDLE;
+            let mut closing = Vec::new();
+            for idle in self.idle.borrow_mut().values_mut() {
+                let excess = idle.len().saturating_sub(spare);
+                closing.extend(idle.extract_if(.., is_due).take(excess));
+            }
+        }
+        self.closes_surplus.set(false);
+    }
+
+    /// Takes a connection back, and closes it if it cannot be lent again.
+    pub fn give_back(&self, own: ExclusiveConnection) {
+        if let Some(connection) = own.release() {
+            self.take_back(connection);
+        }
+    }
+
+    fn take_back(&self, mut connection: UpstreamConnection) {
+        let targets = self.targets();
+        if !connection.is_reusable() || !targets.is_current(&connection.target) {
+            return;
+        }
+        if !connection.target.state.is_up() {
+            // The connection worked, so the upstream counts as reachable.
+            connection.target.record_health(Ok(()), &targets.policy.health_check);
+        }
+        // Dropped last, so that the session that gets the slot also finds the connection.
+        let _slot = connection.slot.take();
+        let now = self.now();
+        let name = connection.target.name.clone();
+        match connection.target.state.permits.next_local(self.worker, now) {
+            Handover::OtherCore => {}
+            Handover::Local { serial, grant } => {
+                self.set_aside.borrow_mut().insert((name.clone(), serial), connection);
+                if grant.send(Grant::SetAside).is_err() {
+                    // The waiter gave up at this moment: serve the next one instead.
+                    let returned = self.set_aside.borrow_mut().remove(&(name, serial));
+                    if let Some(connection) = returned {
+                        self.take_back(connection);
+                    }
+                }
+            }
+            Handover::Nobody => {
+                connection.rest(now);
+                self.idle.borrow_mut().entry(name).or_default().push(connection);
+            }
+        }
+    }
+
+    /// Closes one idle connection to `upstream`, because a session waits for a permit. Returns whether there was one.
+    pub fn shed(&self, upstream: &str) -> bool {
+        let shed = self.idle.borrow_mut().get_mut(upstream).and_then(|idle| (!idle.is_empty()).then(|| idle.remove(0)));
+        shed.is_some()
+    }
+
+    /// Closes idle connections that are too old, that the server has closed, or whose upstream is no longer configured.
+    /// Called every second.
+    pub fn sweep(&self) {
+        let now = self.now();
+        let targets = self.targets();
+        let configured = targets.policy.idle_timeout_seconds.duration();
+        let mut closing = Vec::new();
+        for idle in self.idle.borrow_mut().values_mut() {
+            let mut index = 0;
+            while index < idle.len() {
+                let connection = &idle[index];
+                let age = connection.idle_for(now);
+                let gone = match connection.transport.liveness() {
+                    Liveness::Quiet => false,
+                    Liveness::Readable | Liveness::Closed => {
+                        connection.target.state.observe_idle_close(age);
+                        true
+                    }
+                };
+                if gone
+                    || age >= connection.target.state.keep_idle(configured)
+                    || !targets.is_current(&connection.target)
+                    || !connection.is_reusable()
+                {
+                    closing.push(idle.swap_remove(index));
+                } else {
+                    index += 1;
+                }
+            }
+        }
+        self.idle.borrow_mut().retain(|_, idle| !idle.is_empty());
+        // Dropped outside the borrow: a permit that is given back may wake a session of this worker.
+        drop(closing);
+    }
+
+    /// Closes every idle connection.
+    pub fn close_all(&self) {
+        let all = std::mem::take(&mut *self.idle.borrow_mut());
+        drop(all);
+    }
+
+    pub(super) fn take_idle(&self, target: &Arc<Target>, need: Need, now: Tick) -> Option<UpstreamConnection> {
+        loop {
+            let mut connection = {
+                let mut idle = self.idle.borrow_mut();
+                let idle = idle.get_mut(&target.name)?;
+                let clean = match need {
+                    Need::SimpleBind(_) => None,
+                    Need::Dedicated(_) => return None,
+                    Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
+                };
+                match clean {
+                    Some(index) => idle.swap_remove(index),
+                    None => idle.pop()?,
+                }
+            };
+            match connection.transport.liveness() {
+                Liveness::Quiet if Arc::ptr_eq(&connection.target, target) && connection.is_reusable() => {
+                    connection.lend();
+                    return Some(connection);
+                }
+                Liveness::Quiet => {}
+                Liveness::Readable | Liveness::Closed => target.state.observe_idle_close(connection.idle_for(now)),
+            }
+        }
+    }
+}

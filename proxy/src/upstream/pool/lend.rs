@@ -1,0 +1,122 @@
+//! Finds a connection to one server: an idle one, a new one, or the next that comes back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Failure, Need, Plea, Pool, Waiting};
+use crate::upstream::check::diagnosis::diagnose;
+use crate::upstream::check::{self, CheckError};
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::target::Target;
+use crate::upstream::target::permits::{Grant, Permit};
+use crate::upstream::target::session_slots::SessionSlot;
+
+enum Granted {
+    Permit(Permit),
+    Connection(UpstreamConnection),
+}
+
+impl Pool {
+    /// Lends a connection to `target`. Waits up to `patience` while all are in use, then up to `limit` for the server.
+    pub(super) async fn lend(
+        &self,
+        target: &Arc<Target>,
+        need: Need,
+        slot: Option<SessionSlot>,
+        patience: Duration,
+        limit: Duration,
+    ) -> Result<UpstreamConnection, Failure> {
+        let deadline = self.now().after(limit);
+        let left = || self.now().until(deadline);
+        // If the directory refuses anonymous binds, a new connection still works.
+        if let Some(idle) = self.take_idle(target, need, self.now())
+            && let Some(mut connection) = self.prepared(idle, need, left()).await
+        {
+            connection.slot = slot;
+            return Ok(connection);
+        }
+        let is_dedicated = matches!(need, Need::Dedicated(_));
+        let mut connection = loop {
+            let granted = match target.state.permits.try_take() {
+                Some(permit) => Granted::Permit(permit),
+                None if is_dedicated && self.shed(&target.name) => continue,
+                None => self.wait(target, patience.min(left())).await?,
+            };
+            match granted {
+                Granted::Permit(permit) => break self.open(target, permit, left()).await?,
+                // Closing it makes room for a new one.
+                Granted::Connection(_) if is_dedicated => {}
+                Granted::Connection(connection) => break connection,
+            }
+        };
+        connection.is_dedicated = is_dedicated;
+        let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
+        connection.slot = slot;
+        Ok(connection)
+    }
+
+    async fn open(&self, target: &Arc<Target>, permit: Permit, limit: Duration) -> Result<UpstreamConnection, Failure> {
+        let targets = self.targets();
+        let health_check = &targets.policy.health_check;
+        match check::connect_for_client(&self.dialer, target, permit, &targets, limit).await {
+            Ok(connection) => Ok(connection),
+            Err(error) => {
+                target.record_health(Err(diagnose(target, &error)), health_check);
+                target.metrics.connect_failure(error.kind());
+                tracing::debug!(upstream = %target.name, %error, "cannot connect");
+                if matches!(error, CheckError::Connect(ConnectError::NoDescriptor { .. })) {
+                    // Idle connections to other directories hold file descriptors that are needed now.
+                    self.close_all();
+                    return Err(Failure::Full);
+                }
+                Err(Failure::Unreachable)
+            }
+        }
+    }
+
+    /// Waits in the queue of `target` for a connection.
+    async fn wait(&self, target: &Arc<Target>, limit: Duration) -> Result<Granted, Failure> {
+        if limit.is_zero() {
+            return Err(Failure::Full);
+        }
+        let place = target.state.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
+        let _waiting = Waiting::for_connection(self, target);
+        (self.plead)(Plea::ShedIdle(target.name.clone()));
+        match tokio::time::timeout(limit, place.granted).await {
+            Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
+            Ok(Ok(Grant::SetAside)) => {
+                let set_aside = self.set_aside.borrow_mut().remove(&(target.name.clone(), place.serial));
+                set_aside.map(Granted::Connection).ok_or(Failure::Unreachable)
+            }
+            Ok(Err(_)) => Err(Failure::Unreachable),
+            Err(_) => {
+                // A connection may have been set aside between the deadline and this line.
+                let late = self.set_aside.borrow_mut().remove(&(target.name.clone(), place.serial));
+                late.map(Granted::Connection).ok_or(Failure::Full)
+            }
+        }
+    }
+
+    async fn prepared(
+        &self,
+        mut connection: UpstreamConnection,
+        need: Need,
+        limit: Duration,
+    ) -> Option<UpstreamConnection> {
+        if need.is_met_by(&connection) {
+            return Some(connection);
+        }
+        match connection.become_anonymous(limit).await {
+            Ok(true) => Some(connection),
+            Ok(false) => {
+                tracing::debug!(upstream = %connection.target.name, "the directory refuses an anonymous bind");
+                None
+            }
+            Err(error) => {
+                tracing::debug!(upstream = %connection.target.name, %error, "cannot make a connection anonymous");
+                None
+            }
+        }
+    }
+}

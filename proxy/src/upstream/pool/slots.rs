@@ -1,0 +1,61 @@
+//! Gets sessions the right to keep a connection for longer than a bind takes.
+
+use std::time::Duration;
+
+use super::exclusive::ExclusiveConnection;
+use super::{Pool, RETURN_GRACE, Waiting};
+use crate::upstream::target::Target;
+use crate::upstream::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
+
+impl Pool {
+    /// Lets the session that has bound on a connection keep it. Returns false if the next bind may need the connection.
+    pub(in crate::upstream) async fn keep(
+        &self,
+        ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
+        kind: SlotKind,
+    ) -> bool {
+        if connection.slot.is_none() {
+            let target = connection.target.clone();
+            connection.slot = self.slot_soon(&target, SlotKind::Login).await;
+        }
+        connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
+    }
+
+    /// Takes a connection from a session that may not keep it.
+    pub(in crate::upstream) fn take_away(&self, own: ExclusiveConnection) -> HeldByClients {
+        let held = HeldByClients { upstream: own.target().name.clone() };
+        self.refused(own.target());
+        self.give_back(own);
+        held
+    }
+
+    /// Takes a slot of `target` if one is free, or if idle anonymous sessions can give one back in time.
+    pub(super) async fn slot_soon(&self, target: &Target, kind: SlotKind) -> Option<SessionSlot> {
+        let patience = if target.state.slots.some_can_be_returned() { RETURN_GRACE } else { Duration::ZERO };
+        self.slot(target, kind, patience).await
+    }
+
+    pub(super) async fn slot(&self, target: &Target, kind: SlotKind, patience: Duration) -> Option<SessionSlot> {
+        let slots = &target.state.slots;
+        if let Some(slot) = slots.try_take(kind) {
+            return Some(slot);
+        }
+        if patience.is_zero() {
+            return None;
+        }
+        let granted = slots.wait(kind).ok()?;
+        let _waiting = Waiting::for_connection(self, target);
+        tokio::time::timeout(patience, granted).await.ok()?.ok()
+    }
+
+    /// Records that a session got no connection to `target`. Returns the reason if clients that stay connected are the
+    /// cause.
+    pub(super) fn refused(&self, target: &Target) -> Option<HeldByClients> {
+        let slots = &target.state.slots;
+        let held = slots.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
+        if slots.is_news(self.now()) {
+            tracing::warn!("{held}: new clients can log in and do nothing else; raise upstreamPolicy.maxConnections");
+        }
+        Some(held)
+    }
+}
