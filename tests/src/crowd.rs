@@ -8,7 +8,7 @@ use crate::request::{self, PAGED_RESULTS, Scope};
 
 /// Starts a proxy with one worker, whose clients share `connections` as soon as they have logged in.
 pub fn eager_proxy(directory: &Endpoint, connections: usize) -> Proxy {
-    let sharing = format!("sharing: {{connections: {connections}, afterMilliseconds: 0}}");
+    let sharing = format!("sharing: {{mode: SameCredentials, connections: {connections}, afterMilliseconds: 0}}");
     Configuration::in_front_of(directory).section("upstreamPolicy", &sharing).argument("--workers=1").start()
 }
 

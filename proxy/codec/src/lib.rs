@@ -12,6 +12,7 @@
 pub mod attribute;
 pub mod bind;
 pub mod bind_request;
+pub mod breadth;
 pub mod build;
 pub mod control;
 pub mod dn;

@@ -50,6 +50,8 @@ enum Request<Client> {
     /// taken both from its queue.
     Abandoned,
     Ping,
+    /// It ends something that a client has left at the directory.
+    CleanUp,
 }
 
 #[derive(Debug)]
@@ -102,7 +104,7 @@ impl<Client> Request<Client> {
     fn client(&self) -> Option<&Client> {
         match self {
             Self::Of(client, _) => Some(client),
-            Self::Unwanted | Self::Abandoned | Self::Ping => None,
+            Self::Unwanted | Self::Abandoned | Self::Ping | Self::CleanUp => None,
         }
     }
 }
@@ -127,7 +129,9 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
 
     #[must_use]
     pub fn is_abandoning(&self) -> bool {
-        self.requests.iter().any(|(_, request)| matches!(request, Request::Unwanted | Request::Abandoned))
+        self.requests
+            .iter()
+            .any(|(_, request)| matches!(request, Request::Unwanted | Request::Abandoned | Request::CleanUp))
     }
 
     /// Returns whether a request was abandoned and never answered. The directory may still do so.
@@ -161,6 +165,16 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         let id = self.next_id();
         self.requests.push_back((id, Request::Ping));
         out.extend_from_slice(&build::base_search(id, "", &["1.1"], 0));
+    }
+
+    /// Appends a request in the name of a client that has left. It counts as an abandon until it is answered.
+    pub fn clean_up(&mut self, request: &[u8], out: &mut Vec<u8>) {
+        let Ok(Some(peek)) = frame::peek(request, usize::MAX) else { return };
+        let Some(rest) = request.get(peek.op_offset..peek.total) else { return };
+        let id = self.next_id();
+        edit::put_message_header(out, id, rest.len());
+        out.extend_from_slice(rest);
+        self.requests.push_back((id, Request::CleanUp));
     }
 
     /// Processes a client's abandon. Returns true if that ends a request without a [`Piece`] that is its last.

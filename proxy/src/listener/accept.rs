@@ -19,6 +19,7 @@ use super::bind_sockets::{BACKLOG, BoundSocket};
 use super::handshake::{self, Accepted, AcceptedSocket};
 use crate::codec::{build, code};
 use crate::config::ListenerTls;
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 use crate::net::descriptors;
 use crate::session::listener::ListenerContext;
@@ -110,6 +111,8 @@ fn place(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerCon
     let Some(admitted) = admission.admit(worker.with_settings(AdmissionLimits::of)) else {
         if worker.with_settings(|settings| settings.most_clients < settings.config.limits.max_connections) {
             descriptors::tell_exhausted(worker.now());
+        } else {
+            Limit::Connections.log(worker.now());
         }
         turn_away(socket, listener);
         return;

@@ -12,6 +12,7 @@ use tokio::net::{TcpStream, UnixStream};
 
 use super::admission::{AdmissionLimits, Admitted};
 use crate::config::ListenerTls;
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 use crate::net::proxy_protocol::{self, Ends};
 use crate::net::stream::Transport;
@@ -68,7 +69,11 @@ pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
         let deadline =
             guest.worker.with_settings(|settings| settings.config.limits.handshake_timeout_seconds.duration());
         let greeted = tokio::time::timeout(deadline, greet(&mut guest, socket)).await;
-        match greeted.unwrap_or(Err(CloseReason::HandshakeTimeout)) {
+        let too_late = |_| {
+            Limit::Handshake.log(guest.worker.now());
+            Err(CloseReason::HandshakeTimeout)
+        };
+        match greeted.unwrap_or_else(too_late) {
             // Each needs a task of its own: an idle session would otherwise keep the memory of the handshake's future.
             Ok(Greeted { transport, address, announced }) => match guest.listener.relay.clone() {
                 None => {
@@ -96,6 +101,7 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
             let stream = UnixStream::from_std(stream).map_err(|_| CloseReason::Client)?;
             let limits = guest.worker.with_settings(AdmissionLimits::of);
             if address.is_some_and(|address| !guest.admitted.attribute(address, limits)) {
+                Limit::ConnectionsPerClient.log(guest.worker.now());
                 return Err(CloseReason::Limit);
             }
             return Ok(Greeted { transport: Transport::Unix(stream), address, announced: None });
@@ -114,6 +120,7 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
     let address = announced.map_or(peer, |ends| ends.client.ip());
     let limits = guest.worker.with_settings(AdmissionLimits::of);
     if !guest.admitted.attribute(address, limits) {
+        Limit::ConnectionsPerClient.log(guest.worker.now());
         return Err(CloseReason::Limit);
     }
     let transport = match guest.listener.tls {

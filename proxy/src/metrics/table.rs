@@ -143,6 +143,8 @@ families! {
         "Open connections to the directory server.";
     UPSTREAM_EXHAUSTED = Kind::Gauge, "bindproxy_upstream_exhausted", [UPSTREAM],
         "1 while logged-in clients hold all connections to the directory server. Other clients can then log in, but do nothing else.";
+    UPSTREAM_SHARING = Kind::Gauge, "bindproxy_upstream_sharing", [UPSTREAM],
+        "1 while logged-in clients share connections to the directory server. By default they do only when connections are short.";
     SHARED_SESSIONS = Kind::Gauge, "bindproxy_shared_sessions", [UPSTREAM],
         "Clients that use shared connections to the directory server.";
     SHARED_IDENTITIES = Kind::Gauge, "bindproxy_shared_identities", [],

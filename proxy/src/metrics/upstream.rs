@@ -21,6 +21,7 @@ pub struct UpstreamMetrics {
     pub distrusted: IntGauge,
     /// 1 while logged-in clients hold all connections.
     pub exhausted: IntGauge,
+    pub sharing: IntGauge,
     /// Connections in the pool, for the next session.
     pub idle: IntGauge,
     /// Connections in use by a session.
@@ -78,6 +79,7 @@ pub(super) struct UpstreamFamilies {
     up: IntGaugeVec,
     endpoints: IntGaugeVec,
     exhausted: IntGaugeVec,
+    sharing: IntGaugeVec,
     distrusted: IntGaugeVec,
     connections: IntGaugeVec,
     shared_sessions: IntGaugeVec,
@@ -93,6 +95,7 @@ impl UpstreamFamilies {
             up: registrar.gauges(&table::UPSTREAM_UP),
             endpoints: registrar.gauges(&table::UPSTREAM_ENDPOINTS),
             exhausted: registrar.gauges(&table::UPSTREAM_EXHAUSTED),
+            sharing: registrar.gauges(&table::UPSTREAM_SHARING),
             distrusted: registrar.gauges(&table::UPSTREAM_DISTRUSTED),
             connections: registrar.gauges(&table::UPSTREAM_CONNECTIONS),
             shared_sessions: registrar.gauges(&table::SHARED_SESSIONS),
@@ -131,6 +134,7 @@ impl UpstreamFamilies {
             endpoints_down: self.endpoints.with_label_values(&[upstream, EndpointState::Down.label()]),
             distrusted: self.distrusted.with_label_values(&[upstream]),
             exhausted: self.exhausted.with_label_values(&[upstream]),
+            sharing: self.sharing.with_label_values(&[upstream]),
             idle: self.connections.with_label_values(&[upstream, PoolState::Idle.label()]),
             busy: self.connections.with_label_values(&[upstream, PoolState::Busy.label()]),
             shared: self.connections.with_label_values(&[upstream, PoolState::Shared.label()]),
@@ -154,6 +158,7 @@ impl UpstreamFamilies {
         // A series that does not exist is not an error here.
         let _ = self.up.remove_label_values(&[upstream]);
         let _ = self.exhausted.remove_label_values(&[upstream]);
+        let _ = self.sharing.remove_label_values(&[upstream]);
         let _ = self.distrusted.remove_label_values(&[upstream]);
         let _ = self.shared_sessions.remove_label_values(&[upstream]);
         for state in EndpointState::LABELS {

@@ -4,13 +4,13 @@
 //! after those for the process itself and for connections to directories.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::clock::Tick;
+use crate::log_throttle::LogThrottle;
 
 /// Descriptors that are not connections: listening sockets, open files, DNS queries.
 const OTHERS: u64 = 64;
@@ -86,10 +86,8 @@ pub fn is_exhausted(error: &io::Error) -> bool {
 
 /// Logs that the limit of open files was reached, at most once in `TOLD_EVERY`.
 pub fn tell_exhausted(now: Tick) {
-    static TOLD: AtomicU64 = AtomicU64::new(0);
-    let told = Tick(TOLD.load(Ordering::Relaxed));
-    if now.since(told) >= TOLD_EVERY {
-        TOLD.store(now.0, Ordering::Relaxed);
+    static THROTTLE: LogThrottle = LogThrottle::every(TOLD_EVERY);
+    if THROTTLE.is_due(now) {
         tracing::error!("the limit of open files has no room for another connection; {REMEDY}");
     }
 }

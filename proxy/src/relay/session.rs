@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::Relay;
 use super::dial::{Choice, Connection};
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::net::proxy_protocol::Ends;
@@ -86,7 +87,10 @@ struct Carrying<'a> {
 impl Carrying<'_> {
     fn poll(&mut self, cx: &mut Context<'_>, client: &mut Transport, target: &mut Transport) -> Poll<End> {
         match self.handle.take_command() {
-            Some(Command::CloseIdle) => return Poll::Ready(End::Regular(CloseReason::Idle)),
+            Some(Command::CloseIdle) => {
+                Limit::RelayIdle.log(self.worker.now());
+                return Poll::Ready(End::Regular(CloseReason::Idle));
+            }
             Some(Command::Close) => return Poll::Ready(End::Cut),
             // The others concern LDAP, or wait for a moment between two requests, which a relay cannot see.
             Some(

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::Session;
 use super::attach::code_of;
-use super::paging::Paging;
 use super::state::Login;
 use crate::account::{AccountState, decide};
 use crate::bind::{Failed, Outcome, PolicyError, Verdict};
@@ -115,6 +114,7 @@ impl Session {
         let metrics = &attached.target().metrics;
         match exchanged {
             Ok((message, answer)) => {
+                attached.target().state.bind_timeouts.clear();
                 let taken = started.elapsed();
                 metrics.duration(Operation::Bind, taken);
                 worker.shared.metrics.request_forwarded(Operation::Bind, taken);
@@ -136,7 +136,7 @@ impl Session {
                 };
                 metrics.request(Operation::Bind, result);
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
-                self.attached = None;
+                (self.attached, self.last_server) = (None, None);
                 Err(Unanswered { code: code::UNAVAILABLE, text: text.to_owned() })
             }
         }
@@ -150,7 +150,7 @@ impl Session {
             let need = worker.pool.need_of(bind);
             self.attached = Some(match self.take_dedicated(need).await? {
                 Some(dedicated) => dedicated,
-                None => Attachment::Own(worker.pool.checkout(need).await?, None),
+                None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
             });
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
@@ -158,6 +158,7 @@ impl Session {
 
     /// Gives the attached connection up if the bind must not be sent on it.
     fn leave_unfit_connection(&mut self, bind: &Bind) -> Result<(), Unanswered> {
+        self.account_for_requests();
         if self.dedicated.is_some() {
             self.detach();
         }
@@ -238,9 +239,12 @@ impl Session {
         if let Some(reason) = never_shares {
             worker.shared.metrics.sharing.own_connection(reason);
         }
-        self.paging = Paging::default();
         if let Some(Attachment::Own(own, _)) = self.attached.take() {
+            self.last_server = Some(own.target().state.clone());
             self.attached = Some(worker.groups.keep(own, membership).await?);
+            if self.shares_last {
+                self.share_last();
+            }
         }
         Ok(())
     }

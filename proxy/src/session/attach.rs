@@ -4,7 +4,7 @@
 use std::task::Context;
 
 use super::paging::Paging;
-use super::sharing::{Class, is_harmless};
+use super::sharing::{Class, is_harmless, is_listing};
 use super::state::Login;
 use super::{Flow, Session};
 use crate::clock::Tick;
@@ -24,6 +24,11 @@ const LOGIN_LOST: Flow =
 impl Session {
     /// Prepares the attached connection for a request. Returns false if that takes [`Self::attach_for`].
     pub(super) fn is_attached_for(&mut self, request: &[u8], peek: &Peek, class: Class) -> bool {
+        if matches!(&self.attached, Some(Attachment::Shared(channel)) if channel.is_anonymous())
+            && !(class == Class::Shared && self.shares_anonymously(request, peek))
+        {
+            return false;
+        }
         match (&mut self.attached, class) {
             (None, _) | (Some(Attachment::Shared(_)), Class::Own(_)) => false,
             (Some(Attachment::Own(..)), Class::Shared | Class::Paged) => true,
@@ -33,13 +38,19 @@ impl Session {
                 }
                 true
             }
-            (Some(Attachment::Shared(channel)), Class::Shared) => {
-                (!channel.is_anonymous() || is_harmless(request, peek)) && channel.choose_connection()
-            }
+            (Some(Attachment::Shared(channel)), Class::Shared) => channel.choose_connection(),
             (Some(Attachment::Shared(channel)), Class::Paged) => {
                 channel.has_paging_place() && self.paging.allows(request, peek) && channel.choose_connection()
             }
         }
+    }
+
+    /// Returns whether an anonymous session sends this request of class [`Class::Shared`] on a shared connection. Large
+    /// answers that meet on one come at the pace of the slowest client, so a listing goes there only in a shortage.
+    fn shares_anonymously(&self, request: &[u8], peek: &Peek) -> bool {
+        !self.has_written
+            && is_harmless(request, peek)
+            && !(is_listing(request, peek) && self.worker.groups.shares_only_lookups())
     }
 
     /// Attaches a connection for the client's next request, or answers that request with an error. Only an anonymous
@@ -65,19 +76,23 @@ impl Session {
 
     async fn attach_anonymous(&mut self, request: &Peek, class: Class) -> Result<Attachment, CheckoutError> {
         self.detach();
+        let last = self.last_server.clone();
         if let Some(dedicated) = self.take_dedicated(Need::Anonymous).await? {
             return Ok(dedicated);
         }
         let worker = self.worker.clone();
         match class {
-            Class::Shared if is_harmless(&self.client.unread[..request.total], request) => {
-                return worker.groups.attach_anonymous().await;
+            Class::Shared if self.shares_anonymously(&self.client.unread[..request.total], request) => {
+                return worker.groups.attach_anonymous(last.as_deref()).await;
             }
             // Not on a paging place, which any client without an account could occupy.
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
             Class::Shared | Class::Own(_) => {}
         }
-        Ok(Attachment::Own(worker.pool.checkout(Need::Anonymous).await?, Some(worker.groups.anonymous_membership())))
+        Ok(Attachment::Own(
+            worker.pool.checkout(Need::Anonymous, last.as_deref()).await?,
+            Some(worker.groups.anonymous_membership()),
+        ))
     }
 
     /// Finds a connection for a logged-in session among those of its group.
@@ -124,7 +139,7 @@ impl Session {
     pub(super) fn note_page(&mut self, result: &[u8], peek: &Peek, now: Tick) {
         self.paging.answer(result, peek);
         if let Some(Attachment::Shared(channel)) = &self.attached {
-            channel.note_page(now);
+            channel.note_page(self.paging.endings(), now);
         }
     }
 
@@ -139,7 +154,29 @@ impl Session {
 
     /// Returns the membership of a session that nothing ties to its own connection.
     pub(super) fn could_share(&self) -> Option<&Membership> {
-        self.attached.as_ref()?.could_share().filter(|_| !self.paging.is_open())
+        self.attached.as_ref()?.could_share().filter(|_| self.paging.is_finished())
+    }
+
+    /// Returns whether the directory may keep something for the session's next request on its present connection.
+    pub(super) fn is_tied_to_connection(&self) -> bool {
+        self.paging.is_open() || self.attached.as_ref().is_some_and(Attachment::has_lasting_traces)
+    }
+
+    pub(super) fn share_last(&mut self) {
+        self.shares_last = true;
+        if let Some(attached) = &self.attached {
+            attached.share_last();
+        }
+    }
+
+    /// Tells the connection what the session's requests have left on it, before a bind or another session uses it.
+    pub(super) fn account_for_requests(&mut self) {
+        let is_clean = std::mem::take(&mut self.paging).is_finished() && self.operations.is_empty();
+        match &mut self.attached {
+            Some(attached) if is_clean => attached.declare_clean(),
+            Some(attached) => _ = attached.keep_to_itself(),
+            None => {}
+        }
     }
 
     /// Returns whether a session that is about to sleep should call [`Self::detach_or_share`] first.
@@ -155,6 +192,7 @@ impl Session {
         if self.login == Login::Anonymous {
             self.detach();
         } else {
+            self.account_for_requests();
             self.attached = self.attached.take().map(Attachment::into_shared);
         }
     }
@@ -174,11 +212,12 @@ impl Session {
 
     /// Gives the upstream connection back. The pool closes it if the next session could notice traces of this one.
     pub(super) fn detach(&mut self) {
-        self.paging = Paging::default();
+        self.account_for_requests();
         let Some(mut attached) = self.attached.take() else { return };
         if !self.operations.is_empty() {
             attached.taint();
         }
+        self.last_server = Some(attached.target().state.clone());
         match (attached, &mut self.dedicated) {
             (Attachment::Own(own, _), Some(dedicated)) => dedicated.park(own),
             (Attachment::Own(own, _), None) => self.worker.pool.give_back(*own),
@@ -188,37 +227,43 @@ impl Session {
 
     /// Answers all outstanding operations with result 52, because the upstream connection is lost. A session that was
     /// bound must end unless its group has another connection: the proxy cannot restore a login without the password.
+    /// So must an anonymous one between two pages, because 389 DS takes an unknown cookie for a search without paging.
     pub(super) fn lose_upstream(&mut self, detail: &str) -> Flow {
-        self.paging = Paging::default();
+        const TOO_SLOW: &str = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
+        let was_paging = std::mem::take(&mut self.paging).is_open();
+        self.last_server = None;
         if let Some(attached) = self.attached.take() {
+            let is_cut_off = matches!(&attached, Attachment::Shared(channel) if channel.is_cut_off());
+            let (code, text) = if is_cut_off { (code::BUSY, TOO_SLOW) } else { (code::UNAVAILABLE, LOST) };
             tracing::debug!(upstream = %attached.target().name, detail, "upstream connection lost");
             for operation in self.operations.take_all() {
                 let kind = Operation::from_tag(operation.request);
                 attached.target().metrics.request(kind, UpstreamResult::ConnectionLost);
                 self.worker.shared.metrics.request(kind, RequestResult::Error);
-                let answer = build::fault_response(operation.message_id, operation.request, code::UNAVAILABLE, LOST);
+                let answer = build::fault_response(operation.message_id, operation.request, code, text);
                 // If a message was being streamed, it is incomplete, so the client could not read an answer after it.
                 if !attached.is_mid_message() {
                     self.client.queue().extend_from_slice(&answer.unwrap_or_default());
                 }
             }
+            if is_cut_off {
+                tracing::info!(source = %self.source, "a client cannot share: {text}");
+            }
             if attached.is_mid_message() {
                 return Flow::End(CloseReason::UpstreamLost);
             }
-            if let Attachment::Shared(mut channel) = attached {
-                if channel.is_cut_off() {
-                    let text = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
-                    tracing::info!(source = %self.source, "a client cannot share: {text}");
-                    return Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, text);
-                }
-                if channel.has_connection() {
-                    channel.start_over();
-                    self.attached = Some(Attachment::Shared(channel));
-                    return Flow::Continue;
-                }
+            if is_cut_off {
+                return Flow::Dismiss(CloseReason::UpstreamLost, code, text);
+            }
+            if let Attachment::Shared(mut channel) = attached
+                && channel.has_connection()
+            {
+                channel.start_over();
+                self.attached = Some(Attachment::Shared(channel));
+                return Flow::Continue;
             }
         }
-        if self.login == Login::Anonymous { Flow::Continue } else { LOGIN_LOST }
+        if self.login == Login::Anonymous && !was_paging { Flow::Continue } else { LOGIN_LOST }
     }
 
     /// Answers the client's next request with the reason for the missing connection, and removes it.

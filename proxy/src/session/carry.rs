@@ -24,6 +24,7 @@ impl Session {
             self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
         let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
         let mut announced = Tick(0);
+        self.handle.note_own_connection(true);
         loop {
             let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
                 Ok(command) => command,
@@ -32,8 +33,14 @@ impl Session {
             let quiet = self.handle.quiet_for(self.worker.now()) >= QUIET;
             // No notice of disconnection is sent, because it would have to be wrapped in the security layer.
             match command {
-                Command::CloseIdle => return Flow::End(CloseReason::Idle),
-                Command::CloseAged if quiet => return Flow::End(CloseReason::MaxAge),
+                Command::CloseIdle => {
+                    self.log_limit(command);
+                    return Flow::End(CloseReason::Idle);
+                }
+                Command::CloseAged if quiet => {
+                    self.log_limit(command);
+                    return Flow::End(CloseReason::MaxAge);
+                }
                 Command::Drain if quiet => return Flow::End(CloseReason::Drain),
                 Command::Close => return Flow::End(CloseReason::Drain),
                 Command::CloseAged | Command::Drain => {}

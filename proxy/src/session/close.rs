@@ -8,6 +8,7 @@ use tokio::io::AsyncWriteExt;
 
 use super::{Flow, Session};
 use crate::codec::{build, code};
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 
 /// Time limit for the client to read its last answers.
@@ -20,6 +21,17 @@ impl Session {
         Flow::Dismiss(CloseReason::ProtocolError, code::PROTOCOL_ERROR, "the message is not a valid LDAP request")
     }
 
+    /// Ends the session without waiting for the rest of the request.
+    pub(super) fn refuse_too_long(&self, before_bind: bool) -> Flow {
+        let (limit, text) = if before_bind {
+            (Limit::MessageBytesBeforeBind, "the request is too long for a client that has not bound")
+        } else {
+            (Limit::MessageBytes, "the request is longer than this proxy accepts")
+        };
+        limit.log(self.worker.now());
+        Flow::Dismiss(CloseReason::ProtocolError, code::PROTOCOL_ERROR, text)
+    }
+
     pub(super) async fn close(mut self: Box<Self>, reason: CloseReason, notice: Option<(u32, &'static str)>) {
         if let Some((code, text)) = notice {
             self.client.queue().extend_from_slice(&build::notice_of_disconnection(code, text));
@@ -29,6 +41,7 @@ impl Session {
         // Answers to outstanding operations must not reach the next session.
         self.detach();
         self.dedicated = None;
+        self.large_request = None;
         // A client that disconnected or sent an unbind does not read any more.
         let nothing_to_say = reason == CloseReason::Client && self.client.is_flushed();
         if !nothing_to_say {
@@ -47,16 +60,6 @@ impl Session {
         }
         Ok(())
     }
-}
-
-/// Ends the session without waiting for the rest of the request.
-pub(super) fn refuse_too_long(before_bind: bool) -> Flow {
-    let text = if before_bind {
-        "the request is too long for a client that has not bound"
-    } else {
-        "the request is longer than this proxy accepts"
-    };
-    Flow::Dismiss(CloseReason::ProtocolError, code::PROTOCOL_ERROR, text)
 }
 
 /// Classifies an error while reading from the client.

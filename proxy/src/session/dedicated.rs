@@ -63,7 +63,7 @@ impl Session {
         let Some(dedicated) = self.dedicated.as_deref_mut() else { return Ok(None) };
         let worker = self.worker.clone();
         if matches!(dedicated.connection, Place::NotOpened) {
-            dedicated.park(worker.pool.checkout(Need::Dedicated(need.name())).await?);
+            dedicated.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);
         }
         let Place::Parked(mut own) = std::mem::replace(&mut dedicated.connection, Place::Attached) else {
             return Err(CheckoutError::Unavailable);

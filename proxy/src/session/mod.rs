@@ -15,6 +15,7 @@ pub mod close;
 mod dedicated;
 pub mod exchange;
 mod hold;
+mod large_request;
 pub mod listener;
 pub mod outstanding;
 mod paging;
@@ -30,6 +31,7 @@ pub mod state;
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
@@ -37,6 +39,7 @@ use self::bind_plan::BindPlan;
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
 use self::dedicated::Dedicated;
+use self::large_request::LargeRequest;
 use self::paging::Paging;
 use self::searches::Searches;
 use self::sharing::Class;
@@ -48,6 +51,7 @@ use crate::metrics::CloseReason;
 use crate::net::stream::Transport;
 use crate::session::listener::ListenerContext;
 use crate::upstream::attachment::Attachment;
+use crate::upstream::target::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
 
@@ -55,7 +59,7 @@ use crate::worker::sessions::{Command, SessionHandle};
 /// they run.
 pub struct Session {
     worker: Rc<Worker>,
-    listener: std::sync::Arc<ListenerContext>,
+    listener: Arc<ListenerContext>,
     handle: Rc<SessionHandle>,
     source: Source,
     /// `None` for a client of a unix socket.
@@ -67,7 +71,14 @@ pub struct Session {
     attached: Option<Attachment>,
     /// `None` if the session takes its connections from the pool.
     dedicated: Option<Box<Dedicated>>,
+    /// The server of the connection that the session gave up last.
+    last_server: Option<Arc<TargetState>>,
     paging: Paging,
+    large_request: Option<Box<LargeRequest>>,
+    /// True once the client has done something that a shared connection serves badly.
+    shares_last: bool,
+    /// True once the client has sent a write, which only its own server is sure to show.
+    has_written: bool,
     /// True while the next request waits for the answers to earlier ones, because it needs another connection.
     awaits_answers: bool,
 }
@@ -114,7 +125,7 @@ impl Session {
     #[must_use]
     pub fn new(
         worker: Rc<Worker>,
-        listener: std::sync::Arc<ListenerContext>,
+        listener: Arc<ListenerContext>,
         client: Transport,
         address: Option<IpAddr>,
     ) -> Box<Self> {
@@ -132,7 +143,11 @@ impl Session {
             operations: Operations::default(),
             attached: None,
             dedicated: (!reuses).then(Box::default),
+            last_server: None,
             paging: Paging::default(),
+            large_request: None,
+            shares_last: false,
+            has_written: false,
             awaits_answers: false,
         })
     }
@@ -156,7 +171,7 @@ impl Session {
         let flow = match step {
             Step::Closed(reason) => Flow::End(reason),
             Step::Malformed(detail) => self.refuse_malformed(&detail),
-            Step::TooLong { before_bind } => close::refuse_too_long(before_bind),
+            Step::TooLong { before_bind } => self.refuse_too_long(before_bind),
             Step::FinishOutstanding => self.finish_outstanding().await,
             Step::AwaitEqualSearch(ended) => self.await_equal_search(ended).await,
             Step::Bind(bind, plan) => self.exchange_bind(bind, plan).await,

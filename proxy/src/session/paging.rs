@@ -4,10 +4,12 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use crate::codec::frame::Peek;
-use crate::codec::paged;
+use crate::codec::{code, paged, result};
 
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;
+/// A longer request is not kept, so its search cannot be ended for the client.
+const MAX_KEPT_REQUEST_BYTES: usize = 16 * 1024;
 
 /// Boxed, because most sessions never page.
 #[derive(Debug, Default)]
@@ -15,19 +17,39 @@ pub(super) struct Paging(Option<Box<Searches>>);
 
 #[derive(Debug, Default)]
 struct Searches {
-    /// The message IDs of the pages that are on their way.
-    requested: Vec<u32>,
-    /// Hashes of the cookies that the client may use. `None` stands for one that the proxy could not read.
-    cookies: Vec<Option<u64>>,
+    requested: Vec<Page>,
+    open: Vec<Search>,
+    /// True if the directory may still keep a search that is not listed here.
+    has_lost_track: bool,
+}
+
+/// A page that is on its way.
+#[derive(Debug)]
+struct Page {
+    peek: Peek,
+    /// Kept only on a shared connection.
+    request: Option<Box<[u8]>>,
+}
+
+#[derive(Debug)]
+struct Search {
+    /// The hash of the cookie that the client may use, or `None` if the proxy could not read it.
+    cookie: Option<u64>,
+    ending: Option<Vec<u8>>,
 }
 
 impl Paging {
     pub(super) fn is_open(&self) -> bool {
-        self.0.as_ref().is_some_and(|searches| !searches.requested.is_empty() || !searches.cookies.is_empty())
+        self.0.as_ref().is_some_and(|searches| !searches.requested.is_empty() || !searches.open.is_empty())
+    }
+
+    /// Returns whether the directory has ended every search with its last page.
+    pub(super) fn is_finished(&self) -> bool {
+        !self.is_open() && self.0.as_ref().is_none_or(|searches| !searches.has_lost_track)
     }
 
     pub(super) fn awaits(&self, message_id: u32) -> bool {
-        self.0.as_ref().is_some_and(|searches| searches.requested.contains(&message_id))
+        self.0.as_ref().is_some_and(|searches| searches.requested.iter().any(|page| page.peek.message_id == message_id))
     }
 
     /// Returns whether a request begins a search, or continues one of this client. The cookies of 389 DS are 0, 1, 2...,
@@ -36,35 +58,48 @@ impl Paging {
         paged::cookie(request, peek).is_ok_and(|cookie| cookie.is_empty() || self.place_of(cookie).is_some())
     }
 
-    pub(super) fn request(&mut self, request: &[u8], peek: &Peek) {
-        self.searches().requested.push(peek.message_id);
+    pub(super) fn request(&mut self, request: &[u8], peek: &Peek, is_shared: bool) {
+        let kept = (is_shared && request.len() <= MAX_KEPT_REQUEST_BYTES).then(|| request.into());
+        self.searches().requested.push(Page { peek: *peek, request: kept });
         if let Ok(cookie @ [_, ..]) = paged::cookie(request, peek)
             && let Some(place) = self.place_of(cookie)
         {
-            self.searches().cookies.remove(place);
+            self.searches().open.remove(place);
         }
     }
 
     /// Records the result of a page.
-    pub(super) fn answer(&mut self, result: &[u8], peek: &Peek) {
-        self.forget(peek.message_id);
-        let cookies = &mut self.searches().cookies;
-        match paged::cookie(result, peek) {
-            Ok([]) => {}
-            cookie => cookies.push(cookie.ok().map(hash)),
+    pub(super) fn answer(&mut self, answer: &[u8], peek: &Peek) {
+        let page = self.take_page(peek.message_id);
+        let searches = self.searches();
+        match paged::cookie(answer, peek).ok() {
+            Some([]) => searches.has_lost_track |= result::code_of(answer, peek) != Some(code::SUCCESS),
+            cookie => {
+                let ending = page.zip(cookie).and_then(|(page, cookie)| page.ending(cookie));
+                searches.open.push(Search { cookie: cookie.map(hash), ending });
+            }
         }
-        if cookies.len() > MAX_COOKIES {
-            cookies.remove(0);
+        if searches.open.len() > MAX_COOKIES {
+            searches.open.remove(0);
+            searches.has_lost_track = true;
         }
     }
 
     /// Stops waiting for a page.
-    pub(super) fn forget(&mut self, message_id: u32) {
-        if let Some(searches) = &mut self.0
-            && let Some(place) = searches.requested.iter().position(|&requested| requested == message_id)
-        {
-            searches.requested.remove(place);
+    pub(super) fn abandon(&mut self, message_id: u32) {
+        if self.take_page(message_id).is_some() {
+            self.searches().has_lost_track = true;
         }
+    }
+
+    /// Returns the requests that end the open searches on a shared connection.
+    pub(super) fn endings(&self) -> Vec<Vec<u8>> {
+        self.0.iter().flat_map(|searches| &searches.open).filter_map(|search| search.ending.clone()).collect()
+    }
+
+    fn take_page(&mut self, message_id: u32) -> Option<Page> {
+        let requested = &mut self.0.as_mut()?.requested;
+        requested.iter().position(|page| page.peek.message_id == message_id).map(|place| requested.remove(place))
     }
 
     fn searches(&mut self) -> &mut Searches {
@@ -72,8 +107,14 @@ impl Paging {
     }
 
     fn place_of(&self, cookie: &[u8]) -> Option<usize> {
-        let cookies = &self.0.as_ref()?.cookies;
-        [Some(hash(cookie)), None].iter().find_map(|wanted| cookies.iter().position(|known| known == wanted))
+        let open = &self.0.as_ref()?.open;
+        [Some(hash(cookie)), None].iter().find_map(|wanted| open.iter().position(|search| search.cookie == *wanted))
+    }
+}
+
+impl Page {
+    fn ending(&self, cookie: &[u8]) -> Option<Vec<u8>> {
+        paged::ending(self.request.as_deref()?, &self.peek, cookie).ok()
     }
 }
 

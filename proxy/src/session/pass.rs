@@ -16,7 +16,9 @@ use super::state::Login;
 use super::{Session, Step};
 use crate::clock::Tick;
 use crate::codec::frame;
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
+use crate::upstream::attachment::Attachment;
 use crate::upstream::shared::membership::Membership;
 use crate::worker::sessions::{Command, Phase};
 use crate::worker::{READ_BYTES, Scratch};
@@ -68,7 +70,14 @@ impl Session {
                 return Poll::Pending;
             }
         }
+        if self.is_large_request_overdue(cx) {
+            return Poll::Ready(Step::Commanded(Command::CloseUnfinished));
+        }
         let phase = self.phase();
+        if phase == Phase::Stalled {
+            self.share_last();
+        }
+        self.handle.note_own_connection(matches!(self.attached, Some(Attachment::Own(..))));
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(Step::Commanded(Command::Drain));
         }
@@ -86,9 +95,9 @@ impl Session {
             // The start of a request does not count as outstanding, so a client that never completes it is idle.
             _ if self.is_answering() => Phase::Working,
             Some(_) if self.login == Login::SaslUnderWay => Phase::Exchanging,
-            Some(_) if self.login == Login::Anonymous && self.paging.is_open() => Phase::Paging,
+            Some(_) if self.login == Login::Anonymous && self.is_tied_to_connection() => Phase::Continuing,
             Some(_) if self.login == Login::Anonymous => Phase::IdleAttached,
-            Some(_) if self.could_share().is_some_and(Membership::is_one_of_many) => Phase::IdleAttached,
+            Some(_) if self.could_share().is_some_and(Membership::can_do_without_connection) => Phase::IdleAttached,
             Some(_) | None => Phase::Idle,
         }
     }
@@ -141,7 +150,8 @@ impl Session {
         // Nothing more is read from a client that does not read its answers, or while the directory does not read the
         // client's requests.
         self.awaits_answers &= self.is_answering();
-        let blocked = self.awaits_answers
+        let blocked = self.is_sending_large_request()
+            || self.awaits_answers
             || self.client.is_stalled()
             || self.attached.as_ref().is_some_and(|attached| attached.queued_len() > 0);
         if blocked || self.worker.with_settings(|settings| self.operations.len() >= settings.max_pipelined) {
@@ -160,8 +170,17 @@ impl Session {
                 return Poll::Ready(result.map(|()| before - self.client.unread.len()));
             }
         }
-        let room =
-            if self.is_stranger() { READ_BYTES.saturating_sub(self.client.unread.len()).max(1) } else { READ_BYTES };
+        let large = self.large_request_length();
+        let room = match large {
+            // It is complete, and waits for the answers to earlier requests.
+            Some(total) if self.client.unread.len() >= total => return Poll::Pending,
+            Some(total) => {
+                ready!(self.poll_room_for(cx, total));
+                READ_BYTES.min(total - self.client.unread.len())
+            }
+            None if self.is_stranger() => READ_BYTES.saturating_sub(self.client.unread.len()).max(1),
+            None => READ_BYTES,
+        };
         let received = match self.client.transport.poll_receive(cx, &mut read[..room]) {
             Poll::Ready(Ok(0)) => return Poll::Ready(Err(Step::Closed(CloseReason::Client))),
             Poll::Ready(Ok(received)) => received,
@@ -183,8 +202,12 @@ impl Session {
             }
             Poll::Ready(self.send_both(cx, taken, to_client, to_upstream).map(|()| received))
         } else {
-            let begun = std::mem::take(&mut self.client.unread);
-            let unread = [&begun[..], &read[..received]].concat();
+            let mut unread = std::mem::take(&mut self.client.unread);
+            if large.is_some() {
+                unread.extend_from_slice(&read[..received]);
+            } else {
+                unread = [&unread[..], &read[..received]].concat();
+            }
             read[..received].fill(0);
             Poll::Ready(self.take_and_send(cx, unread, to_client, to_upstream).map(|()| received))
         }
@@ -211,15 +234,24 @@ impl Session {
             self.handle.stop_awaiting_rest();
         }
         let left = octets.len() - taken.octets;
-        octets.copy_within(taken.octets.., 0);
+        if taken.octets > 0 {
+            octets.copy_within(taken.octets.., 0);
+        }
         if taken.saw_bind {
             // Without this, a password would remain in the memory behind the new end.
             octets[left..].zeroize();
         }
         octets.truncate(left);
         // An idle session owns no buffer.
-        self.client.unread = if left == 0 { Vec::new() } else { octets };
-        self.send_both(cx, taken, to_client, to_upstream)
+        if left == 0 {
+            octets = Vec::new();
+        }
+        self.client.unread = octets;
+        let sent = self.send_both(cx, taken, to_client, to_upstream);
+        if self.large_request.is_some() {
+            *to_upstream = Vec::new();
+        }
+        sent
     }
 
     fn send_both(
@@ -258,12 +290,25 @@ impl Session {
         attached.poll_flush(cx).map_err(|error| error.to_string())
     }
 
+    /// Logs the limit for which `command` ends the session, if it does.
+    pub(super) fn log_limit(&self, command: Command) {
+        let limit = match command {
+            Command::CloseIdle => Limit::Idle,
+            Command::CloseExchange => Limit::SaslStep,
+            Command::CloseAged => Limit::Age,
+            Command::CloseUnfinished => Limit::MessageTime,
+            Command::Detach | Command::Drain | Command::Close | Command::ExpireExtended => return,
+        };
+        limit.log(self.worker.now());
+    }
+
     pub(super) fn obey(&mut self, command: Command) -> super::Flow {
         use super::Flow;
         use crate::codec::code;
+        self.log_limit(command);
         match command {
             Command::Detach => {
-                if matches!(self.phase(), Phase::IdleAttached | Phase::Paging) {
+                if matches!(self.phase(), Phase::IdleAttached | Phase::Continuing) {
                     self.detach_or_share();
                 }
                 Flow::Continue

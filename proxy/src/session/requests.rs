@@ -10,7 +10,7 @@ use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{bind_request, build, code, edit, element, modify, oid, op};
 use crate::metrics::{BindDecision, BindResult, CloseReason, Operation, RequestResult, UpstreamResult};
-use crate::worker::READ_BYTES;
+use crate::upstream::attachment::Attachment;
 
 #[derive(Debug)]
 pub(super) struct Taken {
@@ -39,9 +39,8 @@ pub(super) enum Handled {
     Ends(Step),
 }
 
-/// Size limit of a request from a client that is not logged in. A Kerberos ticket fits. slapd (256 KiB) and Samba
-/// (250 KiB) have such a limit, too.
-const MAX_STRANGERS_MESSAGE_BYTES: usize = READ_BYTES;
+/// Size limit of a request from a client that is not logged in. It is that of slapd; Samba's is 250 KiB.
+const MAX_STRANGERS_MESSAGE_BYTES: usize = 256 * 1024;
 /// Limit for the proxy's own answers in one read. The client must accept them before more requests are processed,
 /// because the answers to many short binds are longer than the binds.
 const MAX_OWN_ANSWER_BYTES: usize = 4 * 1024;
@@ -199,7 +198,7 @@ impl Session {
         if self.operations.abandon(target, peek.message_id)
             && let Some(attached) = &mut self.attached
         {
-            self.paging.forget(target);
+            self.paging.abandon(target);
             attached.expect_strays();
             to_upstream.extend_from_slice(request);
         }
@@ -253,9 +252,14 @@ impl Session {
             self.awaits_answers = self.attached.is_some() && self.is_answering();
             return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
         }
-        if class != Class::Shared && edit::has_control(request, peek, oid::PAGED_RESULTS) {
-            self.paging.request(request, peek);
+        if class != Class::Shared {
+            self.share_last();
+            if edit::has_control(request, peek, oid::PAGED_RESULTS) {
+                self.paging.request(request, peek, matches!(self.attached, Some(Attachment::Shared(_))));
+            }
         }
+        self.has_written |=
+            matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,

@@ -1,8 +1,9 @@
 //! Decides which requests may use a connection together with those of other clients. Pure.
 
 use crate::codec::frame::Peek;
-use crate::codec::{edit, element, extended, oid, op, well_formed};
+use crate::codec::{breadth, edit, element, extended, oid, op, well_formed};
 use crate::metrics::OwnReason;
+use crate::worker::READ_BYTES;
 
 /// How a request may reach the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +44,8 @@ pub(super) fn is_harmless(request: &[u8], peek: &Peek) -> bool {
     const MANAGE_DSA_IT: &[u8] = b"\xA0\x1B\x30\x19\x04\x172.16.840.1.113730.3.4.2";
     const WHO_AM_I: &[u8] = b"\x77\x19\x80\x171.3.6.1.4.1.4203.1.11.3";
     match peek.op {
+        // The directory's own limit for anonymous clients may be lower than the proxy's.
+        _ if request.len() > READ_BYTES => false,
         op::SEARCH_REQUEST => {
             let mut rest = &request[peek.op_offset..];
             element::take(&mut rest).is_ok_and(|search| well_formed::is_search(search.whole))
@@ -55,4 +58,9 @@ pub(super) fn is_harmless(request: &[u8], peek: &Peek) -> bool {
         }
         _ => false,
     }
+}
+
+/// Returns whether a [harmless](is_harmless) request is a search that may have a large answer.
+pub(super) fn is_listing(request: &[u8], peek: &Peek) -> bool {
+    peek.op == op::SEARCH_REQUEST && !breadth::is_lookup(&request[peek.op_offset..])
 }

@@ -4,6 +4,7 @@ use super::state::Login;
 use super::{Flow, Session};
 use crate::codec::{build, code, oid};
 use crate::config::ListenerTls;
+use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 use crate::net::stream::Transport;
 
@@ -43,7 +44,10 @@ impl Session {
         match tokio::time::timeout(deadline, self.handshake(server_tls)).await {
             Ok(Ok(())) => Flow::Continue,
             Ok(Err(reason)) => Flow::End(reason),
-            Err(_) => Flow::End(CloseReason::HandshakeTimeout),
+            Err(_) => {
+                Limit::Handshake.log(self.worker.now());
+                Flow::End(CloseReason::HandshakeTimeout)
+            }
         }
     }
 

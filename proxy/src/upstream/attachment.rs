@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use super::connection::Traces;
 use super::pool::exclusive::ExclusiveConnection;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
@@ -36,19 +37,42 @@ impl Attachment {
         }
     }
 
-    /// Keeps the connection from being shared. Returns whether it could have been.
+    /// Keeps the connection from being shared, and from being lent again. Returns whether it could have been shared.
     pub fn keep_to_itself(&mut self) -> bool {
-        let Self::Own(own, membership @ Some(_)) = self else { return false };
-        *membership = None;
+        let Self::Own(own, membership) = self else { return false };
+        own.connection.traces = Traces::Lasting;
         own.keep_for_good();
-        true
+        membership.take().is_some()
+    }
+
+    /// Takes the session's word that its requests have left nothing at the directory. Without it, a connection that has
+    /// carried requests is closed when the session gives it up.
+    pub fn declare_clean(&mut self) {
+        if let Self::Own(own, _) = self
+            && own.connection.traces == Traces::Unchecked
+        {
+            own.connection.traces = Traces::None;
+        }
+    }
+
+    /// Returns whether the directory may keep something for the session on this very connection.
+    #[must_use]
+    pub fn has_lasting_traces(&self) -> bool {
+        matches!(self, Self::Own(own, _) if own.connection.traces == Traces::Lasting)
+    }
+
+    /// Makes the session one of the last to share.
+    pub fn share_last(&self) {
+        if let Self::Own(_, Some(membership)) = self {
+            membership.share_last();
+        }
     }
 
     /// Returns the membership of a session that could give up its own connection now.
     #[must_use]
     pub fn could_share(&self) -> Option<&Membership> {
         match self {
-            Self::Own(own, membership) => membership.as_ref().filter(|_| own.is_reusable()),
+            Self::Own(own, membership) => membership.as_ref().filter(|_| own.is_in_step()),
             Self::Shared(_) => None,
         }
     }
@@ -77,7 +101,7 @@ impl Attachment {
     #[must_use]
     pub fn takes_binds(&self) -> bool {
         match self {
-            Self::Own(own, _) => own.is_reusable(),
+            Self::Own(own, _) => own.is_in_step(),
             Self::Shared(_) => false,
         }
     }
@@ -147,10 +171,19 @@ impl Attachment {
         }
     }
 
+    /// Returns whether a large request of the session may still be in memory.
+    #[must_use]
+    pub fn is_sending(&self) -> bool {
+        self.queued_len() > 0 || matches!(self, Self::Shared(channel) if channel.is_sending_large())
+    }
+
     /// Sends requests to the directory, and keeps those that are not accepted now.
     pub fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) -> io::Result<()> {
         match self {
-            Self::Own(own, _) => own.outbox.send(cx, &mut own.connection.transport, octets),
+            Self::Own(own, _) => {
+                own.connection.traces = own.connection.traces.max(Traces::Unchecked);
+                own.outbox.send(cx, &mut own.connection.transport, octets)
+            }
             Self::Shared(channel) => {
                 channel.send(octets);
                 Ok(())
@@ -199,7 +232,7 @@ impl Attachment {
     pub fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let (held, rest) = buffer.split_at_mut(self.held_len());
         let received = ready!(match self {
-            Self::Own(own, _) => own.connection.transport.poll_receive(cx, rest),
+            Self::Own(own, _) => own.connection.poll_receive(cx, rest),
             Self::Shared(channel) => channel.poll_receive(cx, rest),
         })?;
         if received == 0 {

@@ -15,6 +15,8 @@ use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::membership::Membership;
 use super::shared::queue::Serial;
+use super::shared::relief;
+use super::target::TargetState;
 use super::target::session_slots::{HeldByClients, SlotKind};
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
@@ -72,34 +74,52 @@ impl Groups {
         membership: Option<Membership>,
     ) -> Result<Attachment, HeldByClients> {
         let pool = &self.resources.pool;
-        let membership = membership.filter(|_| own.is_reusable());
-        let kind = if membership.as_ref().is_some_and(Membership::is_one_of_many) {
-            SlotKind::Stranger
-        } else {
-            SlotKind::Login
-        };
-        if pool.keep(&mut own, kind).await {
-            return Ok(Attachment::Own(own, membership));
-        }
-        // A group needs no further connection for another member.
-        if let Some(membership) = membership {
-            own.connection.slot = membership.group.make_way(membership.login, own.target());
-            if own.connection.slot.is_some() {
-                return Ok(Attachment::Shared(Channel::in_exchange_for(own.connection, membership)));
+        let mut membership = membership.filter(|_| own.is_reusable());
+        let is_one_of_many = membership.as_ref().is_some_and(Membership::is_one_of_many);
+        let kind = if is_one_of_many { SlotKind::Stranger } else { SlotKind::Login };
+        if !pool.keep(&mut own, kind).await {
+            // A group needs no further connection for another member.
+            if let Some(member) = membership.take() {
+                own.connection.slot = member.group.make_way(member.login, own.target());
+                if own.connection.slot.is_some() {
+                    return Ok(Attachment::Shared(Channel::in_exchange_for(own.connection, member)));
+                }
+                if let Some(shared) = member.group.newer_connection(member.login, own.target()) {
+                    pool.give_back(*own);
+                    return Ok(Attachment::Shared(Channel::open(member, shared)));
+                }
+                membership = Some(member);
             }
-            if let Some(shared) = membership.group.newer_connection(membership.login, own.target()) {
-                pool.give_back(*own);
-                return Ok(Attachment::Shared(Channel::open(membership, shared)));
+            if !(relief::is_near(&self.resources, own.target()) && pool.keep_patiently(&mut own, kind).await) {
+                return Err(pool.take_away(*own));
             }
         }
-        Err(pool.take_away(*own))
+        if let Some(membership) = &mut membership {
+            membership.offer_connection_to(own.target());
+        }
+        if own.target().state.excess() > 0 {
+            pool.shortage.notify_one();
+        }
+        Ok(Attachment::Own(own, membership))
+    }
+
+    /// Makes sessions share while connections are short. Never returns.
+    pub async fn relieve(&self) {
+        relief::run(&self.resources).await;
+    }
+
+    /// Returns whether the servers have room for a connection for each anonymous listing, and the mode lets it be used.
+    #[must_use]
+    pub fn shares_only_lookups(&self) -> bool {
+        let has_room = || self.resources.pool.targets().iter().all(|target| target.state.has_room_to_spare());
+        self.resources.limits.get().mode == SharingMode::WhenNeeded && has_room()
     }
 
     /// Returns a connection for an anonymous session whose next request can be shared.
-    pub async fn attach_anonymous(&self) -> Result<Attachment, CheckoutError> {
+    pub async fn attach_anonymous(&self, last: Option<&TargetState>) -> Result<Attachment, CheckoutError> {
         let membership = self.anonymous_membership();
         if !membership.is_one_of_many() {
-            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous).await?, Some(membership)));
+            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous, last).await?, Some(membership)));
         }
         Ok(match self.anonymous.anonymous_connection().await? {
             Found::Shared(shared) => Attachment::Shared(Channel::open(membership, shared)),
@@ -116,6 +136,7 @@ impl Groups {
     pub fn sweep(&self) {
         self.resources.limits.set(Limits::of(&self.resources.pool.targets(), self.workers));
         self.resources.wipe();
+        self.resources.pool.shortage.notify_one();
         self.anonymous.sweep();
         self.logged_in.borrow_mut().retain(|_, group| group.upgrade().inspect(|group| group.sweep()).is_some());
     }

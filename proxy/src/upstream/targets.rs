@@ -93,7 +93,10 @@ impl Targets {
     #[must_use]
     pub fn in_order(&self, name: Option<NameHash>, now: Tick) -> Vec<Arc<Target>> {
         let turn = self.list.first().map_or(0, |target| target.state.next_turn());
-        let up: Vec<_> = self.order(name, turn, TargetState::is_up).cloned().collect();
+        let mut up: Vec<_> = self.order(name, turn, TargetState::is_first_choice).cloned().collect();
+        if up.len() < self.list.len() {
+            up.extend(self.order(name, turn, |state| state.is_up() && !state.is_first_choice()).cloned());
+        }
         if !up.is_empty() {
             return up;
         }
@@ -122,7 +125,8 @@ impl Targets {
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.
     #[must_use]
     pub fn upstream_of(&self, name: NameHash) -> Option<&Arc<Target>> {
-        self.order(Some(name), 0, TargetState::is_up).next()
+        let first = |is_usable| self.order(Some(name), 0, is_usable).next();
+        first(TargetState::is_first_choice).or_else(|| first(TargetState::is_up))
     }
 
     /// Returns whether a client that could not keep its connection would keep one after its next bind.

@@ -3,6 +3,7 @@
 //! On the path of a bind, workers share only the failed-bind store, the metrics and the permits. A session never leaves
 //! its worker, so nothing here needs a lock.
 
+pub(crate) mod request_budget;
 pub(crate) mod retirement;
 pub(crate) mod sessions;
 pub mod settings;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use tokio::sync::{Notify, mpsc};
 
+use self::request_budget::{LOGGED_IN_BYTES, RequestBudget, STRANGERS_BYTES};
 use self::retirement::Retirement;
 use self::sessions::SessionTable;
 use self::settings::{CLOCKS_APART, Settings};
@@ -48,6 +50,8 @@ pub struct Shared {
     pub status: Arc<Status>,
     pub dialer: Arc<Dialer>,
     pub retirement: Retirement,
+    pub(crate) logged_in_requests: Arc<RequestBudget>,
+    pub(crate) strangers_requests: Arc<RequestBudget>,
     /// Set once, when all workers have been created.
     pub workers: OnceLock<Vec<WorkerHandle>>,
 }
@@ -98,6 +102,8 @@ impl Shared {
             status: Arc::new(Status::new(clock.now())),
             dialer: Arc::new(Dialer::new(clock)),
             retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
+            logged_in_requests: RequestBudget::new(LOGGED_IN_BYTES),
+            strangers_requests: RequestBudget::new(STRANGERS_BYTES),
             workers: OnceLock::new(),
         })
     }
@@ -228,6 +234,8 @@ impl Worker {
 
     /// Runs until [`Order::Stop`].
     pub async fn run(self: Rc<Self>, mut inbox: mpsc::UnboundedReceiver<Message>) {
+        let worker = self.clone();
+        tokio::task::spawn_local(async move { worker.groups.relieve().await });
         let mut sweep = tokio::time::interval(SWEEP_INTERVAL);
         sweep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -272,7 +280,9 @@ impl Worker {
         self.scratch.borrow_mut().wipe();
         self.pool.sweep();
         self.groups.sweep();
-        self.sessions.sweep(now, &self.with_settings(|settings| settings.time_limits(self.is_draining())));
+        let workers = self.shared.workers.get().into_iter().flatten();
+        let clients = workers.map(|worker| worker.sessions.load(Ordering::Relaxed)).sum();
+        self.sessions.sweep(now, &self.with_settings(|settings| settings.time_limits(clients, self.is_draining())));
     }
 
     /// Returns the worker with the fewest sessions, or this one if no other has fewer.

@@ -13,22 +13,27 @@ use crate::clock::Tick;
 
 /// An anonymous session keeps its upstream connection for this long after its last operation.
 const ANONYMOUS_ATTACHMENT_IDLE: Duration = Duration::from_secs(30);
-/// The same limit in the middle of a paged search, while other sessions wait for a connection. The client must request
-/// the next page on the connection of the first (RFC 2696).
-const PAGING_PRESSED: Duration = Duration::from_secs(1);
+/// While connections are short, an anonymous session keeps its connection for this long between two pages of a search.
+const CONTINUING_PRESSED: Duration = Duration::from_secs(1);
+/// Without `limits.idleTimeoutSeconds`, a client is closed after this time only if others need what it holds.
+const IDLE_PRESSED: Duration = Duration::from_secs(900);
 /// Time limit for the client's next step in a SASL exchange. Starting an exchange needs no account.
 const SASL_STEP: Duration = Duration::from_secs(10);
 
 /// Time limits that the active configuration and the state of the process set for a session.
 #[derive(Clone, Copy, Debug)]
 pub struct TimeLimits {
-    /// Zero means no limit.
-    pub idle: Duration,
+    /// Zero means no limit. `None` if the administrator has set none.
+    pub idle: Option<Duration>,
     /// Zero means no limit.
     pub age: Duration,
     pub request: Duration,
-    /// True while other sessions wait for an upstream connection.
-    pub connections_are_short: bool,
+    /// True while sessions wait for an upstream connection.
+    pub upstream_is_waited_for: bool,
+    /// True while clients keep nearly all connections to a server.
+    pub upstream_is_nearly_full: bool,
+    /// True while nearly as many clients are connected as may be.
+    pub clients_are_many: bool,
     pub draining: bool,
 }
 
@@ -61,8 +66,8 @@ pub enum Phase {
     /// No request is outstanding, and the session holds an upstream connection that it can do without: it is
     /// anonymous, or can share one.
     IdleAttached,
-    /// An anonymous session between two pages of a search.
-    Paging,
+    /// An anonymous session whose next request may need the connection of the last, as the next page of a search does.
+    Continuing,
     /// Waits for the client's next step in a SASL exchange.
     Exchanging,
     /// A request is outstanding.
@@ -81,6 +86,7 @@ pub struct SessionHandle {
     /// Replaces [`TimeLimits::idle`].
     idle_limit: Cell<Option<Duration>>,
     phase: Cell<Phase>,
+    has_own_connection: Cell<bool>,
     oldest_extended: Cell<Option<Tick>>,
     /// Deadline for the rest of a request that has arrived in part.
     rest_due: Cell<Option<Tick>>,
@@ -102,6 +108,11 @@ impl SessionHandle {
     /// Sets a time limit of this session for being idle. Zero means no limit.
     pub fn limit_idle(&self, limit: Duration) {
         self.idle_limit.set(Some(limit));
+    }
+
+    /// Records whether closing the session would free an upstream connection.
+    pub fn note_own_connection(&self, has_one: bool) {
+        self.has_own_connection.set(has_one);
     }
 
     /// Records the session's phase before it sleeps, and how to wake it.
@@ -158,6 +169,7 @@ impl SessionTable {
             last_activity: Cell::new(now),
             idle_limit: Cell::new(None),
             phase: Cell::new(Phase::Idle),
+            has_own_connection: Cell::new(false),
             oldest_extended: Cell::new(None),
             rest_due: Cell::new(None),
             command: Cell::new(None),
@@ -171,15 +183,17 @@ impl SessionTable {
 
     /// Leaves a command for every session that has exceeded a limit.
     pub fn sweep(&self, now: Tick, limits: &TimeLimits) {
-        let TimeLimits { idle: idle_timeout, age: max_age, request: request_timeout, connections_are_short, draining } =
-            *limits;
-        let paging_idle = if connections_are_short { PAGING_PRESSED } else { ANONYMOUS_ATTACHMENT_IDLE };
+        let TimeLimits { age: max_age, request: request_timeout, draining, .. } = *limits;
+        let upstream_is_short = limits.upstream_is_waited_for || limits.upstream_is_nearly_full;
         self.sessions.borrow_mut().retain(|_, session| {
             let Some(session) = session.upgrade() else { return false };
             let idle = now.since(session.last_activity.get());
-            let idle_timeout = session.idle_limit.get().unwrap_or(idle_timeout);
+            let is_pressed =
+                limits.clients_are_many || limits.upstream_is_nearly_full && session.has_own_connection.get();
+            let pressed_timeout = if is_pressed { IDLE_PRESSED } else { Duration::ZERO };
+            let idle_timeout = session.idle_limit.get().or(limits.idle).unwrap_or(pressed_timeout);
             let phase = session.phase.get();
-            let resting = matches!(phase, Phase::Idle | Phase::IdleAttached | Phase::Paging | Phase::Exchanging);
+            let resting = matches!(phase, Phase::Idle | Phase::IdleAttached | Phase::Continuing | Phase::Exchanging);
             let command = if draining {
                 resting.then_some(Command::Drain)
             } else if session.rest_due.get().is_some_and(|due| now >= due) {
@@ -191,7 +205,7 @@ impl SessionTable {
             } else if phase == Phase::Exchanging && idle >= SASL_STEP {
                 Some(Command::CloseExchange)
             } else if phase == Phase::IdleAttached && idle >= ANONYMOUS_ATTACHMENT_IDLE
-                || phase == Phase::Paging && idle >= paging_idle
+                || phase == Phase::Continuing && upstream_is_short && idle >= CONTINUING_PRESSED
             {
                 Some(Command::Detach)
             } else if session.oldest_extended.get().is_some_and(|since| now.since(since) >= request_timeout) {
@@ -219,5 +233,55 @@ impl SessionTable {
         for session in self.sessions.borrow().values().filter_map(Weak::upgrade) {
             session.tell(Command::Close);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CALM: TimeLimits = TimeLimits {
+        idle: None,
+        age: Duration::ZERO,
+        request: Duration::from_secs(10),
+        upstream_is_waited_for: false,
+        upstream_is_nearly_full: false,
+        clients_are_many: false,
+        draining: false,
+    };
+
+    fn command_after(seconds: u64, phase: Phase, has_own_connection: bool, limits: TimeLimits) -> Option<Command> {
+        let table = SessionTable::default();
+        let session = table.enter(Tick(0));
+        session.note_own_connection(has_own_connection);
+        session.sleep(phase, None, Waker::noop());
+        table.sweep(Tick(seconds * 1_000), &limits);
+        session.take_command()
+    }
+
+    #[test]
+    fn by_default_a_client_may_be_idle_for_a_year() {
+        for phase in [Phase::Idle, Phase::Continuing, Phase::Stalled] {
+            assert_eq!(command_after(365 * 86_400, phase, true, CALM), None, "{phase:?}");
+        }
+    }
+
+    #[test]
+    fn a_shortage_closes_only_the_idle_clients_that_hold_what_is_short() {
+        let full = TimeLimits { upstream_is_nearly_full: true, ..CALM };
+        assert_eq!(command_after(899, Phase::Idle, true, full), None);
+        assert_eq!(command_after(900, Phase::Idle, true, full), Some(Command::CloseIdle));
+        assert_eq!(command_after(900, Phase::Idle, false, full), None);
+        let crowded = TimeLimits { clients_are_many: true, ..CALM };
+        assert_eq!(command_after(900, Phase::Idle, false, crowded), Some(Command::CloseIdle));
+        assert_eq!(command_after(900, Phase::Working, true, crowded), None);
+    }
+
+    #[test]
+    fn a_written_limit_holds_with_and_without_a_shortage() {
+        let minute = TimeLimits { idle: Some(Duration::from_secs(60)), ..CALM };
+        assert_eq!(command_after(60, Phase::Idle, false, minute), Some(Command::CloseIdle));
+        let never = TimeLimits { idle: Some(Duration::ZERO), clients_are_many: true, ..CALM };
+        assert_eq!(command_after(9_000, Phase::Idle, true, never), None);
     }
 }

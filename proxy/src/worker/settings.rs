@@ -96,14 +96,17 @@ impl Settings {
         Arc::new(Self { most_clients: most_clients(&self.config, &targets), targets, ..self.clone() })
     }
 
+    /// `clients` is the number of those that are connected to the process.
     #[must_use]
-    pub fn time_limits(&self, draining: bool) -> TimeLimits {
+    pub fn time_limits(&self, clients: u32, draining: bool) -> TimeLimits {
         let limits = &self.config.limits;
         TimeLimits {
-            idle: limits.idle_timeout_seconds.map_or(Duration::from_secs(900), config::Seconds::duration),
+            idle: limits.idle_timeout_seconds.map(config::Seconds::duration),
             age: limits.max_connection_age_seconds.duration(),
             request: self.request_timeout,
-            connections_are_short: self.targets.iter().any(|target| target.state.is_short_of_connections()),
+            upstream_is_waited_for: self.targets.iter().any(|target| target.state.is_waited_for()),
+            upstream_is_nearly_full: self.targets.iter().any(|target| target.state.is_nearly_full()),
+            clients_are_many: clients >= self.most_clients - self.most_clients / 5,
             draining,
         }
     }

@@ -30,6 +30,7 @@ fn connections_in_all() {
         assert!(served(&front).is_none(), "a fourth connection is served");
     }
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "limit")], 3.0);
+    assert_eq!(proxy.log().matches("raise limits.maxConnections").count(), 1);
     drop(held.pop());
     wait::until_true("a place to come free", PATIENCE, || served(&proxy.endpoint()).is_some());
 }
@@ -95,6 +96,7 @@ fn an_idle_client() {
         assert!(watch.has_reached(Duration::from_secs(2)), "{:?}", watch.elapsed());
     }
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "idle")], 6.0);
+    assert_eq!(proxy.log().matches("idle for limits.idleTimeoutSeconds").count(), 1);
 }
 
 #[test]
@@ -107,6 +109,7 @@ fn an_old_connection() {
         assert_eq!(frame.message_id(), 0, "{frame:?}");
     }
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "max_age")], 1.0);
+    assert!(proxy.log().contains("limits.maxConnectionAgeSeconds"));
 }
 
 /// More requests in one write than may be outstanding: they are left unread for a while, and all

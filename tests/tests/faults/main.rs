@@ -21,6 +21,7 @@ mod reload;
 mod require_tls;
 mod search_cache;
 mod security_layer;
+mod silent_binds;
 mod single_flight;
 mod slow;
 mod slow_accounts;

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bindproxy_directory::{Behaviour, Match};
-use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -17,8 +16,8 @@ const MOST_KIB: u64 = 96;
 #[test]
 fn are_told_what_is_too_long() {
     let (_directory, proxy) = stage();
-    let long = ber::octets("x".repeat(70_000));
-    let compare = ber::constructed(0x6E, &[&ber::octets(ALICE), &ber::sequence(&[&ber::octets("uid"), &long])]);
+    assert_eq!(proxy.endpoint().connect().ask(&request::compare(ALICE, "uid", &"x".repeat(260_000))).op(), 0x6F);
+    let compare = request::compare(ALICE, "uid", &"x".repeat(270_000));
     let told = |client: &mut Connection| {
         let _closed_already = client.try_send(&request::message(7, &compare));
         let frame = client.frame();
@@ -28,6 +27,7 @@ fn are_told_what_is_too_long() {
     let mut client = proxy.endpoint().connect();
     let text = told(&mut client);
     assert!(text.contains("has not bound"), "{text}");
+    assert!(proxy.log().contains("more than 256 KiB before it had logged in"));
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
     let answer = client.ask(&compare);
@@ -52,6 +52,21 @@ fn must_finish_what_they_begin() {
         assert!(String::from_utf8_lossy(&frame.octets).contains("did not arrive in time"), "{frame:?}");
     }
     proxy.wait_for_metric("bindproxy_connections_closed_total", &[("reason", "message_timeout")], 2.0);
+}
+
+/// Together they announce more than the process keeps for such clients, and then send nothing.
+#[test]
+fn do_not_keep_the_room_for_large_requests() {
+    let (_directory, proxy) =
+        stage_with(|c| c.section("limits", "messageTimeoutSeconds: 2").section("upstreamPolicy", PATIENT));
+    let compare = request::compare(ALICE, "uid", &"x".repeat(250_000));
+    let mut idlers: Vec<Connection> = (0..20).map(|_| proxy.endpoint().connect()).collect();
+    idlers.iter_mut().for_each(|idler| idler.send(&request::message(1, &compare)[..100]));
+    let mut bound = proxy.endpoint().connect();
+    assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
+    assert_eq!(bound.ask(&compare).op(), 0x6F);
+    assert_eq!(proxy.endpoint().connect().ask(&compare).op(), 0x6F);
+    wait::until_true("the log to name the limit", PATIENCE, || proxy.log().contains("limits.messageTimeoutSeconds"));
 }
 
 /// The proxy itself keeps the rest waiting while as many requests as allowed are outstanding.
@@ -104,7 +119,7 @@ mod slow {
 
     #[test]
     fn hold_little() {
-        for octets in [1_000_000, 65_000] {
+        for octets in [1_000_000, 250_000, 65_000] {
             let (_directory, proxy) = stage();
             let message = unfinished(octets);
             let each = growth(&proxy, |client| {
@@ -115,13 +130,14 @@ mod slow {
             assert!(each < MOST_KIB, "{each} KiB for each client");
         }
         unread_answers("mode: Off", MOST_KIB);
-        // A client that is cut off keeps up to 32 KiB. The backlog is bounded for all clients together.
-        unread_answers("maxBacklogBytes: 262144", MOST_KIB + 32);
+        // A client that is cut off keeps up to 32 KiB. For all together, a thread has twice the limit and 8 MiB.
+        unread_answers("mode: Anonymous, maxBacklogBytes: 262144", MOST_KIB + 32 + (512 + 8 * 1024) / CROWD);
     }
 
     fn unread_answers(sharing: &str, most_kib: u64) {
-        let (directory, proxy) =
-            stage_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, sharing: {{{sharing}}}")));
+        let (directory, proxy) = stage_with(|c| {
+            c.section("upstreamPolicy", &format!("{PATIENT}, sharing: {{{sharing}}}")).argument("--workers=1")
+        });
         directory.script(|script| {
             script.when(Match::search(), Behaviour::Entries { count: 10_000, octets: 2_000, every: Duration::ZERO });
         });

@@ -28,7 +28,7 @@ fn no_password_and_no_hash_stays_in_memory() {
     for (tls, shares) in [(false, false), (false, true), (true, false), (true, true)] {
         let proxy = Configuration::in_front_of(&if tls { slapd.ldaps() } else { slapd.endpoint() })
             .section("searchCache", EVERYTHING)
-            .section("upstreamPolicy", "sharing: {connections: 1, afterMilliseconds: 0}")
+            .section("upstreamPolicy", "sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}")
             .argument("--workers=1")
             .start();
         let endpoint = if tls { proxy.ldaps() } else { proxy.endpoint() };

@@ -75,5 +75,6 @@ pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
     metrics.endpoints_up.set(up);
     metrics.endpoints_down.set(down);
     metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.slots.is_exhausted())));
+    metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.is_sharing())));
     metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.guard.distrusts(&target.name))));
 }

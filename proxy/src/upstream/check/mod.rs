@@ -82,11 +82,13 @@ pub async fn read_root(
 /// The first connection to an address that has not answered a check yet reads the rootDSE before it is lent: the host
 /// name may have started to lead to this proxy a moment ago, and then every request sent there comes back. So
 /// does a connection to a server that is in doubt, because a bind that was sent cannot go on to the next server.
+/// `has_doubt` is the caller's own.
 pub async fn connect_for_client(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
     targets: &Targets,
+    has_doubt: bool,
     limit: Duration,
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
@@ -94,7 +96,7 @@ pub async fn connect_for_client(
     let mut connection = dialer.connect(target, permit, limit).await?;
     let is_new_address = (targets.policy.health_check.enabled || target.has_own_identity)
         && !target.state.has_answered_from(connection.transport.peer_address());
-    let needs_proof = is_new_address || target.state.is_in_doubt();
+    let needs_proof = is_new_address || has_doubt || target.state.is_in_doubt();
     if needs_proof {
         ask(&mut connection, &targets.check_mark, left()).await?;
     }

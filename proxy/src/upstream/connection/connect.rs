@@ -88,7 +88,7 @@ impl Dialer {
             // a directory never does. It cannot fail on a TCP socket.
             let _ = socket2::SockRef::from(stream).set_tcp_user_timeout(Some(TCP_USER_TIMEOUT));
         }
-        let mut connection = UpstreamConnection::new(transport, target.clone(), permit);
+        let mut connection = UpstreamConnection::new(transport, target.clone(), permit, self.clock);
         if let Some(tls) = &target.tls {
             let starting = start_tls(&mut connection, tls, limit);
             let started = tokio::time::timeout(self.clock.now().until(deadline), starting).await;

@@ -17,10 +17,10 @@ use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
 use super::target::permits::Permit;
 use super::target::session_slots::SessionSlot;
-use crate::clock::Tick;
+use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{code, extended, oid, op, result};
+use crate::codec::{build, code, extended, oid, op, result};
 use crate::metrics::labels::PoolState;
 use crate::net::stream::Transport;
 
@@ -30,6 +30,18 @@ pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
 /// The message ID of the proxy's own requests; nothing else is outstanding when they are sent.
 const OWN_MESSAGE_ID: u32 = 1;
 const READ_CHUNK_BYTES: usize = 4096;
+/// After this long without an answer, a balancer or a firewall may have forgotten the connection without a word.
+pub const REST: Duration = Duration::from_secs(2);
+
+/// What the directory may remember of clients' requests on a connection, apart from the login. A bind does not end it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Traces {
+    None,
+    /// Requests were sent, and their session has not said that they left nothing.
+    Unchecked,
+    /// A sort, a view, a transaction, an unfinished paged search, or something that the proxy does not know.
+    Lasting,
+}
 
 /// Why an exchange with a directory ended without an answer. The connection cannot be used afterwards.
 #[derive(Debug, Error)]
@@ -56,7 +68,9 @@ pub struct UpstreamConnection {
     bound_as: BoundAs,
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
-    idle_since: Tick,
+    pub(super) traces: Traces,
+    clock: Clock,
+    last_answer: Tick,
     state: PoolState,
     /// True if sharing has made the connection unnecessary, and no session has needed it since.
     pub(super) is_surplus: bool,
@@ -69,7 +83,7 @@ impl UpstreamConnection {
     /// Wraps a new connection that is lent at once. It is anonymous (RFC 4513 section 4), unless the directory logs in
     /// the proxy by the connection itself.
     #[must_use]
-    pub fn new(transport: Transport, target: Arc<Target>, permit: Permit) -> Self {
+    pub fn new(transport: Transport, target: Arc<Target>, permit: Permit, clock: Clock) -> Self {
         target.metrics.busy.inc();
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
@@ -79,7 +93,9 @@ impl UpstreamConnection {
             unread: Vec::new(),
             slot: None,
             bound_as,
-            idle_since: Tick::default(),
+            traces: Traces::None,
+            clock,
+            last_answer: clock.now(),
             state: PoolState::Busy,
             is_surplus: false,
             is_dedicated: false,
@@ -87,10 +103,16 @@ impl UpstreamConnection {
         }
     }
 
-    /// Returns whether another session may use the connection: nothing of the last session is left on it, and it does
-    /// not lead back to this proxy.
+    /// Returns whether another session may use the connection.
     #[must_use]
     pub fn is_reusable(&self) -> bool {
+        self.traces == Traces::None && self.is_in_step()
+    }
+
+    /// Returns whether the identity is known, the next answer will be that to the next request, and the connection does
+    /// not lead back to this proxy.
+    #[must_use]
+    pub fn is_in_step(&self) -> bool {
         !self.is_dedicated
             && self.bound_as != BoundAs::Unknown
             && self.unread.is_empty()
@@ -121,9 +143,8 @@ impl UpstreamConnection {
     }
 
     /// Marks the connection as idle.
-    pub(crate) fn rest(&mut self, now: Tick) {
+    pub(crate) fn rest(&mut self) {
         self.count_as(PoolState::Idle);
-        self.idle_since = now;
     }
 
     /// Marks the connection as lent.
@@ -132,9 +153,30 @@ impl UpstreamConnection {
         self.is_surplus = false;
     }
 
+    /// Returns the time since the directory last sent something.
     #[must_use]
     pub fn idle_for(&self, now: Tick) -> Duration {
-        now.since(self.idle_since)
+        now.since(self.last_answer)
+    }
+
+    /// Reads into `buffer`. `Ready(Ok(0))` is the end of the stream.
+    pub(super) fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let received = self.transport.poll_receive(cx, buffer);
+        if received.is_ready() {
+            self.last_answer = self.clock.now();
+        }
+        received
+    }
+
+    /// Finds out whether the connection still leads to the directory. Any result proves that.
+    pub(super) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
+        let request = build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0);
+        let deadline = self.clock.now().after(limit);
+        let (_, mut answer) = self.exchange(&request, OWN_MESSAGE_ID, limit).await?;
+        while op::is_intermediate(answer.op) {
+            (_, answer) = self.exchange(&[], OWN_MESSAGE_ID, self.clock.now().until(deadline)).await?;
+        }
+        Ok(())
     }
 
     /// Appends received octets to `unread`. `Ready(Ok(0))` is the end of the stream.
@@ -239,6 +281,7 @@ impl UpstreamConnection {
                 let (message, peek) = self.next_message().await?;
                 if answers(&peek) {
                     self.target.state.count_answer();
+                    self.last_answer = self.clock.now();
                     return Ok(((message, peek), strays));
                 }
                 // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.

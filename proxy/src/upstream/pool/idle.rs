@@ -75,7 +75,7 @@ impl Pool {
                 }
             }
             Handover::Nobody => {
-                connection.rest(now);
+                connection.rest();
                 self.idle.borrow_mut().entry(name).or_default().push(connection);
             }
         }
@@ -92,6 +92,7 @@ impl Pool {
     pub fn sweep(&self) {
         let now = self.now();
         let targets = self.targets();
+        targets.iter().for_each(|target| target.state.bind_timeouts.sweep(now));
         let configured = targets.policy.idle_timeout_seconds.duration();
         let mut closing = Vec::new();
         for idle in self.idle.borrow_mut().values_mut() {
@@ -120,6 +121,16 @@ impl Pool {
         self.idle.borrow_mut().retain(|_, idle| !idle.is_empty());
         // Dropped outside the borrow: a permit that is given back may wake a session of this worker.
         drop(closing);
+    }
+
+    /// Closes the idle connections to `target` that have rested for `least` or longer, and returns for how long they had.
+    pub(super) fn close_rested(&self, target: &Target, least: Duration) -> Vec<Duration> {
+        let now = self.now();
+        let mut closing = Vec::new();
+        if let Some(idle) = self.idle.borrow_mut().get_mut(&target.name) {
+            closing.extend(idle.extract_if(.., |idle| idle.idle_for(now) >= least));
+        }
+        closing.iter().map(|connection| connection.idle_for(now)).collect()
     }
 
     /// Closes every idle connection.

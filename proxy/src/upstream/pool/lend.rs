@@ -6,11 +6,13 @@ use std::time::Duration;
 use super::{Failure, Need, Plea, Pool, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError};
-use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::connection::{ExchangeError, REST, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::{Grant, Permit};
 use crate::upstream::target::session_slots::SessionSlot;
+
+const LONGEST_PROBE: Duration = Duration::from_secs(1);
 
 enum Granted {
     Permit(Permit),
@@ -29,8 +31,10 @@ impl Pool {
     ) -> Result<UpstreamConnection, Failure> {
         let deadline = self.now().after(limit);
         let left = || self.now().until(deadline);
+        let mut silent = Vec::new();
         // If the directory refuses anonymous binds, a new connection still works.
         if let Some(idle) = self.take_idle(target, need, self.now())
+            && let Some(idle) = self.alive(idle, left(), &mut silent).await
             && let Some(mut connection) = self.prepared(idle, need, left()).await
         {
             connection.slot = slot;
@@ -40,26 +44,67 @@ impl Pool {
         let mut connection = loop {
             let granted = match target.state.permits.try_take() {
                 Some(permit) => Granted::Permit(permit),
-                None if is_dedicated && self.shed(&target.name) => continue,
+                None if self.shed(&target.name) => continue,
                 None => self.wait(target, patience.min(left())).await?,
             };
             match granted {
-                Granted::Permit(permit) => break self.open(target, permit, left()).await?,
+                Granted::Permit(permit) => break self.open(target, permit, !silent.is_empty(), left()).await?,
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if is_dedicated => {}
-                Granted::Connection(connection) => break connection,
+                Granted::Connection(connection) => {
+                    if let Some(connection) = self.alive(connection, left(), &mut silent).await {
+                        break connection;
+                    }
+                }
             }
         };
+        // The server answers, so something on the way to it forgets connections that rest.
+        silent.into_iter().for_each(|rested| target.state.observe_idle_close(rested));
         connection.is_dedicated = is_dedicated;
         let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
         connection.slot = slot;
         Ok(connection)
     }
 
-    async fn open(&self, target: &Arc<Target>, permit: Permit, limit: Duration) -> Result<UpstreamConnection, Failure> {
+    /// Returns the connection if it has answered lately, or does now: a bind that is lost on it cannot be sent again.
+    /// If it is silent, all that have rested as long are closed, and their times are added to `silent`.
+    async fn alive(
+        &self,
+        mut connection: UpstreamConnection,
+        left: Duration,
+        silent: &mut Vec<Duration>,
+    ) -> Option<UpstreamConnection> {
+        let rested = connection.idle_for(self.now());
+        if rested < REST {
+            return Some(connection);
+        }
+        let began = self.now();
+        match connection.probe(LONGEST_PROBE.min(left / 2)).await {
+            Ok(()) => return Some(connection).filter(UpstreamConnection::is_reusable),
+            Err(ExchangeError::Timeout(_)) => {
+                let waited = self.now().since(began);
+                let others = self.close_rested(&connection.target, rested);
+                silent.push(rested);
+                silent.extend(others.into_iter().map(|other| other.saturating_sub(waited)));
+            }
+            Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {
+                connection.target.state.observe_idle_close(rested);
+            }
+        }
+        tracing::debug!(upstream = %connection.target.name, ?rested, "a connection that had rested does not answer");
+        None
+    }
+
+    async fn open(
+        &self,
+        target: &Arc<Target>,
+        permit: Permit,
+        has_doubt: bool,
+        limit: Duration,
+    ) -> Result<UpstreamConnection, Failure> {
         let targets = self.targets();
         let health_check = &targets.policy.health_check;
-        match check::connect_for_client(&self.dialer, target, permit, &targets, limit).await {
+        match check::connect_for_client(&self.dialer, target, permit, &targets, has_doubt, limit).await {
             Ok(connection) => Ok(connection),
             Err(error) => {
                 target.record_health(Err(diagnose(target, &error)), health_check);

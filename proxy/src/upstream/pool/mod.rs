@@ -12,14 +12,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use thiserror::Error;
+use tokio::sync::Notify;
 
 use self::exclusive::ExclusiveConnection;
 use super::check::diagnosis::silence;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
 use super::select::affinity::NameHash;
-use super::target::Target;
+use super::target::bind_timeouts::PASSED_OVER;
 use super::target::session_slots::{HeldByClients, SlotKind};
+use super::target::{Target, TargetState};
 use super::targets::Targets;
 use crate::clock::Tick;
 use crate::codec::bind::Bind;
@@ -104,6 +106,8 @@ pub struct Pool {
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
     closes_surplus: Cell<bool>,
+    /// Notified when a server may be short of connections.
+    pub(super) shortage: Notify,
 }
 
 impl Pool {
@@ -125,6 +129,7 @@ impl Pool {
             idle: RefCell::default(),
             set_aside: RefCell::default(),
             closes_surplus: Cell::new(false),
+            shortage: Notify::new(),
         }
     }
 
@@ -162,8 +167,14 @@ impl Pool {
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. A bind whose name has a server of its own waits for that one, because
     /// another server would count a failure separately.
-    pub async fn checkout(&self, need: Need) -> Result<Box<ExclusiveConnection>, CheckoutError> {
-        self.find(need).await.map(ExclusiveConnection::new)
+    ///
+    /// Otherwise the session's `last` server comes first, because a replica may not have its writes yet.
+    pub async fn checkout(
+        &self,
+        need: Need,
+        last: Option<&TargetState>,
+    ) -> Result<Box<ExclusiveConnection>, CheckoutError> {
+        self.find(need, last).await.map(ExclusiveConnection::new)
     }
 
     /// Lends a connection to `target` on which an account can be read, within `limit`.
@@ -175,11 +186,24 @@ impl Pool {
         self.lend(target, Need::SimpleBind(None), None, limit, limit).await.ok().map(ExclusiveConnection::new)
     }
 
-    pub(super) async fn find(&self, need: Need) -> Result<UpstreamConnection, CheckoutError> {
+    pub(super) async fn find(
+        &self,
+        need: Need,
+        last: Option<&TargetState>,
+    ) -> Result<UpstreamConnection, CheckoutError> {
         let current = self.targets();
         let deadline = self.now().after(current.policy.connect_timeout_seconds.duration());
         let left = || self.now().until(deadline);
-        let targets = current.in_order(need.name(), self.now());
+        let mut targets = current.in_order(need.name(), self.now());
+        let is_last = |target: &Arc<Target>| {
+            last.is_some_and(|last| std::ptr::eq(last, &*target.state) && last.is_first_choice())
+                && current.takes_new_clients(target)
+        };
+        if need.name().is_none()
+            && let Some(place) = targets.iter().position(is_last)
+        {
+            targets[..=place].rotate_right(1);
+        }
         let waits_if_full = need.name().is_some();
         let mut failed: Option<&Arc<Target>> = None;
         let mut full = Vec::new();
@@ -229,12 +253,18 @@ impl Pool {
         })
     }
 
-    /// Counts a request that timed out against its server, unless the server has answered others meanwhile: one slow
-    /// login, such as one that waits for a second factor, is no outage. `answers` is
-    /// [`super::target::TargetState::answers`] before the request.
+    /// Counts a bind that timed out against its server. It counts towards an outage only if the server has answered
+    /// nothing meanwhile: one slow login, such as one that waits for a second factor, is none. `answers` is
+    /// [`TargetState::answers`] before the bind.
     pub fn record_timeout(&self, target: &Target, answers: u64, limit: Duration) {
+        let targets = self.targets();
+        let health_check = &targets.policy.health_check;
         if target.state.answers() == answers {
-            target.record_health(Err(Some(silence(limit))), &self.targets().policy.health_check);
+            target.record_health(Err(Some(silence(limit))), health_check);
+        }
+        if target.state.bind_timeouts.record(health_check.failure_threshold, self.now()) && target.state.is_up() {
+            let seconds = PASSED_OVER.as_secs();
+            tracing::warn!(upstream = %target.name, "binds get no answer; other servers are preferred for {seconds} s");
         }
     }
 }
@@ -255,6 +285,7 @@ impl<'a> Waiting<'a> {
         target.state.waiting.fetch_add(1, Ordering::Relaxed);
         pool.metrics.pool_queue().waiting.inc();
         (pool.plead)(Plea::ReturnIdle);
+        pool.shortage.notify_one();
         Self { pool, target }
     }
 }

@@ -7,6 +7,8 @@ use super::{Pool, RETURN_GRACE, Waiting};
 use crate::upstream::target::Target;
 use crate::upstream::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
 
+const RELIEF_GRACE: Duration = Duration::from_secs(1);
+
 impl Pool {
     /// Lets the session that has bound on a connection keep it. Returns false if the next bind may need the connection.
     pub(in crate::upstream) async fn keep(
@@ -18,6 +20,17 @@ impl Pool {
             let target = connection.target.clone();
             connection.slot = self.slot_soon(&target, SlotKind::Login).await;
         }
+        connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
+    }
+
+    /// Like [`Self::keep`], but waits for sessions that are about to share, and for binds that may fail.
+    pub(in crate::upstream) async fn keep_patiently(
+        &self,
+        ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
+        kind: SlotKind,
+    ) -> bool {
+        let target = connection.target.clone();
+        connection.slot = self.slot(&target, SlotKind::Login, RELIEF_GRACE).await;
         connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
     }
 
@@ -53,7 +66,7 @@ impl Pool {
     pub(super) fn refused(&self, target: &Target) -> Option<HeldByClients> {
         let slots = &target.state.slots;
         let held = slots.record_refusal().then(|| HeldByClients { upstream: target.name.clone() })?;
-        if slots.is_news(self.now()) {
+        if target.state.refusal_log.is_due(self.now()) {
             tracing::warn!("{held}: new clients can log in and do nothing else; raise upstreamPolicy.maxConnections");
         }
         Some(held)

@@ -6,6 +6,7 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use super::connection::{PagingPlace, SharedConnection};
@@ -14,6 +15,7 @@ use super::group::paging::NEXT_PAGE;
 use super::membership::Membership;
 use super::queue::{ChannelQueue, Interruption};
 use crate::clock::Tick;
+use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::target::Target;
@@ -32,8 +34,9 @@ pub struct Channel {
 }
 
 impl Channel {
-    pub fn open(membership: Membership, shared: Rc<SharedConnection>) -> Self {
-        shared.target.metrics.shared_sessions.inc();
+    pub fn open(mut membership: Membership, shared: Rc<SharedConnection>) -> Self {
+        membership.withdraw_offer();
+        count_in(&membership, &shared.target);
         let queue = membership.group.add_queue(membership.login, &shared.target);
         Self { membership, queue, connection: shared, has_chosen: false, held: Vec::new(), streaming: 0 }
     }
@@ -56,8 +59,12 @@ impl Channel {
         self.membership.group.kind == Kind::Anonymous
     }
 
-    /// Chooses the connection for the next request. Returns false if the group has none that the session may use.
+    /// Chooses the connection for the next request. Returns false if the group has none that the session may use, or if
+    /// the session has to get its answers first and then go to another one.
     pub fn choose_connection(&mut self) -> bool {
+        if !self.has_chosen && self.queue.is_busy() && self.should_make_room() {
+            return false;
+        }
         if !(self.has_chosen || self.queue.is_busy() || self.has_paging_place()) {
             let Some(shared) = self.membership.group.choose(&self.queue) else { return false };
             self.membership.group.grow(&shared);
@@ -67,10 +74,17 @@ impl Channel {
         true
     }
 
+    fn should_make_room(&self) -> bool {
+        let is_free = |other: Rc<SharedConnection>| other.slow_reader.get().is_none();
+        self.connection.slow_reader.get().is_some_and(|slow| slow != self.queue.login)
+            && !self.has_paging_place()
+            && (self.is_anonymous() || self.membership.group.choose(&self.queue).is_some_and(is_free))
+    }
+
     fn move_to(&mut self, shared: Rc<SharedConnection>) {
         if !Arc::ptr_eq(&shared.target, &self.connection.target) {
-            self.connection.target.metrics.shared_sessions.dec();
-            shared.target.metrics.shared_sessions.inc();
+            count_in(&self.membership, &shared.target);
+            count_out(&self.membership, &self.connection.target);
             self.queue.server.replace(shared.target.clone());
         }
         self.queue.connection.set(shared.bound);
@@ -96,15 +110,19 @@ impl Channel {
         });
         let limit = NEXT_PAGE + group.resources.pool.targets().policy.connect_timeout_seconds.duration();
         match tokio::time::timeout(limit, granted).await {
-            Ok(Some(shared)) => self.move_to(shared),
+            Ok(Some(shared)) => {
+                shared.expect_paging();
+                self.move_to(shared);
+            }
             Ok(None) | Err(_) => group.stop_paging(queue),
         }
         self.has_paging_place()
     }
 
-    /// Restarts the time for the request of the next page.
-    pub fn note_page(&self, now: Tick) {
+    /// Restarts the time for the request of the next page. `endings` are sent if the session leaves its place now.
+    pub fn note_page(&self, endings: Vec<Vec<u8>>, now: Tick) {
         if self.has_paging_place() {
+            self.queue.endings.replace(endings);
             self.connection.paging.replace(PagingPlace::Taken(self.queue.clone(), now));
         }
     }
@@ -145,6 +163,11 @@ impl Channel {
         self.queue.waiting.borrow().len()
     }
 
+    #[must_use]
+    pub fn is_sending_large(&self) -> bool {
+        self.connection.is_sending_large_for(&self.queue)
+    }
+
     /// Sends whole requests on the chosen connection.
     pub fn send(&mut self, requests: &[u8]) {
         // Without a choice these are abandons, and their requests may be answered and their connection gone.
@@ -174,8 +197,32 @@ impl Channel {
 impl Drop for Channel {
     /// Abandons the requests that are not answered.
     fn drop(&mut self) {
-        self.connection.target.metrics.shared_sessions.dec();
+        count_out(&self.membership, &self.connection.target);
         self.connection.leave(&self.queue);
         self.membership.group.remove_queue(&self.queue);
+    }
+}
+
+fn count_in(membership: &Membership, server: &Target) {
+    server.metrics.shared_sessions.inc();
+    let resources = &membership.group.resources;
+    if membership.group.kind == Kind::LoggedIn
+        && server.state.sharing_logins.fetch_add(1, Ordering::Relaxed) == 0
+        && resources.limits.get().mode == SharingMode::WhenNeeded
+        && server.state.sharing_log.is_due(resources.pool.now())
+    {
+        let threshold = resources.pool.targets().policy.sharing_threshold();
+        tracing::warn!(
+            upstream = %server.name,
+            "clients begin to share connections, because they keep more than {threshold} or others wait; \
+             raise upstreamPolicy.maxConnections and sharing.aboveConnections if the server takes more"
+        );
+    }
+}
+
+fn count_out(membership: &Membership, server: &Target) {
+    server.metrics.shared_sessions.dec();
+    if membership.group.kind == Kind::LoggedIn {
+        server.state.sharing_logins.fetch_sub(1, Ordering::Relaxed);
     }
 }

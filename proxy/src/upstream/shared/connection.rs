@@ -1,4 +1,4 @@
-//! One shared connection. It writes the requests of all sessions together, and never waits for a client.
+//! One shared connection. It writes the requests of all sessions together, and reads at the [`super::pace`] that they allow.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -9,18 +9,21 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use super::queue::{ChannelQueue, Serial};
+use super::pace::{Pace, Pacer};
+use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::clock::Tick;
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{frame, op};
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
-use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::{REST, Traces, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::session_slots::SessionSlot;
 
 /// After this many octets of answers, the sessions get their turn.
 pub const TURN_BYTES: usize = 64 * 1024;
+/// A longer request is counted against the memory of the process until it is written.
+const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 /// A write is put off for at most this many turns of the event loop.
 const GATHERING_TURNS: u8 = 3;
 
@@ -39,7 +42,7 @@ pub enum PagingPlace {
     Free,
     /// With the time of the last page.
     Taken(Rc<ChannelQueue>, Tick),
-    /// Free as soon as the directory has dropped the abandoned requests. A late page would replace the next cookie.
+    /// Free as soon as the directory has dropped the last client's requests and searches. A late page would replace the next cookie.
     Left,
 }
 
@@ -53,6 +56,8 @@ pub struct SharedConnection {
     /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
     /// turn choose the same connection.
     pub load: Cell<usize>,
+    /// The login of a session that has been slow to read an answer which is still coming. Others go elsewhere if they can.
+    pub slow_reader: Cell<Option<Serial>>,
     /// `None` when the connection has ended.
     open: RefCell<Option<Box<Open>>>,
 }
@@ -70,6 +75,9 @@ struct Open {
     turns: VecDeque<Rc<ChannelQueue>>,
     /// `None` if something was written since the last sweep.
     idle_since: Option<Tick>,
+    /// The sessions whose large requests are not written yet.
+    large_senders: Vec<Rc<ChannelQueue>>,
+    pacer: Pacer,
     task: Option<Waker>,
 }
 
@@ -83,6 +91,7 @@ impl SharedConnection {
             is_wanted: Cell::new(true),
             paging: RefCell::new(PagingPlace::Free),
             load: Cell::new(0),
+            slow_reader: Cell::new(None),
             open: RefCell::new(Some(Box::new(Open {
                 connection,
                 outbox: Outbox::default(),
@@ -92,6 +101,8 @@ impl SharedConnection {
                 gathered: (0, 0),
                 turns: VecDeque::new(),
                 idle_since: None,
+                large_senders: Vec::new(),
+                pacer: Pacer::default(),
                 task: None,
             }))),
         })
@@ -140,9 +151,35 @@ impl SharedConnection {
             open.multiplexer.is_clean()
                 && open.requests.is_empty()
                 && open.outbox.is_empty()
-                && open.connection.is_reusable()
+                && open.connection.is_in_step()
         };
         self.if_open(is_clean) == Some(true)
+    }
+
+    pub fn is_sending_large_for(&self, queue: &Rc<ChannelQueue>) -> bool {
+        self.if_open(|open| open.large_senders.contains(queue)) == Some(true)
+    }
+
+    /// Returns whether the connection is unused, and would have to prove that it still works.
+    pub fn has_rested(&self, now: Tick) -> bool {
+        !self.is_used() && self.if_open(|open| open.connection.idle_for(now) >= REST) == Some(true)
+    }
+
+    /// Keeps the connection from going back to the pool: a client may leave while its first page is on the way.
+    pub fn expect_paging(&self) {
+        self.if_open(|open| open.connection.traces = Traces::Lasting);
+    }
+
+    /// Takes the paging place from its session, and ends the searches that the session has left unfinished. 389 DS would
+    /// close the connection when their time limit is over.
+    pub fn vacate_paging_place(&self) {
+        let PagingPlace::Taken(queue, _) = self.paging.replace(PagingPlace::Left) else { return };
+        self.if_open(|open| {
+            for ending in queue.endings.take() {
+                open.multiplexer.clean_up(&ending, &mut open.requests);
+                open.wake();
+            }
+        });
     }
 
     pub fn take_slot(&self) -> Option<SessionSlot> {
@@ -199,7 +236,7 @@ impl SharedConnection {
         });
     }
 
-    /// Ends the connection, and returns the connection if it can be used again.
+    /// Ends the sharing, and returns the connection if nothing is on its way on it.
     pub fn end(&self) -> Option<UpstreamConnection> {
         let is_clean = self.is_clean();
         self.role.set(Role::Ended);
@@ -211,17 +248,54 @@ impl SharedConnection {
         is_clean.then_some(open.connection)
     }
 
-    /// Moves requests and answers until the connection ends. `notify` gets unsolicited notifications.
-    pub fn poll(&self, cx: &mut Context<'_>, buffer: &mut [u8], notify: impl Fn(&Piece<'_>)) -> Poll<io::Result<()>> {
+    /// Returns whether to read answers now. If not, the task is woken when a slow client has read.
+    ///
+    /// Call it before the read, so that only answers count that the sessions had a chance to pass on.
+    pub fn may_read(&self, cx: &Context<'_>, backlog: &Backlog, limit: usize, now: impl FnOnce() -> Tick) -> bool {
+        let mut open = self.open.borrow_mut();
+        let Some(Open { multiplexer, turns, pacer, .. }) = open.as_deref_mut() else { return true };
+        let slow = || multiplexer.clients().filter(|queue| queue.is_slow());
+        let Some(slowest) = backlog.may_have_slow().then(|| slow().max_by_key(|queue| queue.unread())).flatten() else {
+            pacer.unblock();
+            return true;
+        };
+        self.slow_reader.set(Some(slowest.login));
+        let others_wait = multiplexer.clients().chain(&*turns).any(|queue| !queue.is_slow());
+        match pacer.decide(others_wait, backlog.is_full_for(slowest, limit), now()) {
+            Pace::Read => true,
+            Pace::Pause => {
+                slow().for_each(|queue| queue.resume_later(cx));
+                false
+            }
+            Pace::CutOff => {
+                slowest.cut_off();
+                true
+            }
+        }
+    }
+
+    /// Moves requests and answers until the connection ends. Without a `buffer`, nothing is read. `notify` gets
+    /// unsolicited notifications.
+    pub fn poll(
+        &self,
+        cx: &mut Context<'_>,
+        mut buffer: Option<&mut [u8]>,
+        notify: impl Fn(&Piece<'_>),
+    ) -> Poll<io::Result<()>> {
         let mut open = self.open.borrow_mut();
         let Some(open) = open.as_deref_mut() else { return Poll::Ready(Ok(())) };
         let mut received = 0;
-        while let Poll::Ready(more) = open.poll_read(cx, buffer, &notify)? {
+        while let Some(buffer) = &mut buffer
+            && let Poll::Ready(more) = open.poll_read(cx, buffer, &notify)?
+        {
             received += more;
             if received >= TURN_BYTES {
                 let _ = pin!(tokio::task::yield_now()).poll(cx);
                 break;
             }
+        }
+        if self.slow_reader.get().is_some_and(|slow| !open.multiplexer.clients().any(|queue| queue.login == slow)) {
+            self.slow_reader.set(None);
         }
         if open.gathers_more() {
             // A task that yields is polled again after the sessions whose sockets have become readable.
@@ -274,6 +348,9 @@ impl Open {
             } else if self.has_room() {
                 self.multiplexer.request(queue.clone(), request, &peek, &mut self.requests);
                 queue.in_flight.set(queue.in_flight.get() + 1);
+                if request.len() > LARGE_REQUEST_BYTES {
+                    self.large_senders.push(queue.clone());
+                }
             } else {
                 break;
             }
@@ -303,6 +380,12 @@ impl Open {
             self.idle_since = None;
             self.requests.clear();
         }
+        if !self.large_senders.is_empty() && self.requests.is_empty() {
+            self.requests = Vec::new();
+            if self.outbox.is_empty() {
+                self.large_senders.drain(..).for_each(|queue| queue.wake());
+            }
+        }
         Ok(())
     }
 
@@ -313,14 +396,19 @@ impl Open {
         notify: &impl Fn(&Piece<'_>),
     ) -> Poll<io::Result<usize>> {
         let held = self.connection.unread.len();
-        let received = ready!(self.connection.transport.poll_receive(cx, &mut buffer[held..]))?;
+        let received = ready!(self.connection.poll_receive(cx, &mut buffer[held..]))?;
         if received == 0 {
             return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
         }
         buffer[..held].copy_from_slice(&self.connection.unread);
         let octets = &buffer[..held + received];
         let taken = self.multiplexer.answers(octets, |receiver, piece| match receiver {
-            Receiver::One(queue) => queue.deliver(piece),
+            Receiver::One(queue) => {
+                if !queue.is_slow() {
+                    self.pacer.unblock();
+                }
+                queue.deliver(piece);
+            }
             Receiver::All => notify(piece),
         });
         self.connection.unread = octets[taken.map_err(io::Error::other)?..].to_vec();

@@ -1,28 +1,51 @@
 //! A session's membership in a group. It lasts as long as the session has the group's identity.
 
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
 use super::group::{Group, Kind};
 use super::queue::Serial;
 use crate::clock::Tick;
+use crate::config::SharingMode;
+use crate::upstream::target::candidates::Candidate;
+use crate::upstream::target::{Target, TargetState};
 
-/// While a group is crowded, its idle members check at this interval whether they are due to share.
+/// While a group shares without need, its idle members check at this interval whether they are due to.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
     since: Tick,
+    /// Set while a logged-in member has a connection of its own to this server. Boxed, to keep idle sessions small.
+    offer: Option<Box<(Candidate, Arc<TargetState>)>>,
 }
 
 impl Membership {
     pub fn new(group: Rc<Group>, login: Serial) -> Self {
-        group.members.set(group.members.get() + 1);
-        let membership = Self { since: group.resources.pool.now(), group, login };
+        group.members.fetch_add(1, Ordering::Relaxed);
+        let membership = Self { since: group.resources.pool.now(), group, login, offer: None };
         membership.start_reminder();
         membership
+    }
+
+    /// Lets the session be asked for its connection when `server` is short of them.
+    pub fn offer_connection_to(&mut self, server: &Target) {
+        let candidate = server.state.candidates.offer(self.group.members.clone(), self.since);
+        self.offer = Some(Box::new((candidate, server.state.clone())));
+    }
+
+    pub(super) fn withdraw_offer(&mut self) {
+        self.offer = None;
+    }
+
+    pub fn share_last(&self) {
+        if let Some((candidate, _)) = self.offer.as_deref() {
+            candidate.go_last();
+        }
     }
 
     /// Returns whether the group has more members than it may have connections.
@@ -31,12 +54,33 @@ impl Membership {
         self.group.is_crowded()
     }
 
+    /// Returns whether the session gives up its connection as soon as another one waits.
+    #[must_use]
+    pub fn can_do_without_connection(&self) -> bool {
+        if self.shares_only_when_needed() { self.is_asked() } else { self.is_one_of_many() }
+    }
+
+    fn shares_only_when_needed(&self) -> bool {
+        self.group.kind == Kind::LoggedIn && self.group.resources.limits.get().mode == SharingMode::WhenNeeded
+    }
+
+    /// The shortage may have ended since the session was asked.
+    fn is_asked(&self) -> bool {
+        self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.excess() > 0)
+    }
+
     /// Returns whether the session should give up its own connection now. If not, it is woken when that may have changed.
     ///
     /// A new login keeps its connection for a moment. So a client that binds, does one thing and leaves never shares, and
     /// a client that binds again for a request that cannot be shared has a connection for it.
     #[must_use]
     pub fn is_due_to_share(&self, cx: &Context<'_>) -> bool {
+        if let Some((candidate, _)) = self.offer.as_deref() {
+            candidate.register(cx.waker());
+        }
+        if self.shares_only_when_needed() {
+            return self.is_asked();
+        }
         let resources = &self.group.resources;
         let is_settled = || match self.group.kind {
             Kind::Anonymous => true,
@@ -52,7 +96,7 @@ impl Membership {
 
     /// One timer for the whole group, because an idle session owns none.
     fn start_reminder(&self) {
-        if self.is_one_of_many() && !self.group.has_reminder.replace(true) {
+        if self.is_one_of_many() && !self.shares_only_when_needed() && !self.group.has_reminder.replace(true) {
             let group = self.group.clone();
             tokio::task::spawn_local(async move {
                 tokio::time::sleep(REMINDER_INTERVAL).await;
@@ -65,7 +109,7 @@ impl Membership {
 
 impl Drop for Membership {
     fn drop(&mut self) {
-        self.group.members.set(self.group.members.get() - 1);
+        self.group.members.fetch_sub(1, Ordering::Relaxed);
         self.group.to_remind.borrow_mut().remove(&self.login);
     }
 }

@@ -12,6 +12,8 @@ use crate::upstream::target::Target;
 /// Room for an entry and its result.
 const USUAL_BYTES: usize = 1024;
 const SPARE_BUFFERS: usize = 32;
+/// Room above the limit for all clients together. A connection that pauses has read up to 128 KiB for its slow client.
+const HEADROOM_BYTES: usize = 8 << 20;
 
 /// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,6 +38,10 @@ pub struct ChannelQueue {
     /// The number of requests on the connection whose answers have not arrived completely.
     pub in_flight: Cell<usize>,
     pub interruption: Cell<Option<Interruption>>,
+    /// The requests that end the session's open paged searches.
+    pub endings: RefCell<Vec<Vec<u8>>>,
+    /// The task of a connection that has paused for this session.
+    paused: Cell<Option<Waker>>,
     answers: RefCell<Vec<u8>>,
     /// The number of octets in `answers` that the session has read.
     read: Cell<usize>,
@@ -50,6 +56,8 @@ pub struct Backlog {
     octets: Cell<usize>,
     /// The queues that may have more than [`WHOLE_ANSWER_BYTES`].
     long: RefCell<Vec<Weak<ChannelQueue>>>,
+    /// The clients that were cut off and are not counted in the metrics yet.
+    pub cut_off: Cell<u64>,
     /// Empty buffers for the next answers.
     spare: RefCell<Vec<Vec<u8>>>,
 }
@@ -69,6 +77,8 @@ impl ChannelQueue {
             waiting: RefCell::default(),
             in_flight: Cell::new(0),
             interruption: Cell::new(None),
+            endings: RefCell::default(),
+            paused: Cell::new(None),
             answers: RefCell::default(),
             read: Cell::new(0),
             session: RefCell::new(Waker::noop().clone()),
@@ -90,8 +100,33 @@ impl ChannelQueue {
         self.session.borrow().wake_by_ref();
     }
 
-    fn unread(&self) -> usize {
+    pub fn unread(&self) -> usize {
         self.answers.borrow().len() - self.read.get()
+    }
+
+    /// Returns whether the session has left more than one usual answer unread.
+    pub fn is_slow(&self) -> bool {
+        self.unread() > WHOLE_ANSWER_BYTES
+    }
+
+    /// Wakes the task of `cx` when the session has read something.
+    pub fn resume_later(&self, cx: &Context<'_>) {
+        self.paused.set(Some(cx.waker().clone()));
+    }
+
+    fn resume(&self) {
+        if let Some(connection) = self.paused.take() {
+            connection.wake();
+        }
+    }
+
+    /// Ends the answers to a client that reads too slowly.
+    pub fn cut_off(&self) {
+        // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
+        self.keep_only(WHOLE_ANSWER_BYTES);
+        self.interruption.set(Some(Interruption::CutOff));
+        self.backlog.cut_off.set(self.backlog.cut_off.get() + 1);
+        self.wake();
     }
 
     pub fn deliver(self: &Rc<Self>, piece: &Piece<'_>) {
@@ -127,6 +162,7 @@ impl ChannelQueue {
         buffer[..taken].copy_from_slice(&answers[self.read.get()..end]);
         self.backlog.octets.set(self.backlog.octets.get() - taken);
         self.read.set(end);
+        self.resume();
         if end * 2 >= answers.len() {
             // A new vector, so that an idle session owns no buffer.
             let rest = answers[self.read.take()..].to_vec();
@@ -141,6 +177,7 @@ impl ChannelQueue {
         self.backlog.octets.set(self.backlog.octets.get() - (self.unread() - kept));
         let mut answers = self.answers.borrow_mut();
         *answers = answers[self.read.take()..][..kept].to_vec();
+        self.resume();
     }
 
     /// Tells the session that its connection has ended.
@@ -171,26 +208,32 @@ impl Backlog {
         self.spare.take();
     }
 
-    /// Cuts off the slowest clients until none has more than `limit` unread octets, and all together have at most twice
-    /// as many. Returns their number.
-    pub fn enforce(&self, limit: usize) -> u64 {
+    /// Returns false if no session is slow.
+    pub fn may_have_slow(&self) -> bool {
+        !self.long.borrow().is_empty()
+    }
+
+    /// Returns whether `queue` must get no more: it has `limit` unread octets, or all together have twice as many.
+    pub fn is_full_for(&self, queue: &ChannelQueue, limit: usize) -> bool {
+        queue.unread() > limit || self.octets.get() > 2 * limit
+    }
+
+    /// Cuts off the slowest clients while all together have far more unread octets than they may.
+    pub fn enforce(&self, limit: usize) {
         let mut long = self.long.borrow_mut();
-        let mut cut = 0;
         loop {
             long.retain(|queue| {
                 let Some(queue) = queue.upgrade() else { return false };
-                queue.is_listed.set(queue.unread() > WHOLE_ANSWER_BYTES);
+                queue.is_listed.set(queue.is_slow());
                 queue.is_listed.get()
             });
-            let slowest = long.iter().filter_map(Weak::upgrade).max_by_key(|queue| queue.unread());
-            let Some(queue) = slowest.filter(|queue| queue.unread() > limit || self.octets.get() > 2 * limit) else {
-                return cut;
+            if self.octets.get() <= 2 * limit + HEADROOM_BYTES {
+                return;
+            }
+            let Some(slowest) = long.iter().filter_map(Weak::upgrade).max_by_key(|queue| queue.unread()) else {
+                return;
             };
-            // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
-            queue.keep_only(WHOLE_ANSWER_BYTES);
-            queue.interruption.set(Some(Interruption::CutOff));
-            queue.wake();
-            cut += 1;
+            slowest.cut_off();
         }
     }
 }

@@ -1,5 +1,7 @@
 //! One directory server as all workers see it: its address, its TLS settings and its state.
 
+pub(crate) mod bind_timeouts;
+pub(crate) mod candidates;
 pub(crate) mod fault;
 pub(crate) mod health;
 pub(crate) mod idle_limit;
@@ -11,11 +13,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
+use self::bind_timeouts::BindTimeouts;
+use self::candidates::Candidates;
 use self::fault::{Fault, UpstreamReason};
 use self::health::{Finding, Health, Transition};
 use self::idle_limit::IdleLimit;
@@ -24,6 +29,7 @@ use self::session_slots::{HeldByClients, SessionSlots};
 use super::select::affinity::UpstreamHash;
 use crate::clock::Tick;
 use crate::config::{HealthCheck, UpstreamPolicy};
+use crate::log_throttle::LogThrottle;
 use crate::metrics::UpstreamMetrics;
 
 /// Bounds the list of addresses, because a host name may get new ones all the time.
@@ -98,6 +104,14 @@ pub struct TargetState {
     pub permits: Arc<Permits>,
     /// The limit on connections that sessions keep.
     pub slots: Arc<SessionSlots>,
+    /// Above this number of kept connections, `sharing.mode: WhenNeeded` shares.
+    sharing_threshold: AtomicU32,
+    pub(super) candidates: Arc<Candidates>,
+    /// Logged-in sessions that use shared connections.
+    pub(super) sharing_logins: AtomicU32,
+    pub(super) sharing_log: LogThrottle,
+    pub(super) refusal_log: LogThrottle,
+    pub bind_timeouts: BindTimeouts,
     /// Sessions that wait for a connection.
     pub(super) waiting: AtomicU32,
     health: Mutex<Health>,
@@ -126,6 +140,12 @@ impl TargetState {
         Arc::new(Self {
             permits: Permits::new(policy.max_connections),
             slots: SessionSlots::new(policy.connections_to_keep()),
+            sharing_threshold: AtomicU32::new(policy.sharing_threshold()),
+            candidates: Arc::default(),
+            sharing_logins: AtomicU32::new(0),
+            sharing_log: LogThrottle::every(Duration::from_secs(3_600)),
+            refusal_log: LogThrottle::every(Duration::from_secs(60)),
+            bind_timeouts: BindTimeouts::default(),
             waiting: AtomicU32::new(0),
             health: Mutex::new(Health::default()),
             up: AtomicBool::new(true),
@@ -144,6 +164,7 @@ impl TargetState {
     pub fn set_limits(&self, policy: &UpstreamPolicy) {
         self.permits.set_limit(policy.max_connections);
         self.slots.set_limit(policy.connections_to_keep());
+        self.sharing_threshold.store(policy.sharing_threshold(), Ordering::Relaxed);
     }
 
     /// Returns whether a session waits for a connection.
@@ -152,10 +173,41 @@ impl TargetState {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
-    /// Returns whether sessions wait for a connection, or were recently not allowed to keep one.
+    /// Returns whether clients that stay connected keep nine tenths of the connections that they may.
     #[must_use]
-    pub fn is_short_of_connections(&self) -> bool {
-        self.is_waited_for() || self.slots.is_exhausted()
+    pub fn is_nearly_full(&self) -> bool {
+        let usage = self.slots.usage();
+        usage.kept >= usage.nearly_all
+    }
+
+    /// Returns whether one more client can keep a connection without making others share.
+    #[must_use]
+    pub fn has_room_to_spare(&self) -> bool {
+        self.slots.usage().kept < self.sharing_threshold.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many connections sharing should free.
+    ///
+    /// Sessions that wait count only if clients that stay are the cause. A storm of logins passes by itself, and must not
+    /// cost a small pool its connections.
+    #[must_use]
+    pub fn excess(&self) -> u32 {
+        let usage = self.slots.usage();
+        let configured = self.sharing_threshold.load(Ordering::Relaxed);
+        let room_for_waiters = if self.is_waited_for() { usage.nearly_all.saturating_sub(1) } else { u32::MAX };
+        usage.kept.saturating_sub(configured.min(room_for_waiters))
+    }
+
+    /// Returns whether logged-in sessions share connections.
+    #[must_use]
+    pub fn is_sharing(&self) -> bool {
+        self.sharing_logins.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns whether the server is up and answers binds.
+    #[must_use]
+    pub fn is_first_choice(&self) -> bool {
+        self.is_up() && !self.bind_timeouts.is_passed_over()
     }
 
     #[must_use]
@@ -234,13 +286,13 @@ impl TargetState {
     }
 
     /// Records that the server closed a connection that had been idle for this long.
-    pub fn observe_idle_close(&self, idle: std::time::Duration) {
+    pub fn observe_idle_close(&self, idle: Duration) {
         self.idle_limit.lock().observe_close(idle);
     }
 
     /// Returns how long an idle connection may be kept.
     #[must_use]
-    pub fn keep_idle(&self, configured: std::time::Duration) -> std::time::Duration {
+    pub fn keep_idle(&self, configured: Duration) -> Duration {
         self.idle_limit.lock().keep(configured)
     }
 
@@ -327,6 +379,7 @@ impl Target {
         }
         match transition {
             Some(Transition::Up) => {
+                self.state.bind_timeouts.clear();
                 *self.state.last_fault.lock() = None;
                 tracing::info!(upstream = %self.upstream, endpoint = %self.endpoint, "upstream is up again");
             }

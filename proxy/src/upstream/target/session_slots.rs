@@ -5,17 +5,12 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::permits::{MAX_WAITERS, QueueFull};
-use crate::clock::Tick;
-
-/// The shortest time between two log lines about the same upstream.
-const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A session cannot keep a connection, because other clients hold them all.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -36,6 +31,16 @@ pub enum SlotKind {
     Login,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub struct Usage {
+    /// The slots of clients that stay connected.
+    pub kept: u32,
+    /// The slots of binds in flight.
+    pub binds: u32,
+    /// Nine tenths of the limit.
+    pub nearly_all: u32,
+}
+
 #[derive(Debug)]
 pub struct SessionSlots {
     inner: Mutex<Inner>,
@@ -50,7 +55,6 @@ struct Inner {
     logins: u32,
     waiting: VecDeque<Waiter>,
     exhausted: bool,
-    last_logged: Option<Tick>,
 }
 
 #[derive(Debug)]
@@ -77,7 +81,6 @@ impl SessionSlots {
                 logins: 0,
                 waiting: VecDeque::new(),
                 exhausted: false,
-                last_logged: None,
             }),
         })
     }
@@ -137,14 +140,10 @@ impl SessionSlots {
         inner.exhausted
     }
 
-    /// Returns whether to log the shortage now: at most once per `LOG_INTERVAL`.
-    pub fn is_news(&self, now: Tick) -> bool {
-        let mut inner = self.inner.lock();
-        let is_news = inner.last_logged.is_none_or(|last| now.since(last) >= LOG_INTERVAL);
-        if is_news {
-            inner.last_logged = Some(now);
-        }
-        is_news
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let inner = self.inner.lock();
+        Usage { kept: inner.strangers + inner.logins, binds: inner.binds, nearly_all: inner.nearly_all() }
     }
 
     /// Returns whether sessions were refused a slot and few have become free since.
@@ -176,7 +175,11 @@ impl Inner {
     /// At least a tenth must be free before the shortage counts as over. Otherwise one client that comes and goes would
     /// start and end it all the time.
     fn is_held_by_clients(&self) -> bool {
-        self.strangers + self.logins >= self.limit - self.limit / 10
+        self.strangers + self.logins >= self.nearly_all()
+    }
+
+    fn nearly_all(&self) -> u32 {
+        self.limit - self.limit / 10
     }
 
     fn count(&mut self, kind: SlotKind) -> &mut u32 {
@@ -308,12 +311,5 @@ mod tests {
         assert!(!slots.has_room() && !slots.record_refusal());
         binds.iter_mut().for_each(|slot| slot.pass_to(SlotKind::Login));
         assert!(slots.record_refusal());
-    }
-
-    #[test]
-    fn the_log_tells_once_a_minute() {
-        let slots = SessionSlots::new(1);
-        let news = [0, 59_999, 60_000, 60_001].map(|at| slots.is_news(Tick(at)));
-        assert_eq!(news, [true, false, true, false]);
     }
 }

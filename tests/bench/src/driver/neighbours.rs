@@ -41,7 +41,7 @@ impl Bench {
     }
 
     fn beside_a_client_that_does_not_read(&mut self, behind: Behind) -> Result<()> {
-        let sharing = "upstreamPolicy: {sharing: {connections: 2, afterMilliseconds: 0}}";
+        let sharing = "upstreamPolicy: {sharing: {mode: SameCredentials, connections: 2, afterMilliseconds: 0}}";
         let proxy = systems::bindproxy_with_one_worker(&self.yard, "bindproxy", behind, sharing)?;
         let front = Endpoint::tcp(proxy.address);
         // All users are 4 MB, so these are about 50 MB.

@@ -18,6 +18,7 @@ const SHARED: &str = "shared";
 /// Like the prototype from which the targets come.
 const ONE_WORKER: &str = "one worker";
 const EXCLUSIVE: &str = "exclusive";
+const ALWAYS: &str = "sharing: {mode: SameCredentials}";
 const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 const RATE: (&str, Unit) = ("ops/s", Unit::Rate);
 
@@ -30,9 +31,14 @@ impl Bench {
     pub fn sharing(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
         let behind = Behind { address: directory.address, tls: false };
-        let shared = self.sharing_proxy(SHARED, false, behind, "")?;
+        let shared = self.sharing_proxy(SHARED, false, behind, ALWAYS)?;
         let haproxy = systems::haproxy(&self.yard, false, behind)?;
-        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind, "")?;
+        let single = systems::bindproxy_with_one_worker(
+            &self.yard,
+            ONE_WORKER,
+            behind,
+            &format!("upstreamPolicy: {{{ALWAYS}}}"),
+        )?;
         let subjects = [&shared, &haproxy, &single].map(|front| Subject { front, behind: Some(&directory) });
         let beside = |other| [&shared, other].map(|front| Subject { front, behind: Some(&directory) });
         for (name, who) in [("one account", "--users=1"), ("anonymous", "--anonymous")] {
@@ -52,12 +58,12 @@ impl Bench {
         let seen = self.run("one account login", &["--mode=login", "--conns=16", "--users=1"], &beside(&exclusive))?;
         self.ratio("one account login", CPU, Target::Shown, &seen, [SHARED, EXCLUSIVE], cpu_of(FRONT));
 
-        let telling = self.sharing_proxy("telling", false, behind, "tellClientAddress: Always")?;
+        let telling = self.sharing_proxy("telling", false, behind, &format!("{ALWAYS}, tellClientAddress: Always"))?;
         let seen = self.run("client address", &searches("32", "1", "--users=1"), &beside(&telling))?;
         self.ratio("client address", CPU, Target::Shown, &seen, ["telling", SHARED], cpu_of(FRONT));
 
         for (tls, what, most) in [(false, "plain", 2.0), (true, "TLS", 10.0)] {
-            let proxy = self.sharing_proxy("idle", tls, behind, "")?;
+            let proxy = self.sharing_proxy("idle", tls, behind, ALWAYS)?;
             thread::sleep(SETTLE);
             let what = format!("{what} connection of one account, KB");
             self.held_with(&proxy, tls, &["--log-in", "--users=1"], &what, Target::AtMost(most))?;
@@ -69,8 +75,13 @@ impl Bench {
         const WORK: &str = "one account slapd";
         let slapd = systems::slapd(&self.yard, "ldap")?;
         let behind = Behind { address: slapd.address, tls: false };
-        let shared = self.sharing_proxy(SHARED, false, behind, "")?;
-        let single = systems::bindproxy_with_one_worker(&self.yard, ONE_WORKER, behind, "")?;
+        let shared = self.sharing_proxy(SHARED, false, behind, ALWAYS)?;
+        let single = systems::bindproxy_with_one_worker(
+            &self.yard,
+            ONE_WORKER,
+            behind,
+            &format!("upstreamPolicy: {{{ALWAYS}}}"),
+        )?;
         let lloadd = self.lloadd(&slapd)?;
         let mut subjects = vec![Subject { front: &slapd, behind: None }];
         subjects

@@ -8,7 +8,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 fn patient_proxy(slapd: &Slapd) -> Proxy {
-    let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
+    let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, sharing: {mode: SameCredentials}";
     Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=2").start()
 }
 
@@ -16,15 +16,19 @@ fn patient_proxy(slapd: &Slapd) -> Proxy {
 #[test]
 fn a_shortage_of_connections_makes_clients_share_at_once() {
     let Some(slapd) = Slapd::shared() else { return };
-    let dn = slapd.add_user("hurried", "right");
-    let policy = "maxConnections: 4, connectTimeoutSeconds: 60, sharing: {connections: 2, afterMilliseconds: 3600000}";
-    let proxy =
-        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
-    let mut clients: Vec<_> = (0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")).collect();
-    // Another account takes the last connection that clients may keep.
-    let _other = log_in(&proxy.endpoint(), &slapd.add_user("unhurried", "right"), "right");
-    clients.extend((0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")));
-    clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
+    let [dn, other] = ["hurried", "unhurried"].map(|uid| slapd.add_user(uid, "right"));
+    for mode in ["WhenNeeded", "SameCredentials"] {
+        let sharing = format!("mode: {mode}, connections: 2, afterMilliseconds: 3600000");
+        let policy = format!("maxConnections: 4, connectTimeoutSeconds: 60, sharing: {{{sharing}}}");
+        let configuration = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &policy);
+        let proxy = configuration.argument("--workers=1").start();
+        let mut clients: Vec<_> = (0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")).collect();
+        // Another account takes the last connection that clients may keep.
+        let mut last = log_in(&proxy.endpoint(), &other, "right");
+        clients.extend((0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")));
+        clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}"), "{mode}"));
+        assert_eq!(last.who_am_i(), format!("dn:{other}"), "{mode}");
+    }
 }
 
 /// All clients use the same message IDs, and all accounts the same password.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::process::Process;
+use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
@@ -47,32 +48,70 @@ fn the_last_connection_of_a_group_is_not_given_away() {
 mod slow {
     use super::*;
 
-    /// With one connection, an answer to the neighbour shows that slapd does not wait for the client that does not read.
-    #[test]
-    fn a_client_asks_for_50_megabytes_and_does_not_read() {
+    /// Returns a directory whose people are 50 MB, an account, and the search for all of them.
+    fn fifty_megabytes() -> Option<(Slapd, String, Vec<u8>)> {
         let text = "x".repeat(20_000);
         let entry =
             |number| format!("dn: uid={number},{PEOPLE}\nobjectClass: account\nuid: {number}\ndescription: {text}\n\n");
-        let entries = (0..2_500).map(entry).collect();
-        let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
+        let slapd = Slapd::start(&Settings { entries: (0..2_500).map(entry).collect(), ..Settings::default() })?;
         let dn = slapd.add_user("mail", "right");
         let everything = request::search(PEOPLE, request::Scope::One, &request::present("description"), &[], 0);
+        Some((slapd, dn, request::message(9, &everything)))
+    }
+
+    fn entries_before_result(client: &mut Connection) -> usize {
+        std::iter::repeat_with(|| client.frame()).take_while(|frame| !frame.is_final()).count()
+    }
+
+    #[test]
+    fn a_client_that_does_not_read_is_cut_off_only_if_others_need_its_connection() {
+        let Some((slapd, dn, everything)) = fifty_megabytes() else { return };
+        let cut_off = |proxy: &Proxy| proxy.metric("bindproxy_shared_backlog_closed_total", &[]);
         for connections in [1, 2] {
             let proxy = eager_proxy(&slapd.endpoint(), connections);
             let mut clients = crowd::sharing(&proxy, &dn, "right", 12);
             let (mut slow, mut neighbour) = (clients.remove(0), clients.remove(0));
             let memory = proxy.process().resident_bytes();
-            slow.send(&request::message(9, &everything));
-            wait::until_true("the client to be cut off", PATIENCE, || {
-                assert_eq!(crowd::search(&mut neighbour, &dn), 0);
-                proxy.metric("bindproxy_shared_backlog_closed_total", &[]) == 1.0
-            });
+            let searches = slapd.logged("SRCH base=\"ou=people");
+            slow.send(&everything);
+            wait::until_true("the search", PATIENCE, || slapd.logged("SRCH base=\"ou=people") > searches);
+            if connections == 1 {
+                wait::until_true("the client to be cut off", PATIENCE, || {
+                    assert_eq!(crowd::search(&mut neighbour, &dn), 0);
+                    cut_off(&proxy) == 1.0
+                });
+            } else {
+                // Longer than a client at the limit may keep others waiting.
+                let watch = Stopwatch::start();
+                while !watch.has_reached(Duration::from_secs(4)) {
+                    assert_eq!(crowd::search(&mut neighbour, &dn), 0);
+                    std::thread::sleep(Duration::from_millis(20));
+                }
+            }
             (0..100).for_each(|_| assert_eq!(crowd::search(&mut neighbour, &dn), 0));
             let grown = proxy.process().resident_bytes().saturating_sub(memory);
             assert!(grown < 32 << 20, "{grown} bytes");
-            let notice = slow.frames_to_end().pop().unwrap();
-            assert_eq!((notice.message_id(), notice.code()), (0, 51));
+            if connections == 1 {
+                let frames = slow.frames_to_end();
+                let last = frames[frames.len() - 2..].iter().map(|frame| (frame.message_id(), frame.code()));
+                assert_eq!(last.collect::<Vec<_>>(), [(9, 51), (0, 51)]);
+                assert!(proxy.log().contains("raise upstreamPolicy.sharing.maxBacklogBytes"));
+            } else {
+                assert_eq!((entries_before_result(&mut slow), cut_off(&proxy)), (2_500, 0.0));
+            }
         }
+    }
+
+    #[test]
+    fn anonymous_listings_do_not_wait_for_each_other() {
+        let Some((slapd, dn, everything)) = fifty_megabytes() else { return };
+        let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1").start();
+        let mut clients: Vec<Connection> = (0..10).map(|_| proxy.endpoint().connect()).collect();
+        clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, &dn), 0));
+        assert!(proxy.metric("bindproxy_shared_sessions", &[]) > 0.0);
+        clients[6..].iter_mut().for_each(|client| client.send(&everything));
+        // Each is read only after the ones before it have ended.
+        clients[6..].iter_mut().for_each(|client| assert_eq!(entries_before_result(client), 2_500));
     }
 
     #[test]

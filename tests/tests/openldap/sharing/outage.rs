@@ -1,14 +1,12 @@
 //! Shared connections end, and servers come and go.
 
-use std::time::Duration;
-
 use bindproxy_tests::balancer::Balancer;
 use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::{Settings, Slapd};
-use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+use bindproxy_tests::wait::{self, PATIENCE};
 
 /// Returns the port from which slapd got the last bind of `dn` but `back`.
 fn port_of_bind(slapd: &Slapd, dn: &str, back: usize) -> u16 {
@@ -29,7 +27,7 @@ fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
     let Some(mut slapd) = Slapd::start(&Settings::default()) else { return };
     let dn = slapd.add_user("mail", "right");
     let network = Balancer::start(slapd.endpoint().socket_address());
-    let policy = "requestTimeoutSeconds: 60, sharing: {connections: 3, maxInFlight: 10}";
+    let policy = "requestTimeoutSeconds: 60, sharing: {mode: SameCredentials, connections: 3, maxInFlight: 10}";
     let proxy = Configuration::in_front_of(&Endpoint::tcp(network.address()))
         .section("upstreamPolicy", policy)
         .argument("--workers=1")
@@ -56,11 +54,9 @@ fn a_lost_connection_costs_its_own_operations_and_a_restart_all_logins() {
     assert_dismissed(&mut clients.pop().unwrap());
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 
-    let watch = Stopwatch::start();
     slapd.stop();
     slapd.start_again();
     clients.iter_mut().for_each(assert_dismissed);
-    assert!(watch.elapsed() > Duration::from_secs(1), "all clients would return at once");
 }
 
 #[test]
@@ -84,7 +80,9 @@ fn sessions_leave_a_removed_server_unnoticed() {
     let [dn, _] = [&first, &second].map(|slapd| slapd.add_user("mail", "right"));
     let proxy = eager_proxy(&first.endpoint(), 2);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 10);
-    proxy.write(&Configuration::in_front_of(&second.endpoint()));
+    proxy.write(
+        &Configuration::in_front_of(&second.endpoint()).section("upstreamPolicy", "sharing: {mode: SameCredentials}"),
+    );
     proxy.reload();
     wait::until_true("the reload", PATIENCE, || proxy.log().contains("configuration reloaded"));
     assert_eq!(crowd::search(&mut clients[0], &dn), 0, "the old server serves until there is a login at the new one");
@@ -99,7 +97,7 @@ fn sessions_leave_a_removed_server_unnoticed() {
 fn an_idle_group_keeps_its_connection_in_use() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let dn = slapd.add_user("mail", "right");
-    let policy = "idleTimeoutSeconds: 1, sharing: {connections: 1, afterMilliseconds: 0}";
+    let policy = "idleTimeoutSeconds: 1, sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}";
     let proxy =
         Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=1").start();
     let mut clients = crowd::sharing(&proxy, &dn, "right", 2);

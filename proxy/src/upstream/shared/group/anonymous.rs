@@ -55,7 +55,7 @@ impl Group {
     }
 
     async fn open(self: &Rc<Self>) -> Result<Found, CheckoutError> {
-        let connection = self.resources.pool.find(Need::Anonymous).await?;
+        let connection = self.resources.pool.find(Need::Anonymous, None).await?;
         let is_wanted = self.wants(&connection.target);
         Ok(if is_wanted {
             Found::Shared(self.add_connection(self.resources.next_serial(), connection))
@@ -70,7 +70,8 @@ impl Group {
             return;
         }
         let most = self.most_anonymous_connections().min(self.queues.borrow().len());
-        let may_grow = self.connections.borrow().len() < most && best.target.state.slots.has_room();
+        let may_grow = self.connections.borrow().iter().filter(|shared| shared.is_serving()).count() < most
+            && best.target.state.slots.has_room();
         let group = self.clone();
         tokio::task::spawn_local(async move {
             if !(may_grow && matches!(group.open().await, Ok(Found::Shared(_)))) {

@@ -37,7 +37,12 @@ impl Group {
             return Some(paged.clone());
         }
         let best = self.rank(&*self.choose(queue)?, queue);
-        connections.iter().rfind(|shared| self.rank(shared, queue) == best && self.can_spare(shared, queue)).cloned()
+        connections
+            .iter()
+            .rfind(|shared| {
+                self.rank(shared, queue) == best && shared.slow_reader.get().is_none() && self.can_spare(shared, queue)
+            })
+            .cloned()
     }
 
     /// Returns whether every other session keeps a connection that suits it as well as `connection` does.

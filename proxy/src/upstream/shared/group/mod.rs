@@ -12,19 +12,18 @@ use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Poll, Waker};
 
 use super::connection::{PagingPlace, Role, SharedConnection, TURN_BYTES};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
+use crate::limit_log::Limit;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::Pool;
 use crate::upstream::target::Target;
 use crate::upstream::target::session_slots::SessionSlot;
 use crate::upstream::targets::Targets;
-
-/// Sessions that have lost their last connection are disconnected in this many batches.
-const DISMISSAL_BATCHES: u32 = 30;
 
 /// The part of `upstreamPolicy.sharing` that applies to one worker.
 #[derive(Clone, Copy)]
@@ -88,8 +87,8 @@ pub enum Kind {
 pub struct Group {
     pub kind: Kind,
     pub resources: Rc<Resources>,
-    /// The number of sessions, including those that still have their own connection.
-    pub members: Cell<usize>,
+    /// The number of sessions, including those that still have their own connection. Other workers read it.
+    pub members: Arc<AtomicUsize>,
     /// The idle members that still have their own connection.
     pub to_remind: RefCell<BTreeMap<Serial, Waker>>,
     pub has_reminder: Cell<bool>,
@@ -106,7 +105,7 @@ impl Group {
         Rc::new(Self {
             kind,
             resources,
-            members: Cell::new(0),
+            members: Arc::default(),
             to_remind: RefCell::default(),
             has_reminder: Cell::new(false),
             queues: RefCell::default(),
@@ -124,7 +123,7 @@ impl Group {
             SharingMode::Anonymous => self.kind == Kind::Anonymous,
             SharingMode::SameCredentials | SharingMode::WhenNeeded => true,
         };
-        is_allowed && self.members.get() > limits.connections
+        is_allowed && self.members.load(Ordering::Relaxed) > limits.connections
     }
 
     pub fn add_queue(&self, login: Serial, server: &Arc<Target>) -> Rc<ChannelQueue> {
@@ -174,11 +173,14 @@ impl Group {
         }
     }
 
-    /// Returns the connection for the next request of a session.
+    /// Returns the connection for the next request of a session. Of equal ones it is the oldest, because the newest
+    /// logins can use no other if a slow reader takes theirs.
     pub fn choose(&self, queue: &ChannelQueue) -> Option<Rc<SharedConnection>> {
         let connections = self.connections.borrow();
-        let ranked =
-            connections.iter().filter_map(|shared| Some(((self.rank(shared, queue)?, shared.load.get()), shared)));
+        let order = |shared: &SharedConnection| {
+            Some((self.rank(shared, queue)?, shared.slow_reader.get().is_some(), shared.load.get()))
+        };
+        let ranked = connections.iter().rev().filter_map(|shared| Some((order(shared)?, shared)));
         ranked.min_by_key(|(order, _)| *order).map(|(_, shared)| shared.clone())
     }
 
@@ -245,6 +247,10 @@ impl Group {
         for shared in self.connections.borrow().iter() {
             shared.is_wanted.set(self.wants(&shared.target));
             let max_idle = pool.targets().policy.idle_timeout_seconds.duration();
+            if self.kind == Kind::Anonymous && shared.is_serving() && shared.has_rested(pool.now()) {
+                // The pool probes it before its next use.
+                shared.role.set(Role::Retiring);
+            }
             shared.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
         }
         self.free_forgotten_places();
@@ -254,11 +260,18 @@ impl Group {
     async fn run(self: Rc<Self>, shared: Rc<SharedConnection>) {
         let Resources { pool, limits, backlog, buffer, last_serial: _ } = &*self.resources;
         let ended = poll_fn(|cx| {
-            // Before the read, so that only answers count that the sessions had a chance to pass on.
-            if let cut @ 1.. = backlog.enforce(limits.get().backlog_bytes) {
+            let limit = limits.get().backlog_bytes;
+            backlog.enforce(limit);
+            let may_read = shared.may_read(cx, backlog, limit, || pool.now());
+            if let cut @ 1.. = backlog.cut_off.take() {
                 pool.metrics.sharing.backlog_closed.inc_by(cut);
+                Limit::Backlog.log(pool.now());
             }
-            let polled = shared.poll(cx, &mut buffer.borrow_mut(), |notification| {
+            if self.kind == Kind::Anonymous && shared.slow_reader.get().is_some() && shared.is_serving() {
+                // The group opens another one.
+                shared.role.set(Role::Retiring);
+            }
+            let polled = shared.poll(cx, may_read.then_some(&mut **buffer.borrow_mut()), |notification| {
                 let queues = self.queues.borrow();
                 queues
                     .values()
@@ -276,20 +289,16 @@ impl Group {
             tracing::debug!(upstream = %shared.target.name, %error, "shared connection lost");
             drop(shared.end());
             self.tidy();
-            Box::pin(self.dismiss_stranded()).await;
+            self.dismiss_stranded();
         }
     }
 
-    /// Interrupts the sessions that have no connection left. It takes `connectTimeoutSeconds`, so that thousands of
-    /// clients do not return at once.
-    async fn dismiss_stranded(&self) {
-        let is_stranded = |queue: &&Rc<ChannelQueue>| self.kind == Kind::LoggedIn && self.choose(queue).is_none();
-        let stranded: Vec<Rc<ChannelQueue>> = self.queues.borrow().values().filter(is_stranded).cloned().collect();
-        let pause = self.resources.pool.targets().policy.connect_timeout_seconds.duration() / DISMISSAL_BATCHES;
-        for batch in stranded.chunks(stranded.len().div_ceil(DISMISSAL_BATCHES as usize).max(1)) {
-            // A new login may have brought a connection meanwhile. A busy session finds out at its next request.
-            batch.iter().filter(is_stranded).filter(|queue| !queue.is_busy()).for_each(|queue| queue.lose());
-            tokio::time::sleep(pause).await;
+    /// Interrupts the sessions that have no connection left. One that is busy elsewhere finds out at its next request.
+    fn dismiss_stranded(&self) {
+        if self.kind == Kind::LoggedIn {
+            let queues = self.queues.borrow();
+            let stranded = queues.values().filter(|queue| !queue.is_busy() && self.choose(queue).is_none());
+            stranded.for_each(|queue| queue.lose());
         }
     }
 }

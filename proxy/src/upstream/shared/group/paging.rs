@@ -25,7 +25,7 @@ impl Group {
     /// Frees the place of a session, or takes it out of the queue.
     pub fn stop_paging(&self, queue: &ChannelQueue) {
         match self.paged_by(queue) {
-            Some(shared) => drop(shared.paging.replace(PagingPlace::Left)),
+            Some(shared) => shared.vacate_paging_place(),
             None => self.pagers.borrow_mut().retain(|other| **other != *queue),
         }
         self.tidy();
@@ -53,12 +53,10 @@ impl Group {
     pub fn free_forgotten_places(&self) {
         let is_waited_for = !self.pagers.borrow().is_empty();
         for shared in self.connections.borrow().iter().filter(|shared| is_waited_for || !shared.is_serving()) {
-            let mut place = shared.paging.borrow_mut();
-            if let PagingPlace::Taken(queue, last_page) = &*place
-                && !queue.is_busy()
-                && self.resources.pool.now().since(*last_page) >= NEXT_PAGE
-            {
-                *place = PagingPlace::Left;
+            let is_forgotten = matches!(&*shared.paging.borrow(), PagingPlace::Taken(queue, last_page)
+                if !queue.is_busy() && self.resources.pool.now().since(*last_page) >= NEXT_PAGE);
+            if is_forgotten {
+                shared.vacate_paging_place();
             }
         }
     }

@@ -1,0 +1,85 @@
+//! Receives a request that is longer than the read buffer, within the budget of the process for such requests.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Sleep;
+
+use super::Session;
+use crate::codec::frame;
+use crate::upstream::attachment::Attachment;
+use crate::worker::READ_BYTES;
+use crate::worker::request_budget::RequestBudget;
+
+/// An overdue request checks at this interval whether others wait for its room.
+const RECHECK: Duration = Duration::from_secs(1);
+
+pub(super) struct LargeRequest {
+    budget: Arc<RequestBudget>,
+    room: Room,
+}
+
+enum Room {
+    Awaited(Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>>>>),
+    /// Until the directory's socket has accepted the request.
+    Reserved {
+        _permit: Option<OwnedSemaphorePermit>,
+        overdue: Pin<Box<Sleep>>,
+    },
+}
+
+impl Session {
+    /// Returns the length of the next request if it is a large one.
+    pub(super) fn large_request_length(&self) -> Option<usize> {
+        let peek = frame::peek(&self.client.unread, usize::MAX).ok().flatten()?;
+        Some(peek.total).filter(|&total| total > READ_BYTES)
+    }
+
+    /// Ready when the rest of the next request, which is `total` octets long, may be read.
+    pub(super) fn poll_room_for(&mut self, cx: &mut Context<'_>, total: usize) -> Poll<()> {
+        let shared = &self.worker.shared;
+        let budget = if self.is_stranger() { &shared.strangers_requests } else { &shared.logged_in_requests };
+        let large = self.large_request.get_or_insert_with(|| {
+            let room = Room::Awaited(Box::pin(budget.clone().reserve(total)));
+            Box::new(LargeRequest { budget: budget.clone(), room })
+        });
+        if let Room::Awaited(reservation) = &mut large.room {
+            // The wait is not the client's fault.
+            self.handle.stop_awaiting_rest();
+            let permit = ready!(reservation.as_mut().poll(cx));
+            let limit = self.worker.with_settings(|settings| settings.config.limits.message_timeout_seconds.duration());
+            large.room = Room::Reserved { _permit: permit, overdue: Box::pin(tokio::time::sleep(limit)) };
+            self.client.unread.reserve_exact(total.saturating_sub(self.client.unread.len()));
+        }
+        Poll::Ready(())
+    }
+
+    /// Gives the room back once the request has left. Returns whether it is still on its way out, so that the next one
+    /// has to wait. Nothing behind a large request is read together with it.
+    pub(super) fn is_sending_large_request(&mut self) -> bool {
+        let has_arrived = self.large_request.is_some() && self.client.unread.is_empty();
+        if has_arrived && !self.attached.as_ref().is_some_and(Attachment::is_sending) {
+            self.large_request = None;
+            return false;
+        }
+        has_arrived
+    }
+
+    /// Returns whether a large request has had its room for `limits.messageTimeoutSeconds`, and others wait for it.
+    pub(super) fn is_large_request_overdue(&mut self, cx: &mut Context<'_>) -> bool {
+        let Some(LargeRequest { budget, room: Room::Reserved { overdue, .. } }) = self.large_request.as_deref_mut()
+        else {
+            return false;
+        };
+        while overdue.as_mut().poll(cx).is_ready() {
+            if budget.is_waited_for() {
+                return true;
+            }
+            overdue.set(tokio::time::sleep(RECHECK));
+        }
+        false
+    }
+}

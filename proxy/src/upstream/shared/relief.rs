@@ -1,0 +1,48 @@
+//! Asks logged-in sessions to share while a server is short of connections.
+
+use std::time::Duration;
+
+use super::group::Resources;
+use crate::config::SharingMode;
+use crate::upstream::target::Target;
+use crate::upstream::target::candidates::Demand;
+
+/// The first sessions of a group that share free nothing, so a shortage takes several rounds.
+const BETWEEN_ROUNDS: Duration = Duration::from_millis(5);
+
+pub async fn run(resources: &Resources) {
+    loop {
+        let targets = resources.pool.targets();
+        let has_asked = targets.iter().filter(|target| ask(resources, target)).count() > 0;
+        drop(targets);
+        // Also without a shortage, so that a storm of logins costs one round at a time.
+        tokio::time::sleep(BETWEEN_ROUNDS).await;
+        if !has_asked {
+            resources.pool.shortage.notified().await;
+        }
+    }
+}
+
+fn ask(resources: &Resources, target: &Target) -> bool {
+    let (limits, state) = (resources.limits.get(), &target.state);
+    let asks = match limits.mode {
+        SharingMode::WhenNeeded => true,
+        // They share by themselves after `afterMilliseconds`.
+        SharingMode::SameCredentials => state.is_waited_for(),
+        SharingMode::Anonymous | SharingMode::Off => false,
+    };
+    let demand = Demand {
+        excess: if asks { state.excess() as usize } else { 0 },
+        group_connections: limits.connections,
+        least_age: if state.is_waited_for() { Duration::ZERO } else { limits.after },
+    };
+    state.candidates.ask(demand, resources.pool.now())
+}
+
+/// Returns whether a session that finds no room at `target` is likely to get some if it waits.
+pub fn is_near(resources: &Resources, target: &Target) -> bool {
+    let limits = resources.limits.get();
+    target.state.slots.usage().binds > 0
+        || matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)
+            && target.state.candidates.can_relieve(limits.connections, resources.pool.now())
+}

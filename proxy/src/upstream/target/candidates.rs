@@ -1,0 +1,226 @@
+//! The logged-in sessions that have a connection of their own to one server and could share one, and the order in which
+//! they are asked to when connections are short. They belong to all workers.
+//!
+//! A session that has given up its connection cannot get one back, because the proxy has no password. So as few as
+//! possible are asked, and those of the largest groups first.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::Waker;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::clock::Tick;
+
+/// A session that has not shared this long after it was asked is busy, and another is asked besides it.
+const BUSY_AFTER: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub struct Candidates {
+    inner: Mutex<Inner>,
+}
+
+#[derive(Debug, Default)]
+struct Inner {
+    last_number: u64,
+    /// The oldest login first.
+    entries: BTreeMap<u64, Entry>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    signals: Arc<Signals>,
+    group_size: Arc<AtomicUsize>,
+    since: Tick,
+    asked: Option<Tick>,
+}
+
+/// What a session reads and writes without the lock.
+#[derive(Debug, Default)]
+struct Signals {
+    is_asked: AtomicBool,
+    is_last: AtomicBool,
+    session: OnceLock<Waker>,
+}
+
+/// A session's place among the candidates. Dropping it withdraws the session.
+#[derive(Debug)]
+pub struct Candidate {
+    candidates: Arc<Candidates>,
+    number: u64,
+    signals: Arc<Signals>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Demand {
+    /// The number of connections to free.
+    pub excess: usize,
+    /// A group with no more members than this saves nothing by sharing.
+    pub group_connections: usize,
+    /// A younger login is not asked yet, and no smaller group is asked in its place.
+    pub least_age: Duration,
+}
+
+impl Candidates {
+    /// Adds a session. `group_size` counts the members of its group, including those that share already.
+    pub fn offer(self: &Arc<Self>, group_size: Arc<AtomicUsize>, now: Tick) -> Candidate {
+        let signals = Arc::<Signals>::default();
+        let mut inner = self.inner.lock();
+        inner.last_number += 1;
+        let number = inner.last_number;
+        inner.entries.insert(number, Entry { signals: signals.clone(), group_size, since: now, asked: None });
+        Candidate { candidates: self.clone(), number, signals }
+    }
+
+    /// Returns whether asking could free a connection soon.
+    pub fn can_relieve(&self, group_connections: usize, now: Tick) -> bool {
+        self.inner.lock().entries.values().any(|entry| entry.size() > group_connections && !entry.is_busy(now))
+    }
+
+    /// Asks the sessions whose turn it is, and no others. Returns false if there is no such session.
+    pub fn ask(&self, demand: Demand, now: Tick) -> bool {
+        let mut inner = self.inner.lock();
+        let mut ranked = Vec::new();
+        for (number, entry) in &mut inner.entries {
+            let size = entry.size();
+            if demand.excess == 0 || size <= demand.group_connections {
+                entry.release();
+            } else if !entry.is_busy(now) {
+                ranked.push(((entry.signals.is_last.load(Ordering::Relaxed), Reverse(size), *number), entry));
+            }
+        }
+        if demand.excess < ranked.len() {
+            ranked.select_nth_unstable_by_key(demand.excess, |(rank, _)| *rank);
+        }
+        for (place, (_, entry)) in ranked.iter_mut().enumerate() {
+            if place < demand.excess && now.since(entry.since) >= demand.least_age {
+                entry.ask(now);
+            } else {
+                entry.release();
+            }
+        }
+        !ranked.is_empty()
+    }
+}
+
+impl Entry {
+    fn size(&self) -> usize {
+        self.group_size.load(Ordering::Relaxed)
+    }
+
+    fn is_busy(&self, now: Tick) -> bool {
+        self.signals.is_asked.load(Ordering::Relaxed) && self.asked.is_some_and(|asked| now.since(asked) >= BUSY_AFTER)
+    }
+
+    fn ask(&mut self, now: Tick) {
+        if !self.signals.is_asked.swap(true, Ordering::Relaxed) {
+            self.asked = Some(now);
+        }
+        if let Some(session) = self.signals.session.get() {
+            session.wake_by_ref();
+        }
+    }
+
+    fn release(&self) {
+        self.signals.is_asked.store(false, Ordering::Relaxed);
+    }
+}
+
+impl Candidate {
+    #[must_use]
+    pub fn is_asked(&self) -> bool {
+        self.signals.is_asked.load(Ordering::Relaxed)
+    }
+
+    /// Names the task to wake when the session is asked.
+    pub fn register(&self, session: &Waker) {
+        self.signals.session.get_or_init(|| session.clone());
+    }
+
+    /// Puts the session behind all that have not called this.
+    pub fn go_last(&self) {
+        if !self.signals.is_last.swap(true, Ordering::Relaxed) {
+            self.signals.is_asked.store(false, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for Candidate {
+    fn drop(&mut self) {
+        self.candidates.inner.lock().entries.remove(&self.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn group(candidates: &Arc<Candidates>, size: usize, since: u64) -> Vec<Candidate> {
+        let members = Arc::new(AtomicUsize::new(size));
+        (0..size).map(|_| candidates.offer(members.clone(), Tick(since))).collect()
+    }
+
+    fn ask(candidates: &Candidates, excess: usize, now: u64) -> bool {
+        candidates.ask(Demand { excess, group_connections: 2, least_age: Duration::from_millis(500) }, Tick(now))
+    }
+
+    fn asked(group: &[Candidate]) -> Vec<usize> {
+        (0..group.len()).filter(|&member| group[member].is_asked()).collect()
+    }
+
+    #[test]
+    fn the_oldest_logins_of_the_largest_group_are_asked_and_no_more_than_needed() {
+        let candidates = Arc::default();
+        let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 0));
+        assert!(ask(&candidates, 2, 500));
+        assert_eq!((asked(&small), asked(&large)), (vec![], vec![0, 1]));
+        ask(&candidates, 6, 510);
+        assert_eq!((asked(&small), asked(&large).len()), (vec![0], 5));
+        assert!(!ask(&candidates, 0, 520));
+        assert!(asked(&small).is_empty() && asked(&large).is_empty());
+    }
+
+    #[test]
+    fn a_group_that_would_save_nothing_is_never_asked() {
+        let candidates = Arc::default();
+        let pair = group(&candidates, 2, 0);
+        assert!(!ask(&candidates, 2, 500) && !candidates.can_relieve(2, Tick(500)));
+        assert!(asked(&pair).is_empty());
+    }
+
+    #[test]
+    fn a_small_group_is_not_asked_in_place_of_new_logins_of_a_large_one() {
+        let candidates = Arc::default();
+        let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 1_000));
+        assert!(ask(&candidates, 1, 1_499));
+        assert!(asked(&small).is_empty() && asked(&large).is_empty());
+        ask(&candidates, 1, 1_500);
+        assert_eq!(asked(&large), [0]);
+    }
+
+    #[test]
+    fn who_goes_last_comes_after_smaller_groups() {
+        let candidates = Arc::default();
+        let (small, large) = (group(&candidates, 3, 0), group(&candidates, 4, 0));
+        large[..3].iter().for_each(Candidate::go_last);
+        ask(&candidates, 5, 500);
+        assert_eq!((asked(&small), asked(&large)), (vec![0, 1, 2], vec![0, 3]));
+    }
+
+    #[test]
+    fn a_busy_session_does_not_keep_the_next_from_being_asked() {
+        let candidates = Arc::default();
+        let mut members = group(&candidates, 4, 0);
+        ask(&candidates, 1, 500);
+        ask(&candidates, 1, 1_499);
+        assert_eq!(asked(&members), [0]);
+        ask(&candidates, 1, 1_500);
+        assert_eq!(asked(&members), [0, 1]);
+        members.remove(1);
+        ask(&candidates, 1, 1_510);
+        assert_eq!(asked(&members), [0, 1], "one that has left gives its turn to the next");
+    }
+}

@@ -1,0 +1,28 @@
+//! A server answers its health checks, and no binds.
+
+use bindproxy_directory::Match;
+use bindproxy_tests::stale_device::login;
+
+use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, two};
+
+/// Several checks are answered during each bind.
+const POLICY: &str =
+    "connectTimeoutSeconds: 60, requestTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1, failureThreshold: 2}";
+
+#[test]
+fn it_is_passed_over() {
+    let (first, second, proxy) = two(POLICY);
+    let _hold = first.hold(Match::bind());
+    assert_eq!([(); 4].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52, 0, 0]);
+    assert_eq!((first.binds(ALICE), second.binds(ALICE)), (2, 2));
+    assert_eq!(proxy.log().matches("binds get no answer").count(), 1);
+}
+
+#[test]
+fn it_stays_in_use_if_there_is_no_other() {
+    let directory = directory();
+    let proxy = in_front_of(&directory, POLICY).start();
+    let _hold = directory.hold(Match::bind().with_password(ALICE_PASSWORD));
+    assert_eq!([(); 2].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52]);
+    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
+}
