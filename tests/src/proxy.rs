@@ -29,6 +29,7 @@ pub struct Configuration {
     /// Further lines of `upstreams`.
     written_upstreams: Vec<String>,
     resolv_conf: Option<PathBuf>,
+    hosts: Option<PathBuf>,
     /// Top level lines: `cache: {...}`.
     sections: Vec<String>,
     /// Further lines of `listeners`.
@@ -67,6 +68,12 @@ impl Configuration {
     /// Starts the proxy with this file in the place of `/etc/resolv.conf`.
     pub fn resolv_conf(mut self, file: &Path) -> Self {
         self.resolv_conf = Some(file.to_owned());
+        self
+    }
+
+    /// Starts the proxy with this file in the place of `/etc/hosts`.
+    pub fn hosts(mut self, file: &Path) -> Self {
+        self.hosts = Some(file.to_owned());
         self
     }
 
@@ -135,6 +142,9 @@ impl Configuration {
         };
         if let Some(file) = &self.resolv_conf {
             command = with_resolv_conf(&command, file);
+        }
+        if let Some(file) = &self.hosts {
+            command = with_file(&command, file, "/etc/hosts");
         }
         let mut process = Process::start(
             "bindproxy",
@@ -322,8 +332,13 @@ fn upstream_fields(endpoint: &Endpoint) -> String {
 
 /// Returns a command that runs `command` in a mount namespace with `file` as `/etc/resolv.conf`. Needs root.
 pub fn with_resolv_conf(command: &Command, file: &Path) -> Command {
+    with_file(command, file, "/etc/resolv.conf")
+}
+
+/// Returns a command that runs `command` in a mount namespace with `file` in the place of `replaced`. Needs root.
+pub fn with_file(command: &Command, file: &Path, replaced: &str) -> Command {
     let mut wrapped = Command::new("unshare");
-    wrapped.args(["--mount", "sh", "-c", r#"mount --bind "$0" /etc/resolv.conf && exec "$@""#]).arg(file);
+    wrapped.args(["--mount", "sh", "-c", &format!(r#"mount --bind "$0" {replaced} && exec "$@""#)]).arg(file);
     wrapped.arg(command.get_program()).args(command.get_args());
     wrapped
 }

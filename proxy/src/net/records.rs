@@ -15,6 +15,14 @@ pub enum Records<T> {
     Failed(String),
 }
 
+impl<T> Records<T> {
+    /// Returns `Found`, or `Empty` if there is no record.
+    #[must_use]
+    pub fn of(records: Vec<T>, ttl: Duration) -> Self {
+        if records.is_empty() { Self::Empty } else { Self::Found { records, ttl } }
+    }
+}
+
 /// An SRV record (RFC 2782).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Service {

@@ -15,7 +15,9 @@ use crate::wait::PATIENCE;
 const A: u16 = 1;
 const AAAA: u16 = 28;
 const SRV: u16 = 33;
+pub const SERVFAIL: u8 = 2;
 const NXDOMAIN: u8 = 3;
+pub const REFUSED: u8 = 5;
 
 /// How long an answer may be kept: shorter than any interval at which members look again.
 const TTL_SECONDS: u32 = 1;
@@ -40,8 +42,20 @@ pub struct Service {
     pub host: String,
 }
 
+/// How a name server treats every question.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Manner {
+    #[default]
+    Prompt,
+    Late(Duration),
+    /// It answers with this code and no record.
+    Failing(u8),
+    Silent,
+}
+
 #[derive(Debug, Default)]
 struct Zone {
+    manner: Mutex<Manner>,
     names: Mutex<HashMap<String, Records>>,
     questions: AtomicU64,
     ended: AtomicBool,
@@ -94,6 +108,10 @@ impl Names {
     /// `name` does not exist.
     pub fn remove(&self, name: &str) {
         self.zone.names.lock().remove(name);
+    }
+
+    pub fn set_manner(&self, manner: Manner) {
+        *self.zone.manner.lock() = manner;
     }
 
     pub fn questions(&self) -> u64 {
@@ -162,8 +180,15 @@ impl Zone {
         let kind = u16::from_be_bytes([*message.get(at)?, *message.get(at + 1)?]);
         let question = message.get(12..at + 4)?;
         self.questions.fetch_add(1, Ordering::Relaxed);
-        let records = self.names.lock().get(&name.join(".")).cloned();
-        let code = if records.is_some() { 0 } else { NXDOMAIN };
+        let mut records = self.names.lock().get(&name.join(".")).cloned();
+        let mut code = if records.is_some() { 0 } else { NXDOMAIN };
+        let manner = *self.manner.lock();
+        match manner {
+            Manner::Prompt => {}
+            Manner::Late(delay) => std::thread::sleep(delay),
+            Manner::Failing(failure) => (records, code) = (None, failure),
+            Manner::Silent => return None,
+        }
         let answers = records.map_or_else(Vec::new, |records| records.of_kind(kind));
         let length = 12 + question.len() + answers.iter().map(|data| 12 + data.len()).sum::<usize>();
         let truncated = length > limit;

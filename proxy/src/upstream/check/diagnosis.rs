@@ -89,8 +89,8 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
         }
         CheckError::Connect(error) => match error {
             ConnectError::Resolve(ResolveError::Lookup { .. }) => "correct host".to_owned(),
-            // The text contains the remedy, or the DNS server has to be repaired.
-            ConnectError::Resolve(ResolveError::NoResolver(_) | ResolveError::Timeout { .. }) => return None,
+            // The DNS server has to be repaired.
+            ConnectError::Resolve(ResolveError::Timeout { .. }) => return None,
             ConnectError::NoDescriptor { .. } => return None,
             ConnectError::Refused { .. } => match &target.endpoint {
                 TargetAddress::Listed { .. } => "correct port or the record in DNS, or start the server".to_owned(),
