@@ -12,6 +12,7 @@ use crate::codec::frame::Peek;
 use crate::codec::{build, code};
 use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
+use crate::upstream::connection::Traces;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
@@ -154,7 +155,7 @@ impl Session {
 
     /// Returns the membership of a session that nothing ties to its own connection.
     pub(super) fn could_share(&self) -> Option<&Membership> {
-        self.attached.as_ref()?.could_share().filter(|_| self.paging.is_finished())
+        self.attached.as_ref()?.could_share().filter(|_| !self.paging.is_open())
     }
 
     /// Returns whether the directory may keep something for the session's next request on its present connection.
@@ -172,10 +173,8 @@ impl Session {
     /// Tells the connection what the session's requests have left on it, before a bind or another session uses it.
     pub(super) fn account_for_requests(&mut self) {
         let is_clean = std::mem::take(&mut self.paging).is_finished() && self.operations.is_empty();
-        match &mut self.attached {
-            Some(attached) if is_clean => attached.declare_clean(),
-            Some(attached) => _ = attached.keep_to_itself(),
-            None => {}
+        if let Some(attached) = &mut self.attached {
+            attached.declare(if is_clean { Traces::None } else { Traces::Lasting });
         }
     }
 

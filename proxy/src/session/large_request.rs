@@ -57,6 +57,11 @@ impl Session {
         Poll::Ready(())
     }
 
+    /// Leaves the queue for room. A session that is not reading would keep what it is granted meanwhile.
+    pub(super) fn stop_awaiting_room(&mut self) {
+        self.large_request.take_if(|large| matches!(large.room, Room::Awaited(_)));
+    }
+
     /// Gives the room back once the request has left. Returns whether it is still on its way out, so that the next one
     /// has to wait. Nothing behind a large request is read together with it.
     pub(super) fn is_sending_large_request(&mut self) -> bool {

@@ -57,6 +57,9 @@ impl Session {
                 Poll::Ready(Err(step)) => return Poll::Ready(step),
                 Poll::Pending => 0,
             };
+            if self.is_large_request_overdue(cx) {
+                return Poll::Ready(Step::Commanded(Command::CloseUnfinished));
+            }
             self.free_paging_place();
             if answers + requests == 0 {
                 break;
@@ -69,9 +72,6 @@ impl Session {
                 let _ = pin!(yield_now()).poll(cx);
                 return Poll::Pending;
             }
-        }
-        if self.is_large_request_overdue(cx) {
-            return Poll::Ready(Step::Commanded(Command::CloseUnfinished));
         }
         let phase = self.phase();
         if phase == Phase::Stalled {
@@ -157,6 +157,7 @@ impl Session {
         if blocked || self.worker.with_settings(|settings| self.operations.len() >= settings.max_pipelined) {
             // The rest of a request may have arrived already, so its deadline must not apply.
             self.handle.stop_awaiting_rest();
+            self.stop_awaiting_room();
             return Poll::Pending;
         }
         let Scratch { read, to_client, to_upstream } = scratch;

@@ -45,13 +45,13 @@ impl Attachment {
         membership.take().is_some()
     }
 
-    /// Takes the session's word that its requests have left nothing at the directory. Without it, a connection that has
+    /// Takes the session's word on what its requests have left at the directory. Without it, a connection that has
     /// carried requests is closed when the session gives it up.
-    pub fn declare_clean(&mut self) {
+    pub fn declare(&mut self, traces: Traces) {
         if let Self::Own(own, _) = self
             && own.connection.traces == Traces::Unchecked
         {
-            own.connection.traces = Traces::None;
+            own.connection.traces = traces;
         }
     }
 
@@ -81,7 +81,7 @@ impl Attachment {
     #[must_use]
     pub fn into_shared(self) -> Self {
         match self {
-            Self::Own(mut own, Some(membership)) if own.is_reusable() => {
+            Self::Own(mut own, Some(membership)) if own.is_in_step() => {
                 own.keep_for_good();
                 Self::Shared(Channel::in_exchange_for(own.connection, membership))
             }

@@ -8,7 +8,7 @@ use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::clock::Tick;
 use crate::net::stream::Liveness;
-use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::{REST, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::{Grant, Handover};
 
@@ -54,13 +54,13 @@ impl Pool {
         if !connection.is_reusable() || !targets.is_current(&connection.target) {
             return;
         }
-        if !connection.target.state.is_up() {
-            // The connection worked, so the upstream counts as reachable.
+        let now = self.now();
+        if !connection.target.state.is_up() && connection.idle_for(now) < REST {
+            // The server has just answered on it.
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
         // Dropped last, so that the session that gets the slot also finds the connection.
         let _slot = connection.slot.take();
-        let now = self.now();
         let name = connection.target.name.clone();
         match connection.target.state.permits.next_local(self.worker, now) {
             Handover::OtherCore => {}
