@@ -249,7 +249,8 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> Inherited {
         let stored = self.entries.stored(name, digest, wrong.lives.max_ttl, now);
-        let overtaken = stored.is_some_and(|stored| !stored.live && stored.stamp >= wrong.stamp);
+        // A newer failure must stay even if it is live, because this one may come too late to take its place.
+        let overtaken = stored.is_some_and(|stored| stored.stamp >= wrong.stamp);
         if overtaken || self.memory.is_late(name, digest, sent_at) {
             return Inherited { late: true, ..Inherited::default() };
         }

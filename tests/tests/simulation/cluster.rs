@@ -57,6 +57,11 @@ fn faults_that_are_built_in_are_found() {
 }
 
 #[test]
+fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other() {
+    run(20_261_225_907_027, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));
