@@ -9,6 +9,7 @@ use std::str::FromStr;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::memo::NameMemo;
+use super::spelling::Spelling;
 use crate::codec::name::FoldedName;
 
 const NAME_CONTEXT: &str = "bindproxy 2026 failed-bind cache: name key";
@@ -220,7 +221,7 @@ impl fmt::Debug for Keys {
 impl Keys {
     /// Creates the keys for new entries (`current`) and for entries from before the last rotation (`previous`).
     ///
-    /// `fold_names` treats the spellings of one DN as one name, see [`crate::codec::name`].
+    /// `fold_names` treats the spellings of one DN as one name, see [`crate::codec::name`] and `spelling.rs`.
     #[must_use]
     pub fn new(current: &HashKey, previous: Option<&HashKey>, fold_names: bool) -> Self {
         let id_of = |key: &HashKey| {
@@ -287,8 +288,8 @@ impl Keys {
         generations.map(|generation| Zeroizing::new(blake3::derive_key(context, &*generation.names))).collect()
     }
 
-    fn with_folded<R>(&self, name: &[u8], then: impl FnOnce(&[u8]) -> R) -> R {
-        if self.fold_names { then(FoldedName::new(name).as_bytes()) } else { then(name) }
+    fn with_folded<R>(&self, name: &[u8], then: impl FnOnce(&Spelling<'_>) -> R) -> R {
+        if self.fold_names { then(&Spelling::folded(&FoldedName::new(name))) } else { then(&Spelling::as_sent(name)) }
     }
 }
 
@@ -307,11 +308,16 @@ impl Generation {
         }
     }
 
-    fn name_hash(&self, name: &[u8]) -> [u8; 32] {
-        hash_parts(&self.names, &[], name)
+    /// The first half is the [`NameKey`], and all of it goes into the digests of the name's passwords.
+    fn name_hash(&self, name: &Spelling<'_>) -> [u8; 32] {
+        let mut hash = hash_parts(&self.names, &[], &name.certain);
+        if let Some(likely) = &name.likely {
+            hash[..16].copy_from_slice(&hash_parts(&self.names, &[], likely)[..16]);
+        }
+        hash
     }
 
-    fn credential(&self, version: LdapVersion, name: &[u8], password: &[u8]) -> (NameKey, Digest) {
+    fn credential(&self, version: LdapVersion, name: &Spelling<'_>, password: &[u8]) -> (NameKey, Digest) {
         let name = self.name_hash(name);
         (NameKey(first_half(&name)), self.digest(version, &name, password))
     }

@@ -25,6 +25,7 @@ pub(crate) mod rules;
 mod shard;
 mod slab;
 mod source;
+mod spelling;
 mod tree;
 mod trust;
 pub mod verdict;
