@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::Session;
+use super::bind_controls::password_with_controls;
 use super::state::Login;
 use crate::bind::{Device, Failed, LdapVersion, NameKey, Passwords, Verdict};
 use crate::clock::Tick;
 use crate::codec::bind_request::{Authentication, BindRequest};
-use crate::codec::oid;
 use crate::config::CacheMode;
 use crate::gate::{Attempt, Doubt, Entry, Turn};
 use crate::metrics::{BindDecision, BindResult};
@@ -21,8 +21,7 @@ pub enum BindPlan {
     Wait(Box<Turn>),
     /// Forward the bind, and settle the attempt with the verdict.
     Go(Box<Attempt>),
-    /// Forward a bind that the cache does not cover: without a password, or with a version or a control that the proxy
-    /// does not interpret.
+    /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
     Forward,
     /// Forward one step of a login that only the directory understands: SASL, an authentication choice that the proxy
     /// does not know, or a request that it cannot parse.
@@ -85,12 +84,11 @@ impl Session {
             Authentication::Sasl { mechanism } => return self.plan_sasl(mechanism),
             Authentication::Other(_) => return BindPlan::ForwardOpaque(Layer::Possible),
         };
-        let policy_control = controls.find(oid::PASSWORD_POLICY);
-        let usual_controls = controls.iter().all(|control| !control.critical)
-            && policy_control.is_none_or(|control| control.value.is_none());
-        let Some(version) = LdapVersion::from_number(version).filter(|_| !name.is_empty() && usual_controls) else {
+        let Some(version) = LdapVersion::from_number(version).filter(|_| !name.is_empty()) else {
             return BindPlan::Forward;
         };
+        let with_controls = password_with_controls(password, controls);
+        let password = with_controls.as_ref().map_or(password, |joined| joined.as_slice());
         let shared = &self.worker.shared;
         let credential =
             shared.gate.guard.credential_with(&mut self.worker.name_memo.borrow_mut(), version, name, password);

@@ -7,6 +7,7 @@
 mod account;
 pub mod ask;
 pub mod attach;
+mod bind_controls;
 pub mod bind_plan;
 pub mod carry;
 mod client_address;

@@ -5,6 +5,7 @@
 mod accounts;
 mod affinity;
 mod audit;
+mod bind_controls;
 mod client_address;
 mod crowd;
 mod devices;
