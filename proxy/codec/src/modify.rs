@@ -1,4 +1,5 @@
-//! Detects modifications of a password or an account lock in a ModifyRequest (RFC 4511 section 4.6).
+//! Detects the writes after which a name may have another password, or its account another lock (RFC 4511 sections 4.6,
+//! 4.7 and 4.9).
 
 use crate::element::{self, ElementError};
 use crate::frame::Peek;
@@ -33,11 +34,51 @@ pub fn credential_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a 
         element::expect(&mut change, element::ENUMERATED)?;
         let mut attribute = element::expect(&mut change, element::SEQUENCE)?.body;
         let description = element::expect(&mut attribute, element::OCTET_STRING)?.body;
-        let name = description.split(|&octet| octet == b';').next().unwrap_or(description);
-        let concerns = |list: &[&[u8]]| list.iter().any(|known| known.eq_ignore_ascii_case(name));
-        if concerns(&PASSWORD_ATTRIBUTES) || concerns(&LOCK_ATTRIBUTES) {
+        if is_among(description, &PASSWORD_ATTRIBUTES) || is_among(description, &LOCK_ATTRIBUTES) {
             return Ok(Some(entry));
         }
     }
     Ok(None)
+}
+
+/// Returns the entry of an AddRequest if it has a password.
+///
+/// # Errors
+/// [`ElementError`] if the request cannot be read. Forward it anyway.
+pub fn added_account<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a [u8]>, ElementError> {
+    let mut rest = frame.get(peek.op_offset..peek.total).ok_or(ElementError::Truncated)?;
+    let mut body = element::expect(&mut rest, crate::op::ADD_REQUEST)?.body;
+    let entry = element::expect(&mut body, element::OCTET_STRING)?.body;
+    let attributes = element::each(element::expect(&mut body, element::SEQUENCE)?.body);
+    let mut descriptions = attributes.filter_map(|attribute| element::each(attribute.body).next());
+    Ok(descriptions.any(|description| is_among(description.body, &PASSWORD_ATTRIBUTES)).then_some(entry))
+}
+
+/// Returns the name that a ModifyDNRequest gives to its entry.
+///
+/// # Errors
+/// [`ElementError`] if the request cannot be read. Forward it anyway.
+pub fn new_name(frame: &[u8], peek: &Peek) -> Result<Vec<u8>, ElementError> {
+    let mut rest = frame.get(peek.op_offset..peek.total).ok_or(ElementError::Truncated)?;
+    let mut body = element::expect(&mut rest, crate::op::MODIFY_DN_REQUEST)?.body;
+    let entry = element::expect(&mut body, element::OCTET_STRING)?.body;
+    let rdn = element::expect(&mut body, element::OCTET_STRING)?.body;
+    element::expect(&mut body, element::BOOLEAN)?;
+    let parent = if body.is_empty() { parent_of(entry) } else { element::take(&mut body)?.body };
+    Ok(if parent.is_empty() { rdn.to_vec() } else { [rdn, b",", parent].concat() })
+}
+
+fn parent_of(mut name: &[u8]) -> &[u8] {
+    loop {
+        name = match name {
+            [] => return name,
+            [b',', parent @ ..] => return parent,
+            [b'\\', _, rest @ ..] | [_, rest @ ..] => rest,
+        };
+    }
+}
+
+fn is_among(description: &[u8], list: &[&[u8]]) -> bool {
+    let name = description.split(|&octet| octet == b';').next().unwrap_or(description);
+    list.iter().any(|known| known.eq_ignore_ascii_case(name))
 }

@@ -121,10 +121,14 @@ impl Session {
                 Handled::Done
             }
             op::EXTENDED_REQUEST => self.take_extended(request, peek, now, to_upstream),
-            op::MODIFY_REQUEST => {
+            op::MODIFY_REQUEST | op::ADD_REQUEST | op::MODIFY_DN_REQUEST => {
+                let changed = match peek.op {
+                    op::MODIFY_REQUEST => modify::credential_change(request, peek).map(|entry| entry.map(Box::from)),
+                    op::ADD_REQUEST => modify::added_account(request, peek).map(|entry| entry.map(Box::from)),
+                    _ => modify::new_name(request, peek).map(|name| Some(name.into())),
+                };
                 // A request that cannot be parsed is forwarded, and the directory refuses it.
-                let changed = modify::credential_change(request, peek).ok().flatten();
-                let on_success = changed.map_or(OnSuccess::Nothing, |entry| OnSuccess::CredentialChanged(entry.into()));
+                let on_success = changed.ok().flatten().map_or(OnSuccess::Nothing, OnSuccess::CredentialChanged);
                 self.forward(request, peek, on_success, now, to_upstream)
             }
             op::SEARCH_REQUEST
@@ -137,7 +141,7 @@ impl Session {
                 Handled::Done
             }
             op::SEARCH_REQUEST => self.take_search(request, peek, now, to_client, to_upstream),
-            op::ADD_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::COMPARE_REQUEST => {
+            op::DELETE_REQUEST | op::COMPARE_REQUEST => {
                 self.forward(request, peek, OnSuccess::Nothing, now, to_upstream)
             }
             other => Handled::Ends(Step::Malformed(format!("unknown operation {other:#04x}"))),

@@ -2,9 +2,10 @@
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change};
-use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Slapd};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+use bindproxy_tests::{ber, crowd};
 
 use super::every_directory::setting;
 use super::every_directory::stale_password::too_early;
@@ -54,4 +55,40 @@ fn a_refused_change_forgets_nothing() {
     let before = slapd.binds(&dn);
     assert_eq!(login(&front, &dn, "new-password"), 49);
     assert_eq!(slapd.binds(&dn), before);
+}
+
+#[test]
+fn a_new_password_reaches_every_spelling_that_the_directory_takes() {
+    let Some((slapd, proxy)) = setting() else { return };
+    let (front, dn) = (proxy.endpoint(), slapd.add_user("jürgen ωμέγα", "old"));
+    let spellings = ["JÜRGEN ΩΜΈΓΑ", "jürgen ωμέγα", "Jürgen   ωμέγα"].map(Slapd::dn);
+    assert_eq!(spellings.each_ref().map(|name| login(&front, name, "new")), [49; 3]);
+    assert_eq!(slapd.failures(&dn), 2, "only surplus spaces cost a further attempt");
+    let mut admin = crowd::log_in(&front, ADMIN, ADMIN_PASSWORD);
+    assert_eq!(admin.ask(&request::replace_password(&dn, "new")).code(), 0);
+    assert_eq!(spellings.each_ref().map(|name| login(&front, name, "new")), [0; 3]);
+}
+
+#[test]
+fn an_account_that_is_added_or_renamed_through_the_proxy_logs_in_at_once() {
+    let Some((_slapd, proxy)) = setting() else { return };
+    let front = proxy.endpoint();
+    let mut admin = crowd::log_in(&front, ADMIN, ADMIN_PASSWORD);
+    let [added, renamed] = ["early\\, added", "early-renamed"].map(Slapd::dn);
+    let moved = format!("uid=early-moved,{SUFFIX}");
+    let attributes: [(&str, &[&[u8]]); 3] = [
+        ("objectClass", &[b"account", b"simpleSecurityObject"]),
+        ("uid", &[b"early, added"]),
+        ("userPassword", &[b"right"]),
+    ];
+    let rdn_and_parent = [ber::octets("uid=early-moved"), ber::element(1, &[0]), ber::element(0x80, SUFFIX.as_bytes())];
+    for (name, write) in [
+        (&added, request::add(&added, &attributes)),
+        (&renamed, request::modify_dn(&added, "uid=early-renamed")),
+        (&moved, ber::constructed(0x6C, &[&ber::octets(&renamed), &rdn_and_parent.concat()])),
+    ] {
+        assert_eq!(login(&front, name, "right"), 49);
+        assert_eq!(admin.ask(&write).code(), 0, "{name}");
+        assert_eq!(login(&front, name, "right"), 0, "{name}");
+    }
 }
