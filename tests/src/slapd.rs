@@ -42,6 +42,8 @@ pub struct Settings {
     /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished one until its connection ends, at
     /// most 5 for a connection and 8 in all.
     pub sorts: bool,
+    /// The overlay otp: a one-time code follows the password of accounts that have a token.
+    pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
     /// Listens on all addresses, for clients in other network namespaces.
@@ -225,6 +227,8 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     let sync = if settings.provides_sync { "overlay syncprov" } else { "" };
     let sort_module = if settings.sorts { "moduleload sssvlv" } else { "" };
     let sort = if settings.sorts { "overlay sssvlv" } else { "" };
+    let code_module = if settings.checks_codes { "moduleload otp" } else { "" };
+    let codes = if settings.checks_codes { "overlay otp" } else { "" };
     let provider = settings.follows.as_ref().map_or(String::new(), |provider| {
         format!(
             "syncrepl rid=1 provider={} type=refreshOnly interval=00:00:00:05 retry=\"1 +\" searchbase={PEOPLE}
@@ -245,6 +249,7 @@ moduleload back_mdb
 moduleload ppolicy
 {sync_module}
 {sort_module}
+{code_module}
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -274,6 +279,7 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {lockout}
 {sync}
 {sort}
+{codes}
 {provider}
 "
     )

@@ -101,11 +101,22 @@ impl Bind {
         matches!(self.method, Method::NoPassword | Method::Password)
     }
 
+    /// Returns the password of a simple bind.
+    #[must_use]
+    pub fn password(&self) -> Option<&[u8]> {
+        let Authentication::Simple(password) = self.parsed()?.authentication else { return None };
+        Some(password)
+    }
+
+    fn parsed(&self) -> Option<BindRequest<'_>> {
+        let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
+        bind_request::parse(&self.octets, &peek).ok()
+    }
+
     /// Returns the password of an LDAPv3 simple bind without critical controls, and `None` for any other bind.
     #[must_use]
     pub fn ordinary_password(&self) -> Option<&[u8]> {
-        let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
-        let BindRequest { version, name, authentication, controls } = bind_request::parse(&self.octets, &peek).ok()?;
+        let BindRequest { version, name, authentication, controls } = self.parsed()?;
         let Authentication::Simple(password @ [_, ..]) = authentication else { return None };
         (version == 3 && !name.is_empty() && controls.iter().all(|control| !control.critical)).then_some(password)
     }

@@ -12,6 +12,7 @@ use crate::codec::code;
 use super::key::{Credential, Digest, NameKey};
 use super::rules::Class;
 use super::source::Source;
+use super::trust::ends_with_code;
 use super::verdict::Verdict;
 
 /// Age at which an attempt is dropped together with its waiters. No request timeout is this long, so a bug must have
@@ -31,9 +32,16 @@ pub struct Lease {
     pub(super) sent_at: Tick,
     /// The flight whose waiters get this lease's answer. `None` if no other bind can wait for it.
     pub(super) flight: Option<u64>,
+    /// True if the password may hold a one-time code. Its refusal after a success is then no sign of an outage.
+    pub(super) is_one_time: bool,
 }
 
 impl Lease {
+    /// Notes whether the attempt's password looks as if it ended with a one-time code.
+    pub fn inspect(&mut self, password: &[u8]) {
+        self.is_one_time = ends_with_code(password);
+    }
+
     #[must_use]
     pub fn name(&self) -> NameKey {
         self.credential.name
@@ -145,7 +153,7 @@ impl<W> Flights<W> {
         self.next_id += 1;
         let Credential { name, digest, previous: _ } = credential;
         self.put(Flight { id, name, digest, sent_at: now, closed: false, waiters: VecDeque::new() });
-        Lease { credential, source, sent_at: now, flight: Some(id) }
+        Lease { credential, source, sent_at: now, flight: Some(id), is_one_time: false }
     }
 
     /// Ends the attempt of `lease`. Returns `None` if nothing could wait for it, or if it was dropped as lost.
@@ -164,7 +172,8 @@ impl<W> Flights<W> {
             return None;
         }
         let (waiter, source) = flight.waiters.pop_front()?;
-        let lease = Lease { credential: lease.credential, source, sent_at: now, flight: Some(flight.id) };
+        let lease =
+            Lease { credential: lease.credential, source, sent_at: now, flight: Some(flight.id), is_one_time: false };
         flight.sent_at = now;
         flight.closed = false;
         self.put(flight);

@@ -272,7 +272,7 @@ impl<W> Guard<W> {
         let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_| None, now);
         let answer = previous.and_then(by_previous);
         let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, is_same, now));
-        (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None })
+        (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
     }
 
     /// Returns the failure of this password if it is tied to a state of the account.
@@ -441,7 +441,7 @@ impl<W> Guard<W> {
                 effects.push(Effect::LastGoodEnded { name });
             }
         }
-        self.judge(upstream, name, &mut effects, lives, now);
+        self.judge(upstream, lease, &mut effects, lives, now);
         effects
     }
 
@@ -457,12 +457,13 @@ impl<W> Guard<W> {
     }
 
     /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
-    fn judge(&self, upstream: &Arc<str>, name: NameKey, effects: &mut Vec<Effect>, lives: &Lives, now: Tick) {
+    fn judge(&self, upstream: &Arc<str>, lease: &Lease, effects: &mut Vec<Effect>, lives: &Lives, now: Tick) {
+        let name = lease.name();
         let (mut believed, mut was_good) = (false, false);
         for effect in effects.iter() {
             match effect {
                 Effect::Learned { life, .. } => believed = *life > lives.first_ttl,
-                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = true,
+                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !lease.is_one_time,
                 _ => {}
             }
         }

@@ -105,7 +105,7 @@ impl<W> Shard<W> {
     pub(super) fn release_to_bind(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.land(lease) else { return Vec::new() };
         let forward = |(waiter, source)| {
-            let lease = Lease { credential: lease.credential, source, sent_at: now, flight: None };
+            let lease = Lease { credential: lease.credential, source, sent_at: now, flight: None, is_one_time: false };
             (waiter, Release::Forward(lease))
         };
         flight.waiters.into_iter().map(forward).collect()

@@ -47,6 +47,7 @@ struct Heard {
 ///   every login with a password that the directory stores itself.
 /// * A name counts once for each good password. An old device that keeps failing after its owner changed the password
 ///   can neither cause nor prolong the distrust.
+/// * A password that [ends with a code](ends_with_code) does not count, because it is right only once.
 /// * On a day on which many passwords change, most people still log in and outnumber the rejected ones. Expired
 ///   passwords do not count, because directories report them as expired.
 /// * A small site has few logins that could outnumber the rejected names, and sees no more than three names in a
@@ -125,6 +126,14 @@ impl Trust {
         let refused = self.heard.iter().filter(|heard| heard.refused).count();
         refused >= MANY && 2 * refused >= self.heard.len()
     }
+}
+
+/// Returns whether a password ends as those do that have a one-time code appended: with six digits (RFC 4226), or with
+/// the 44 letters of a YubiKey.
+pub(super) fn ends_with_code(password: &[u8]) -> bool {
+    let ends_with =
+        |count, is_part: fn(&u8) -> bool| password.iter().rev().take(count).filter(|&o| is_part(o)).count() == count;
+    ends_with(6, u8::is_ascii_digit) || ends_with(44, |octet| b"cbdefghijklnrtuv".contains(octet))
 }
 
 /// All directory servers by their names.

@@ -101,6 +101,13 @@ impl Attempt {
         self.report = Some(report);
     }
 
+    /// Shows the attempt its password, which it does not keep.
+    pub fn inspect(&mut self, password: &[u8]) {
+        if let Some(lease) = &mut self.lease {
+            lease.inspect(password);
+        }
+    }
+
     /// Records the directory's answer, and answers or releases the binds that waited for it. `lesson` says for how long
     /// to remember a wrong password. In shadow mode, returns what `Enforce` would have done.
     pub fn settle(mut self, outcome: Outcome, lesson: Lesson) -> Option<Would> {

@@ -61,7 +61,8 @@ impl Session {
         self.login = Login::after(bind, answer.verdict.as_ref());
         self.record_bind(bind, &answer);
         self.log_answer(bind, &answer);
-        if let Some(attempt) = admitted.attempt {
+        if let Some(mut attempt) = admitted.attempt {
+            attempt.inspect(bind.password().unwrap_or_default());
             let refused = answer.verdict.as_ref().is_some_and(|verdict| verdict.code() == code::INVALID_CREDENTIALS);
             let (before, was_last_good) = (admitted.state, admitted.was_last_good);
             let after =

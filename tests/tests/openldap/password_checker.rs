@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::Change;
-use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
@@ -83,6 +83,35 @@ fn a_day_of_changed_passwords_is_no_outage() {
     assert!(!distrusted(&proxy));
     for dn in others {
         assert_eq!(login(&front, dn, "right"), 0);
+    }
+    assert!(!distrusted(&proxy));
+}
+
+/// Applications that keep what the person typed send its code again.
+#[test]
+fn used_one_time_codes_are_no_outage() {
+    // The first code for this secret, from RFC 4226 appendix D.
+    const SECRET: &str = "12345678901234567890";
+    const PASSWORD_AND_CODE: &str = "right755224";
+    let entries = format!(
+        "dn: ou=codes,{SUFFIX}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
+         oathOTPLength: 6\noathHOTPLookAhead: 0\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
+    );
+    let Some(slapd) = Slapd::start(&Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    let front = proxy.endpoint();
+    let users = ["a", "b", "c", "d"].map(|uid| slapd.add_user(uid, "right"));
+    for dn in &users {
+        let parameters = format!("ou=codes,{SUFFIX}");
+        let token: [(Change, &str, &[&[u8]]); 5] = [
+            (Change::Add, "objectClass", &[b"oathHOTPUser", b"oathHOTPToken"]),
+            (Change::Add, "oathHOTPToken", &[dn.as_bytes()]),
+            (Change::Add, "oathHOTPParams", &[parameters.as_bytes()]),
+            (Change::Add, "oathSecret", &[SECRET.as_bytes()]),
+            (Change::Add, "oathHOTPCounter", &[b"-1"]),
+        ];
+        slapd.modify(dn, &token);
+        assert_eq!([(); 2].map(|()| login(&front, dn, PASSWORD_AND_CODE)), [0, 49]);
     }
     assert!(!distrusted(&proxy));
 }
