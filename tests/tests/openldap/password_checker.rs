@@ -113,5 +113,5 @@ fn used_one_time_codes_are_no_outage() {
         slapd.modify(dn, &token);
         assert_eq!([(); 2].map(|()| login(&front, dn, PASSWORD_AND_CODE)), [0, 49]);
     }
-    assert!(!distrusted(&proxy));
+    assert!(!proxy.log().contains("refuses passwords that were right"), "{}", proxy.log());
 }
