@@ -47,6 +47,9 @@ pub enum ProxyHeaderError {
     Malformed(String),
 }
 
+/// Version 2 with the command LOCAL.
+const LOCAL: u8 = 0x20;
+
 /// Parses the header at the start of `octets`. Returns `Ok(None)` if it is incomplete, and an error as soon as the
 /// octets cannot be the start of a header.
 pub fn parse(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
@@ -60,6 +63,10 @@ pub fn parse(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
         return Err(ProxyHeaderError::TooLong(total));
     }
     let Some(header) = octets.get(..total) else { return Ok(None) };
+    if fixed[12] == LOCAL {
+        // The specification says to ignore the family then, but ppp checks the length against it.
+        return Ok(Some(ProxyHeader { octets: total, ends: None }));
+    }
     let header = ppp::v2::Header::try_from(header).map_err(|error| ProxyHeaderError::Malformed(error.to_string()))?;
     let ends = match (header.command, header.addresses) {
         (ppp::v2::Command::Local, _) => None,
@@ -80,7 +87,6 @@ pub fn parse(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
 /// that the proxy makes for itself.
 #[must_use]
 pub fn header(ends: Option<Ends>) -> Vec<u8> {
-    const LOCAL: u8 = 0x20;
     const PROXY: u8 = 0x21;
     const UNSPECIFIED: u8 = 0x00;
     const TCP_OVER_IPV4: u8 = 0x11;
@@ -144,9 +150,10 @@ mod tests {
 
     #[test]
     fn health_checks_of_the_balancer_have_no_client() {
-        let mut octets = SIGNATURE.to_vec();
-        octets.extend([0x20, 0, 0, 0]);
-        assert_eq!(parse(&octets), Ok(Some(ProxyHeader { octets: 16, ends: None })));
+        for family in [0, 0x11, 0xFF] {
+            let octets = [&SIGNATURE[..], &[0x20, family, 0, 0]].concat();
+            assert_eq!(parse(&octets), Ok(Some(ProxyHeader { octets: 16, ends: None })));
+        }
     }
 
     #[test]
