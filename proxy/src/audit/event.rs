@@ -58,8 +58,7 @@ impl Shown {
     pub(super) fn of(attempted: &Attempted, now: Duration, tick: Tick, reporter: &Reporter<'_>) -> Self {
         let moment = |at: Tick| milliseconds(now.saturating_sub(tick.since(at)));
         let source = attempted.source.to_string();
-        // The addresses of an IPv6 host are counted as their /64.
-        let address = source.split('/').next().filter(|address| *address != "local").map(str::to_owned);
+        let address = Some(source.clone()).filter(|address| address != "local");
         let here = attempted.count > attempted.forwarded;
         Self {
             start: moment(attempted.first),

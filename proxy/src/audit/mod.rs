@@ -49,7 +49,7 @@ impl Auditor {
     /// Writes events until `stopped` completes, then the last ones.
     pub async fn run(self, stopped: impl Future) {
         let mut stopped = pin!(stopped);
-        let mut output = Output::new(self.shared.dialer.clone());
+        let mut output = Output::new(self.shared.dialer.clone(), self.api.node_name());
         let (mut attempts, mut locks) = (Attempts::default(), Locks::default());
         for reading in 0_u32.. {
             let is_last = tokio::select! {

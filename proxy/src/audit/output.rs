@@ -14,6 +14,7 @@ use tokio::task::JoinHandle;
 use crate::clock::Tick;
 use crate::config::{AuditOutput, SyslogServer};
 use crate::net::stream::Transport;
+use crate::status::rfc3339;
 use crate::tls::ServerNameError;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 use crate::upstream::target::{TargetAddress, TargetTls};
@@ -44,6 +45,8 @@ pub(super) enum OutputError {
 
 pub(super) struct Output {
     dialer: Arc<Dialer>,
+    /// The HOSTNAME of syslog messages.
+    host: String,
     /// The connection to the syslog server with these settings.
     connection: Option<(SyslogServer, Transport)>,
     /// The last lines for a file or the standard output. A full pipe blocks the thread that writes them, and no other.
@@ -52,8 +55,11 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub(super) fn new(dialer: Arc<Dialer>) -> Self {
-        Self { dialer, connection: None, writing: None, complained: None }
+    pub(super) fn new(dialer: Arc<Dialer>, node: &str) -> Self {
+        // RFC 5424 section 6: up to 255 characters of printable ASCII, or `-`.
+        let host: String = node.chars().filter(char::is_ascii_graphic).take(255).collect();
+        let host = if host.is_empty() { "-".to_owned() } else { host };
+        Self { dialer, host, connection: None, writing: None, complained: None }
     }
 
     pub(super) async fn write(
@@ -107,7 +113,8 @@ impl Output {
             }
         };
         let (_, connection) = self.connection.insert((server.clone(), connection));
-        connection.write_all(&framed(lines)).await?;
+        let now = i64::try_from(self.dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+        connection.write_all(&framed(lines, &rfc3339(now), &self.host)).await?;
         connection.flush().await?;
         Ok(())
     }
@@ -136,12 +143,11 @@ fn write(file: Option<&Path>, text: &str) -> Result<(), OutputError> {
     written.map_err(|cause| OutputError::File { path: path.display().to_string(), cause })
 }
 
-/// Formats lines as syslog messages (RFC 5424), each after its length (RFC 6587 section 3.4.1). The event itself has the
-/// time and the host.
-fn framed(lines: &[String]) -> Vec<u8> {
+/// Formats lines as syslog messages (RFC 5424), each after its length (RFC 6587 section 3.4.1).
+fn framed(lines: &[String], time: &str, host: &str) -> Vec<u8> {
     let mut octets = Vec::new();
     for line in lines {
-        let message = format!("<{PRIORITY}>1 - - bindproxy {} audit - {line}", std::process::id());
+        let message = format!("<{PRIORITY}>1 {time} {host} bindproxy {} audit - {line}", std::process::id());
         octets.extend_from_slice(format!("{} {message}", message.len()).as_bytes());
     }
     octets

@@ -1,11 +1,9 @@
 //! The source of a bind, as quotas and reports distinguish it.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 
 /// A client's network address, or "local" for Unix sockets.
-///
-/// One IPv6 host can use any address of its /64, so the whole /64 counts as one source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Source(Option<IpAddr>);
 
@@ -16,7 +14,7 @@ impl Source {
     }
 
     /// Maps the source to one of `buckets` (a power of two). Quotas count buckets, so their memory does not grow with
-    /// the number of sources.
+    /// the number of sources. One IPv6 host can use any address of its /64, so all of these are in one bucket.
     pub(super) fn bucket(self, buckets: usize) -> usize {
         let bits = match self.0 {
             None => 0,
@@ -30,10 +28,7 @@ impl Source {
 
 impl From<IpAddr> for Source {
     fn from(address: IpAddr) -> Self {
-        Self(Some(match address.to_canonical() {
-            IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX))),
-            v4 @ IpAddr::V4(_) => v4,
-        }))
+        Self(Some(address.to_canonical()))
     }
 }
 
@@ -41,8 +36,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             None => f.write_str("local"),
-            Some(address @ IpAddr::V4(_)) => address.fmt(f),
-            Some(prefix @ IpAddr::V6(_)) => write!(f, "{prefix}/64"),
+            Some(address) => address.fmt(f),
         }
     }
 }
@@ -56,11 +50,13 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv6_network_and_a_mapped_address_are_one_source() {
-        assert_eq!(source("2001:db8:1:2::5"), source("2001:db8:1:2:ffff::1"));
-        assert_ne!(source("2001:db8:1:2::5"), source("2001:db8:1:3::5"));
+    fn an_ipv6_network_is_one_source_for_quotas_only() {
+        let [one, neighbour, other] = ["2001:db8:1:2::5", "2001:db8:1:2:ffff::1", "2001:db8:1:3::5"].map(source);
+        assert_ne!(one, neighbour);
+        assert_eq!(one.bucket(1024), neighbour.bucket(1024));
+        assert_ne!(one.bucket(1024), other.bucket(1024));
         assert_eq!(source("::ffff:192.0.2.1"), source("192.0.2.1"));
-        assert_eq!(source("2001:db8:1:2::5").to_string(), "2001:db8:1:2::/64");
+        assert_eq!(source("2001:db8:1:2::5").to_string(), "2001:db8:1:2::5");
         assert_eq!(Source::local().to_string(), "local");
     }
 

@@ -24,7 +24,8 @@ pub struct Source {
 }
 
 impl Source {
-    /// Returns the source with the longest prefix that contains `address`: an IP address, or the /64 of an IPv6 host.
+    /// Returns the source with the longest prefix that contains `address`. Members of earlier releases report an IPv6
+    /// address as its /64.
     #[must_use]
     pub fn of_address<'s>(sources: &'s [Self], address: &str) -> Option<&'s Self> {
         let address: IpAddr = address.split('/').next()?.parse().ok()?;

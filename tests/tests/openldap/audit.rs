@@ -1,9 +1,12 @@
 //! Events for the security team, whatever their output does.
 
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{IpAddr, TcpListener, TcpStream};
 
+use bindproxy::proxy_protocol::{self, Ends};
 use bindproxy_tests::certificates::{Pair, Signer, server};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
@@ -33,6 +36,35 @@ fn a_thousand_binds_make_two_lines() {
 }
 
 #[test]
+fn two_devices_of_one_ipv6_network_are_told_apart() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let files = Scratch::new("audit");
+    let (file, address) = (files.path().join("audit.json"), ports::free_address());
+    let mut proxy = Configuration::in_front_of(&slapd.endpoint())
+        .listener(&format!(
+            "name: lb, address: \"{address}\", proxyProtocol: {{mode: V2, trustedCIDRs: [127.0.0.0/8]}}"
+        ))
+        .section("audit", &format!("format: OCSF, output: {{file: {}}}", file.display()))
+        .start();
+    let dn = slapd.add_user("audited-ipv6", "right");
+    let devices = ["2001:db8::5", "2001:db8::6"];
+    for device in devices {
+        let ends = Ends::new((device.parse::<IpAddr>().unwrap(), 40_000).into(), "[2001:db8::1]:389".parse().unwrap());
+        let mut client = Endpoint::tcp(address).connect();
+        client.send(&proxy_protocol::header(Some(ends)));
+        assert_eq!(client.bind(&dn, "old"), 49);
+    }
+    proxy.terminate();
+    assert!(proxy.wait(PATIENCE).success());
+    let text = std::fs::read_to_string(&file).unwrap();
+    let address_in =
+        |line| serde_json::from_str::<Value>(line).unwrap()["src_endpoint"]["ip"].as_str().unwrap().to_owned();
+    let mut seen: Vec<String> = text.lines().map(address_in).collect();
+    seen.sort();
+    assert_eq!(seen, devices);
+}
+
+#[test]
 fn logins_go_on_while_events_are_lost() {
     let Some(slapd) = Slapd::shared() else { return };
     let dn = slapd.add_user("unaudited", "right");
@@ -56,7 +88,10 @@ fn logins_go_on_while_events_are_lost() {
     let (length, rest) = message.split_once(' ').unwrap();
     assert_eq!(length.parse(), Ok(rest.len()), "{message}");
     let (head, event) = rest.split_once(" audit - ").unwrap();
-    assert!(head.starts_with("<85>1 - - bindproxy "), "{message}");
+    let [version, time, host, program, _process] = head.split(' ').collect::<Vec<_>>()[..] else { panic!("{message}") };
+    assert_eq!((version, program), ("<85>1", "bindproxy"), "{message}");
+    assert!(time.len() == "2030-01-02T03:04:05Z".len() && time.ends_with('Z'), "{message}");
+    assert_eq!(host, std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap().trim());
     assert_eq!(serde_json::from_str::<Value>(event).unwrap()["user"]["name"], "unaudited");
 }
 
