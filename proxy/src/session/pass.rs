@@ -84,6 +84,9 @@ impl Session {
         if self.is_due_to_detach(cx, phase) {
             return Poll::Ready(Step::Commanded(Command::Detach));
         }
+        if let Some(Attachment::Own(_, Some(membership))) = &self.attached {
+            membership.keeps_connection(cx);
+        }
         self.handle.sleep(phase, self.operations.oldest_extended(), cx.waker());
         Poll::Pending
     }

@@ -282,9 +282,11 @@ struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
-        target.state.waiting.fetch_add(1, Ordering::Relaxed);
+        // The plea visits every session. Those that become idle later see for themselves that others wait.
+        if target.state.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
+            (pool.plead)(Plea::ReturnIdle);
+        }
         pool.metrics.pool_queue().waiting.inc();
-        (pool.plead)(Plea::ReturnIdle);
         pool.shortage.notify_one();
         Self { pool, target }
     }

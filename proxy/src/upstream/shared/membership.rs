@@ -42,6 +42,13 @@ impl Membership {
         self.offer = None;
     }
 
+    /// Records that the session goes to sleep with its own connection.
+    pub fn keeps_connection(&self, cx: &Context<'_>) {
+        if let Some((candidate, _)) = self.offer.as_deref() {
+            candidate.keeps_connection(cx.waker());
+        }
+    }
+
     pub fn share_last(&self) {
         if let Some((candidate, _)) = self.offer.as_deref() {
             candidate.go_last();
@@ -75,9 +82,6 @@ impl Membership {
     /// a client that binds again for a request that cannot be shared has a connection for it.
     #[must_use]
     pub fn is_due_to_share(&self, cx: &Context<'_>) -> bool {
-        if let Some((candidate, _)) = self.offer.as_deref() {
-            candidate.register(cx.waker());
-        }
         if self.shares_only_when_needed() {
             return self.is_asked();
         }

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use crate::clock::Tick;
 
-/// A session that has not shared this long after it was asked is busy, and another is asked besides it.
+/// A session that still has requests to finish this long after it was asked is busy, and another is asked besides it.
 const BUSY_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -42,6 +42,8 @@ struct Entry {
 #[derive(Debug, Default)]
 struct Signals {
     is_asked: AtomicBool,
+    /// True if the session has run since it was asked. In a storm of logins, an idle one may not get its turn in time.
+    has_declined: AtomicBool,
     is_last: AtomicBool,
     session: OnceLock<Waker>,
 }
@@ -112,12 +114,15 @@ impl Entry {
     }
 
     fn is_busy(&self, now: Tick) -> bool {
-        self.signals.is_asked.load(Ordering::Relaxed) && self.asked.is_some_and(|asked| now.since(asked) >= BUSY_AFTER)
+        self.signals.is_asked.load(Ordering::Relaxed)
+            && self.signals.has_declined.load(Ordering::Relaxed)
+            && self.asked.is_some_and(|asked| now.since(asked) >= BUSY_AFTER)
     }
 
     fn ask(&mut self, now: Tick) {
         if !self.signals.is_asked.swap(true, Ordering::Relaxed) {
             self.asked = Some(now);
+            self.signals.has_declined.store(false, Ordering::Relaxed);
         }
         if let Some(session) = self.signals.session.get() {
             session.wake_by_ref();
@@ -135,8 +140,9 @@ impl Candidate {
         self.signals.is_asked.load(Ordering::Relaxed)
     }
 
-    /// Names the task to wake when the session is asked.
-    pub fn register(&self, session: &Waker) {
+    /// Records that the session goes to sleep with its connection, and names the task to wake when it is asked.
+    pub fn keeps_connection(&self, session: &Waker) {
+        self.signals.has_declined.store(true, Ordering::Relaxed);
         self.signals.session.get_or_init(|| session.clone());
     }
 
@@ -211,10 +217,21 @@ mod tests {
     }
 
     #[test]
+    fn a_session_that_has_not_had_its_turn_is_not_busy() {
+        let candidates = Arc::default();
+        let members = group(&candidates, 4, 0);
+        members[0].keeps_connection(Waker::noop());
+        ask(&candidates, 1, 500);
+        ask(&candidates, 1, 9_000);
+        assert_eq!(asked(&members), [0]);
+    }
+
+    #[test]
     fn a_busy_session_does_not_keep_the_next_from_being_asked() {
         let candidates = Arc::default();
         let mut members = group(&candidates, 4, 0);
         ask(&candidates, 1, 500);
+        members[0].keeps_connection(Waker::noop());
         ask(&candidates, 1, 1_499);
         assert_eq!(asked(&members), [0]);
         ask(&candidates, 1, 1_500);

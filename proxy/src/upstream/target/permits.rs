@@ -101,7 +101,7 @@ impl Permits {
     /// Queues a waiter of worker `core`. Fails if [`MAX_WAITERS`] are waiting already.
     pub fn wait(&self, core: usize, now: Tick) -> Result<Place, QueueFull> {
         let mut inner = self.inner.lock();
-        inner.waiters.retain(|waiter| !waiter.grant.is_closed());
+        forget_closed(&mut inner.waiters, |waiter| waiter.grant.is_closed());
         if inner.waiters.len() >= MAX_WAITERS {
             return Err(QueueFull);
         }
@@ -126,10 +126,10 @@ impl Permits {
     /// Decides what happens to a connection that worker `core` gives back.
     pub(crate) fn next_local(&self, core: usize, now: Tick) -> Handover {
         let mut inner = self.inner.lock();
-        inner.waiters.retain(|waiter| !waiter.grant.is_closed());
+        forget_closed(&mut inner.waiters, |waiter| waiter.grant.is_closed());
         let Some(oldest) = inner.waiters.front() else { return Handover::Nobody };
         let oldest_wait = now.since(oldest.since);
-        let local = inner.waiters.iter().position(|waiter| waiter.core == core);
+        let local = inner.waiters.iter().position(|waiter| waiter.core == core && !waiter.grant.is_closed());
         match local {
             Some(index) if index == 0 || oldest_wait < now.since(inner.waiters[index].since) + FAIRNESS_SLACK => inner
                 .waiters
@@ -137,6 +137,15 @@ impl Permits {
                 .map_or(Handover::Nobody, |waiter| Handover::Local { serial: waiter.serial, grant: waiter.grant }),
             _ => Handover::OtherCore,
         }
+    }
+}
+
+/// Removes waiters that have given up from the front of a queue, and from all of it if it is full. A pass over thousands
+/// for each of them would stall the workers when they are needed most.
+pub(super) fn forget_closed<W>(waiters: &mut VecDeque<W>, is_closed: impl Fn(&W) -> bool) {
+    while waiters.pop_front_if(|waiter| is_closed(waiter)).is_some() {}
+    if waiters.len() >= MAX_WAITERS {
+        waiters.retain(|waiter| !is_closed(waiter));
     }
 }
 

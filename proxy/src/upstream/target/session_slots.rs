@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
-use super::permits::{MAX_WAITERS, QueueFull};
+use super::permits::{MAX_WAITERS, QueueFull, forget_closed};
 
 /// A session cannot keep a connection, because other clients hold them all.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl SessionSlots {
         let (grant, granted) = oneshot::channel();
         {
             let mut inner = self.inner.lock();
-            inner.waiting.retain(|waiter| !waiter.grant.is_closed());
+            forget_closed(&mut inner.waiting, |waiter| waiter.grant.is_closed());
             if inner.waiting.len() >= MAX_WAITERS {
                 return Err(QueueFull);
             }
@@ -195,8 +195,9 @@ impl Inner {
         if !self.has_room() {
             return None;
         }
-        self.waiting.retain(|waiter| !waiter.grant.is_closed());
-        let due = self.waiting.iter().position(|waiter| waiter.kind != SlotKind::Stranger).unwrap_or(0);
+        forget_closed(&mut self.waiting, |waiter| waiter.grant.is_closed());
+        let is_urgent = |waiter: &Waiter| waiter.kind != SlotKind::Stranger && !waiter.grant.is_closed();
+        let due = self.waiting.iter().position(is_urgent).unwrap_or(0);
         self.waiting.remove(due)
     }
 }
