@@ -3,7 +3,8 @@
 #
 # Files in the same folder: server.crt and server.key (for clients), ds-ca.crt (the authority of
 # the directory's certificates; `certutil -L -d /etc/dirsrv/slapd-NAME -n "Self-Signed-CA" -a`
-# prints it for a self-signed instance), hash.key (`head -c 32 /dev/urandom | base64`), admin.token.
+# prints it for a self-signed instance), directory.password, hash.key
+# (`head -c 32 /dev/urandom | base64`), admin.token (`openssl rand -hex 32`).
 listeners:
 - name: ldap
   address: "[::]:389"
@@ -27,7 +28,21 @@ cache:
   # Longer than passwordResetFailureCount (600 by default).
   ttlSeconds: 900
   keyFile: hash.key
+  stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: 389ds}
+# The account with which the proxy reads locks and password changes. `bindproxy check --connect`
+# prints the access rule that it needs.
+directory:
+  bindDN: 'uid=bindproxy,ou=services,dc=example,dc=org'
+  passwordFile: directory.password
+# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
+softLockout: {reserve: 2}
+# The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
+statusPage:
+  address: "[::]:8443"
+  login:
+    # memberOf needs the plugin MemberOf, and the reading account must be allowed to search it.
+    viewers: '(memberOf=cn=helpdesk,ou=groups,dc=example,dc=org)'
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

@@ -1,8 +1,9 @@
-# Active Directory (or a Samba AD domain): two domain controllers.
+# Active Directory (or a Samba AD domain): all domain controllers that DNS lists.
 # yaml-language-server: $schema=../bindproxy.schema.json
 #
 # Files in the same folder: server.crt and server.key (for clients), ad-ca.crt (the root of the
-# domain's certificate services), hash.key (`head -c 32 /dev/urandom | base64`), admin.token.
+# domain's certificate services), directory.password, hash.key (`head -c 32 /dev/urandom | base64`),
+# admin.token (`openssl rand -hex 32`).
 listeners:
 - name: ldap
   address: "[::]:389"
@@ -15,11 +16,10 @@ serverTLS:
   keyFile: server.key
 upstreams:
 # Domain controllers forward failed logins to the PDC emulator, so it does not matter which one is used.
-- name: dc1
-  host: dc1.corp.example
-  tls: {mode: LDAPS, caFile: ad-ca.crt}
-- name: dc2
-  host: dc2.corp.example
+# For a fixed server, write `host: dc1.corp.example` instead of `discover`.
+- name: corp
+  discover: {srv: _ldap._tcp.dc._msdcs.corp.example}
+  port: 636
   tls: {mode: LDAPS, caFile: ad-ca.crt}
 upstreamPolicy:
   strategy: LeastConnections
@@ -29,9 +29,22 @@ cache:
   # Longer than the domain's "Reset account lockout counter after" (30 minutes in many domains).
   ttlSeconds: 2100
   keyFile: hash.key
+  stateFile: /var/lib/bindproxy/failures
   # Reads the sub-codes of the diagnostic message: 52e is a wrong password; 532 (expired) and
   # 773 (must change) mean that it was right.
   verdicts: {preset: activeDirectory}
+# The account with which the proxy reads locks and password changes. An ordinary user is
+# enough. The form 'CORP\bindproxy' needs single quotes.
+directory:
+  bindDN: 'bindproxy@corp.example'
+  passwordFile: directory.password
+# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
+softLockout: {reserve: 2}
+# The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
+statusPage:
+  address: "[::]:8443"
+  login:
+    viewers: '(memberOf=CN=Helpdesk,CN=Users,DC=corp,DC=example)'
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

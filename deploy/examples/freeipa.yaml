@@ -3,7 +3,7 @@
 #
 # Files in the same folder: server.crt and server.key (for clients; `ipa-getcert request` makes
 # and renews them), ipa-ca.crt (a copy of /etc/ipa/ca.crt), hash.key
-# (`head -c 32 /dev/urandom | base64`), admin.token.
+# (`head -c 32 /dev/urandom | base64`), admin.token (`openssl rand -hex 32`).
 listeners:
 - name: ldap
   address: "[::]:389"
@@ -27,7 +27,14 @@ cache:
   # Longer than the password policy's failure interval (`ipa pwpolicy-show`, 60 seconds by default).
   ttlSeconds: 900
   keyFile: hash.key
+  stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: freeipa}
+# Do not add `directory`: FreeIPA's lockout plugin makes every failure look like a new password, so old passwords would
+# lock accounts. Without it there is no soft lockout, and nobody can sign in to the status page. So the page is for this
+# host only, at https://localhost:8443, unless a reverse proxy signs people in (`proxyLogin`).
+# Adding or moving the page needs a restart.
+statusPage:
+  address: "127.0.0.1:8443"
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

@@ -2,7 +2,7 @@
 # yaml-language-server: $schema=../bindproxy.schema.json
 #
 # Files in the same folder: server.crt and server.key (for clients), ldap-ca.crt (the authority of the servers'
-# certificates), hash.key (`head -c 32 /dev/urandom | base64`), admin.token.
+# certificates), directory.password, hash.key (`head -c 32 /dev/urandom | base64`), admin.token (`openssl rand -hex 32`).
 listeners:
 - name: ldap
   address: "[::]:389"
@@ -30,9 +30,23 @@ cache:
   # Longer than pwdFailureCountInterval, so that the directory forgets a failure before the next attempt arrives.
   ttlSeconds: 900
   keyFile: hash.key
+  stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: openldap}
   # Requests the password policy control, with which ppolicy reports expired passwords.
   requestPasswordPolicy: Auto
+# The account with which the proxy reads locks and password changes. `bindproxy check --connect`
+# prints the access rule that it needs.
+directory:
+  bindDN: 'cn=bindproxy,ou=services,dc=example,dc=org'
+  passwordFile: directory.password
+# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
+softLockout: {reserve: 2}
+# The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
+statusPage:
+  address: "[::]:8443"
+  login:
+    # memberOf needs the overlay memberof or dynlist.
+    viewers: '(memberOf=cn=helpdesk,ou=groups,dc=example,dc=org)'
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

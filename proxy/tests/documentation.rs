@@ -55,6 +55,8 @@ fn the_configuration_of_the_five_minutes_is_good() {
     let (yaml, _) = rest.split_once("YAML\n").expect("its end");
     let loaded = config::load_text(yaml, Path::new(".")).expect("a good configuration");
     assert_eq!(loaded.config.upstreams[0].effective_port(), 10389, "the port of docs/try/openldap.sh");
+    let page = loaded.config.status_page.expect("the walk ends at the status page");
+    assert!(text.contains(&format!("<http://localhost:{}>", page.address.port())));
     assert!(document("docs/try/openldap.sh").contains("ldap://127.0.0.1:10389"));
 }
 
