@@ -50,6 +50,21 @@ impl Filter {
         Self(rasn_ldap::Filter::And(filters.into_iter().map(|Self(filter)| filter).collect::<Vec<_>>().into()))
     }
 
+    /// Returns the values that attributes must equal, outside of negations.
+    #[must_use]
+    pub fn values(&self) -> Vec<&[u8]> {
+        let (mut values, mut open) = (Vec::new(), vec![&self.0]);
+        while let Some(filter) = open.pop() {
+            match filter {
+                rasn_ldap::Filter::And(parts) | rasn_ldap::Filter::Or(parts) => open.extend(parts.to_vec()),
+                rasn_ldap::Filter::EqualityMatch(assertion) => values.push(&assertion.assertion_value[..]),
+                rasn_ldap::Filter::ExtensibleMatch(assertion) => values.push(&assertion.match_value[..]),
+                _ => {}
+            }
+        }
+        values
+    }
+
     /// Parses a filter such as `(&(objectClass=person)(uid=a*))`.
     pub fn parse(text: &str) -> Result<Self, FilterError> {
         Self::read(Parser { text, at: 0, is_pattern: false })

@@ -12,6 +12,9 @@ use super::time::DirectoryTime;
 pub enum Unreadable {
     #[error("the directory shows no entry of an account")]
     NoEntry,
+    /// All of them are outside its naming contexts, so no access rule would help.
+    #[error("the DNs in directory.baseDNs do not exist in this directory")]
+    NoBase,
     /// The reading account has no right to this attribute.
     #[error("the directory does not show {0}")]
     Hidden(&'static str),

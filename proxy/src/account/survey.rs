@@ -6,6 +6,7 @@ use super::lockout::Lockout;
 use super::state::Unreadable;
 use super::time::DirectoryTime;
 use super::{active_directory, directory_server_389, openldap, read};
+use crate::codec::dn::Dn;
 use crate::codec::search::{Entry, Filter, Scope, Search, names};
 
 /// The attributes of the rootDSE that [`begin`] needs.
@@ -72,12 +73,20 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
         },
         domain,
         lockout: configured.lockout,
-        readable: Err(Unreadable::NoEntry),
+        readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
         tracks_passwords: kind != Kind::DirectoryServer389,
         clock_ahead: 0,
     };
     set_clock(&mut directory, root.text("currentTime"), asked_at);
     Some(directory)
+}
+
+/// Returns true if there are configured bases, and none is within a naming context of the directory.
+fn has_no_base(root: &Entry, configured: &Configured) -> bool {
+    let contexts: Option<Vec<Dn>> = root.values("namingContexts").iter().map(Dn::parse).collect();
+    let Some(contexts) = contexts.filter(|contexts| !contexts.is_empty()) else { return false };
+    let is_outside = |base: Dn| !contexts.iter().any(|context| base.is_within(context));
+    !configured.base_dns.is_empty() && configured.base_dns.iter().all(|base| Dn::parse(base).is_some_and(is_outside))
 }
 
 /// Returns the further searches for this kind of directory.

@@ -8,6 +8,7 @@ pub(crate) mod auth;
 pub(crate) mod connections;
 pub mod finding;
 mod flush_body;
+mod named_entries;
 pub mod pod_status;
 mod query;
 pub mod reach;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
+use super::named_entries::NamedEntries;
 use crate::logging::Escaped;
 use crate::relay::Relays;
 use crate::upstream::check;
@@ -16,7 +17,8 @@ use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
-use crate::upstream::unpooled_reads;
+use crate::upstream::unpooled_reads::{self, InquiryError};
+use crate::worker::settings::Settings;
 
 /// The answer to `/api/v1/check`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +57,10 @@ impl Finding {
         Self { result: CheckResult::Good, about, message: None }
     }
 
+    fn warning(about: String, message: &str) -> Self {
+        Self { result: CheckResult::Warning, ..Self::failed(about, message) }
+    }
+
     /// `error` may contain words of the server.
     fn failed(about: String, error: &str) -> Self {
         Self { result: CheckResult::Failed, about, message: Some(Escaped(error.as_bytes()).to_string()) }
@@ -63,11 +69,12 @@ impl Finding {
 
 /// Asks all servers at the same time. Each connection and each answer may take `connectTimeoutSeconds`, or `longest` if
 /// that is shorter.
-pub async fn reach(dialer: &Arc<Dialer>, targets: &Arc<Targets>, relays: &Relays, longest: Duration) -> CheckReport {
+pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, longest: Duration) -> CheckReport {
+    let (targets, named) = (&settings.targets, NamedEntries::of(&settings.config));
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
     let ask = |target: &Arc<Target>| {
-        let (dialer, targets, target) = (dialer.clone(), targets.clone(), target.clone());
-        tokio::spawn(async move { upstream(&dialer, &targets, &target, limit).await })
+        let (dialer, targets, target, named) = (dialer.clone(), targets.clone(), target.clone(), named.clone());
+        tokio::spawn(async move { upstream(&dialer, &targets, &target, &named, limit).await })
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
     let relayed = relays.reach(dialer, longest);
@@ -101,7 +108,13 @@ fn broken_off(error: &JoinError) -> Finding {
     Finding::failed("this check".to_owned(), &error.to_string())
 }
 
-async fn upstream(dialer: &Dialer, targets: &Targets, target: &Arc<Target>, limit: Duration) -> Vec<Finding> {
+async fn upstream(
+    dialer: &Dialer,
+    targets: &Targets,
+    target: &Arc<Target>,
+    named: &NamedEntries,
+    limit: Duration,
+) -> Vec<Finding> {
     let place = format!("{} ({})", target.upstream, target.endpoint);
     // These connections do not count as those of clients.
     let permits = Permits::new(u32::MAX);
@@ -127,6 +140,17 @@ async fn upstream(dialer: &Dialer, targets: &Targets, target: &Arc<Target>, limi
                     message: access.message.or_else(|| Some("their state can be read".to_owned())),
                 });
                 directory = Some(surveyed);
+                if let Some(permit) = permits.try_take().filter(|_| !named.is_empty()) {
+                    let missing = async {
+                        let mut connection = dialer.connect(target, permit, limit).await?;
+                        Ok::<_, InquiryError>(named.missing(reader, &mut connection, limit).await?)
+                    };
+                    let missing = missing.await.unwrap_or_else(|error| vec![("bases and groups", error.to_string())]);
+                    let warning = |(field, message): (_, String)| {
+                        Finding::warning(format!("{field} at {}", target.name), &message)
+                    };
+                    findings.extend(missing.into_iter().map(warning));
+                }
             }
             Err(error) => findings.push(Finding::failed(about, &error.to_string())),
         }

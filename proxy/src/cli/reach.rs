@@ -24,7 +24,7 @@ pub fn check(loaded: &Loaded, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let dialer = Arc::new(Dialer::new(Clock::start()));
     let settings = runtime.block_on(settings.discovered(&dialer));
-    let report = runtime.block_on(reach::reach(&dialer, &settings.targets, &relays, Duration::MAX));
+    let report = runtime.block_on(reach::reach(&dialer, &settings, &relays, Duration::MAX));
     out.write_all(text::check(&report).as_bytes())?;
     Ok(if report.is_good() { Outcome::Done } else { Outcome::Fault })
 }

@@ -297,8 +297,8 @@ impl AdminApi for Api {
 
     fn check(&self) -> Awaited<'_, CheckReport> {
         Box::pin(async {
-            let targets = self.settings.load().targets.clone();
-            reach(&self.shared.dialer, &targets, &self.relays, LOOK_LIMIT).await
+            let settings = self.settings.load_full();
+            reach(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await
         })
     }
 

@@ -17,6 +17,7 @@ use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
 use super::target::permits::Permit;
 use super::target::session_slots::SessionSlot;
+use crate::bind::Verdict;
 use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
@@ -251,19 +252,19 @@ impl UpstreamConnection {
         Ok(self.is_anonymous())
     }
 
-    /// Logs in the proxy's reading account, and returns the result code.
+    /// Logs in the proxy's reading account, and returns the result code with the whole answer.
     pub(super) async fn log_in(
         &mut self,
         bind: &Bind,
         reader: ReaderId,
         limit: Duration,
-    ) -> Result<u32, ExchangeError> {
+    ) -> Result<(u32, Option<Verdict>), ExchangeError> {
         let (answer, peek) = self.bind(bind, limit).await?;
         let result = result::code_of(&answer, &peek).unwrap_or(code::PROTOCOL_ERROR);
         if result == code::SUCCESS && self.bound_as == BoundAs::Somebody {
             self.bound_as = BoundAs::Reader(reader);
         }
-        Ok(result)
+        Ok((result, Verdict::from_response(&answer, &peek).ok()))
     }
 
     /// Returns the answer, and whether unrelated messages came before it.

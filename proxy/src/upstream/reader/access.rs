@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Directory, grant};
+use crate::account::{Directory, Unreadable, grant};
 
 /// Stands for the name of the reading account in texts that need no token.
 pub const READER: &str = "READER";
@@ -46,6 +46,10 @@ impl Access {
                      passwordTrackUpdateTime to on in cn=config"
                         .to_owned(),
                 ),
+            },
+            Err(cause @ Unreadable::NoBase) => Self {
+                reason: AccessReason::Failed,
+                message: Some(format!("{cause}; write each whole DN in quotes, as in ['dc=corp,dc=example']")),
             },
             Err(cause) => Self {
                 reason: AccessReason::NoRights,

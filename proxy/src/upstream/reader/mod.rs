@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod first_login;
+mod refusal;
 pub(crate) mod search;
 
 use std::collections::HashMap;
@@ -15,6 +16,7 @@ use tokio::sync::Semaphore;
 
 use self::access::{Access, AccessReason, READER};
 use self::first_login::{FirstLogin, Refused, Report};
+use self::refusal::Refusal;
 use super::connection::bound_as::ReaderId;
 use super::connection::{ExchangeError, UpstreamConnection};
 use crate::account::lookup::Lookup;
@@ -25,7 +27,7 @@ use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::search::{Entry, Search};
 use crate::codec::{build, code, op, result};
-use crate::config::{DirectoryLogin, Loaded};
+use crate::config::{DirectoryLogin, Loaded, RequestPasswordPolicy};
 use crate::metrics::{AccountRead, AccountReads, Metrics};
 
 /// The message ID of the searches. Late answers to a client's abandoned search may still arrive on the connection, and
@@ -44,11 +46,14 @@ pub enum ReadError {
     #[error("the directory has no account of this name")]
     NotFound,
     /// The password is not sent again, because that could lock the reading account.
+    #[error("{0}")]
+    CredentialsRefused(Refusal),
+    /// The directory lets it in, but answers none of its searches.
     #[error(
-        "the directory refuses directory.bindDN with result {0}; correct the contents of directory.passwordFile, until \
-         then it is not tried again"
+        "the password of directory.bindDN must be changed; change it as that account, and write the new one into \
+         directory.passwordFile"
     )]
-    CredentialsRefused(u32),
+    MustChange,
     #[error("{cause}; {advice}")]
     NoRights { cause: Unreadable, advice: String },
     #[error("only OpenLDAP, 389 Directory Server and Active Directory tell the state of accounts")]
@@ -73,6 +78,7 @@ impl ReadError {
             Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) => true,
             Self::NotFound
             | Self::CredentialsRefused(_)
+            | Self::MustChange
             | Self::NoRights { .. }
             | Self::UnknownDirectory
             | Self::AnonymousRefused => false,
@@ -82,7 +88,7 @@ impl ReadError {
     /// Returns the reason for readers without a token. It contains no names, and is the same for every attempt.
     fn access(&self) -> Access {
         let (reason, message) = match self {
-            Self::CredentialsRefused(_) => (AccessReason::CredentialsRefused, self.to_string()),
+            Self::CredentialsRefused(_) | Self::MustChange => (AccessReason::CredentialsRefused, self.to_string()),
             Self::NoRights { cause, advice: _ } => (AccessReason::NoRights, cause.to_string()),
             Self::AnonymousRefused => (AccessReason::NoRights, self.to_string()),
             Self::NotFound | Self::UnknownDirectory | Self::Failed(_) => (AccessReason::Failed, self.to_string()),
@@ -100,6 +106,7 @@ pub struct Reader {
     login: Option<Arc<Login>>,
     /// Asked before a password is tried for the first time. `None`: nobody else has it.
     first_login: OnceLock<Arc<dyn FirstLogin>>,
+    asks_for_policy: bool,
     configured: Configured,
     pub people: People,
     clock: Clock,
@@ -114,8 +121,7 @@ pub struct Reader {
 struct Login {
     id: ReaderId,
     account: DirectoryLogin,
-    /// The result with which a directory refused the password.
-    refused: OnceLock<u32>,
+    refused: OnceLock<Refusal>,
     /// Set after the first login.
     is_proven: AtomicBool,
     /// One login at a time, so that a wrong password costs the account one failure.
@@ -159,6 +165,7 @@ impl Reader {
         Some(Arc::new(Self {
             login,
             first_login: OnceLock::new(),
+            asks_for_policy: loaded.config.cache.request_password_policy != RequestPasswordPolicy::Never,
             configured: Configured {
                 base_dns: directory.base_dns.clone(),
                 lockout: loaded.config.lockout_policy.as_ref().map(Lockout::from),
@@ -377,26 +384,30 @@ impl Reader {
             return Ok(());
         }
         let _turn = self.take(&login.turn, deadline).await?;
-        if let Some(code) = login.refused.get() {
-            return Err(ReadError::CredentialsRefused(*code));
+        if let Some(refusal) = login.refused.get() {
+            return Err(ReadError::CredentialsRefused(*refusal));
         }
         let report = self.ask_for_first_login(login, deadline).await?;
         let DirectoryLogin { name, password } = &login.account;
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
-        let result = connection.log_in(&bind, login.id, self.left(deadline)).await?;
-        if let Some(report) = report {
+        // OpenLDAP tells a lock or an expiry only in this control.
+        let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
+        let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
+        let refusal = Refusal::of(result, verdict.as_ref());
+        // The right password of a locked account must not be remembered as wrong.
+        if let Some(report) = report.filter(|_| refusal.may_be_wrong_password()) {
             report(connection.target.name.clone(), result);
         }
         match result {
             code::SUCCESS => {
                 login.is_proven.store(true, Ordering::Relaxed);
-                Ok(())
+                if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) }
             }
             // These say nothing about the password.
             code @ (code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | OTHER) => Err(ReadError::Failed(code)),
             code => {
                 tracing::warn!(upstream = %connection.target.name, code, "the directory refuses the reading account");
-                Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| code)))
+                Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| refusal)))
             }
         }
     }
@@ -409,7 +420,9 @@ impl Reader {
         let DirectoryLogin { name, password } = &login.account;
         match tokio::time::timeout(self.left(deadline), others.ask(name, password.expose())).await {
             Ok(Ok(report)) => Ok(Some(report)),
-            Ok(Err(Refused::Before(code))) => Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| code))),
+            Ok(Err(Refused::Before(code))) => {
+                Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| Refusal::of(code, None))))
+            }
             Ok(Err(Refused::NoTurn)) | Err(_) => Err(ReadError::Busy),
         }
     }

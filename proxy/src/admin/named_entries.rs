@@ -1,0 +1,106 @@
+//! Looks for the entries that a configuration names: its bases, and the groups that may use the status page.
+
+use std::time::Duration;
+
+use crate::account::Directory;
+use crate::codec::dn::Dn;
+use crate::codec::search::{Filter, Scope, Search};
+use crate::config::Config;
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::reader::{ReadError, Reader};
+
+const NO_ATTRIBUTES: &[&str] = &["1.1"];
+const REFERRAL: u32 = 10;
+const INVALID_DN: u32 = 34;
+
+/// The entries that a configuration expects in the directory.
+#[derive(Clone)]
+pub(super) struct NamedEntries {
+    bases: Vec<String>,
+    /// By field.
+    filters: Vec<(&'static str, Filter)>,
+}
+
+impl NamedEntries {
+    pub(super) fn of(config: &Config) -> Self {
+        let login = config.status_page.as_ref().and_then(|page| page.login.as_ref());
+        let filters = [
+            ("statusPage.login.viewers", login.map(|login| &login.viewers)),
+            ("statusPage.login.flushers", login.and_then(|login| login.flushers.as_ref())),
+        ];
+        Self {
+            bases: config.directory.iter().flat_map(|directory| directory.base_dns.clone()).collect(),
+            filters: filters
+                .into_iter()
+                .filter_map(|(field, text)| Some((field, Filter::parse(text?).ok()?)))
+                .collect(),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.bases.is_empty() && self.filters.is_empty()
+    }
+
+    /// Returns the fields whose entries the directory does not show, each with the problem and its remedy.
+    pub(super) async fn missing(
+        &self,
+        reader: &Reader,
+        connection: &mut UpstreamConnection,
+        limit: Duration,
+    ) -> Result<Vec<(&'static str, String)>, ReadError> {
+        const OR_HIDDEN: &str = "does not exist, or the reading account may not see it";
+        let mut asking = Asking { reader, connection, limit };
+        let mut missing = Vec::new();
+        for base in &self.bases {
+            if !asking.finds(|_| vec![Search::of_entry(base, NO_ATTRIBUTES)]).await? {
+                missing.push(("directory.baseDNs", format!("{base} {OR_HIDDEN}; write the whole DN, in quotes")));
+            }
+        }
+        for (field, filter) in &self.filters {
+            let before = missing.len();
+            for group in groups(filter) {
+                if !asking.finds(|_| vec![Search::of_entry(&group, NO_ATTRIBUTES)]).await? {
+                    missing.push((field, format!("the group {group} {OR_HIDDEN}; create it, or correct the DN")));
+                }
+            }
+            if missing.len() == before && !asking.finds(|directory| anybody(directory, filter)).await? {
+                let message = "nobody matches this filter; add people to the group, and let the reading account see the \
+                               attribute (memberOf needs an overlay in OpenLDAP, and a plugin in 389 Directory Server)";
+                missing.push((field, message.to_owned()));
+            }
+        }
+        Ok(missing)
+    }
+}
+
+struct Asking<'a> {
+    reader: &'a Reader,
+    connection: &'a mut UpstreamConnection,
+    limit: Duration,
+}
+
+impl Asking<'_> {
+    async fn finds(&mut self, searches: impl FnOnce(&Directory) -> Vec<Search>) -> Result<bool, ReadError> {
+        match self.reader.ask(self.connection, searches, self.limit).await {
+            Ok(found) => Ok(found.truncated || !found.entries.is_empty()),
+            Err(ReadError::Failed(REFERRAL | INVALID_DN)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Returns the DNs that `filter` compares an attribute with.
+fn groups(filter: &Filter) -> Vec<String> {
+    let dns = filter.values().into_iter().filter(|value| Dn::parse(value).is_some());
+    dns.map(|dn| String::from_utf8_lossy(dn).into_owned()).collect()
+}
+
+fn anybody(directory: &Directory, filter: &Filter) -> Vec<Search> {
+    let below = |base| Search {
+        scope: Scope::Subtree,
+        filter: filter.clone(),
+        size_limit: 1,
+        ..Search::of_entry(base, NO_ATTRIBUTES)
+    };
+    directory.base_dns.iter().map(below).collect()
+}

@@ -1,0 +1,108 @@
+//! Says in words why a directory refuses the reading account.
+
+use std::fmt;
+
+use crate::bind::{PolicyError, Verdict};
+use crate::codec::code;
+
+const STRONGER_AUTH_REQUIRED: u32 = 8;
+const INVALID_DN_SYNTAX: u32 = 34;
+
+/// A directory's refusal of the reading account. It has none of the directory's words, because those may hold names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    pub code: u32,
+    reason: Reason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reason {
+    /// Code 49 alone, which OpenLDAP also sends for a locked account.
+    Untold,
+    NameOrPassword,
+    NoSuchAccount,
+    Locked,
+    Disabled,
+    AccountExpired,
+    PasswordExpired,
+    MustChange,
+    NotNowOrHere,
+    NeedsTls,
+    Other,
+}
+
+/// Parts of the diagnostic message: the sub-codes of Active Directory, then the words of 389 Directory Server.
+const SIGNS: [(&str, Reason); 15] = [
+    (", data 52e,", Reason::NameOrPassword),
+    (", data 525,", Reason::NoSuchAccount),
+    (", data 57,", Reason::NoSuchAccount),
+    (", data 530,", Reason::NotNowOrHere),
+    (", data 531,", Reason::NotNowOrHere),
+    (", data 532,", Reason::PasswordExpired),
+    (", data 533,", Reason::Disabled),
+    (", data 701,", Reason::AccountExpired),
+    (", data 773,", Reason::MustChange),
+    (", data 775,", Reason::Locked),
+    ("exceed password retry limit", Reason::Locked),
+    ("account inactiv", Reason::Disabled),
+    ("password expired", Reason::PasswordExpired),
+    ("no such entry", Reason::NoSuchAccount),
+    ("no such suffix", Reason::NoSuchAccount),
+];
+
+impl Refusal {
+    /// `verdict` is the whole answer, if it is known.
+    pub(super) fn of(code: u32, verdict: Option<&Verdict>) -> Self {
+        let diagnostic = String::from_utf8_lossy(verdict.map_or(&[], Verdict::diagnostic)).to_lowercase();
+        let signed = SIGNS.iter().find_map(|(sign, reason)| diagnostic.contains(sign).then_some(*reason));
+        let reason = signed.unwrap_or(match (verdict.and_then(Verdict::password_policy_error), code) {
+            (Some(PolicyError::AccountLocked), _) => Reason::Locked,
+            (Some(PolicyError::PasswordExpired), _) => Reason::PasswordExpired,
+            (Some(PolicyError::ChangeAfterReset), _) => Reason::MustChange,
+            (_, code::INVALID_CREDENTIALS) => Reason::Untold,
+            (_, code::NO_SUCH_OBJECT | INVALID_DN_SYNTAX) => Reason::NoSuchAccount,
+            (_, code::CONFIDENTIALITY_REQUIRED | STRONGER_AUTH_REQUIRED) => Reason::NeedsTls,
+            _ => Reason::Other,
+        });
+        Self { code, reason }
+    }
+
+    /// Returns true if the password must be changed. Some directories say so beside a success.
+    pub(super) fn is_until_changed(self) -> bool {
+        self.reason == Reason::MustChange
+    }
+
+    /// Returns true if another attempt with this password may count as a failure.
+    pub(super) fn may_be_wrong_password(self) -> bool {
+        matches!(self.reason, Reason::Untold | Reason::NameOrPassword | Reason::NoSuchAccount)
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const CORRECT: &str = "correct directory.bindDN or the contents of directory.passwordFile";
+        const NEW_PASSWORD: &str = "give it a new one, and write that into directory.passwordFile";
+        let (cause, remedy) = match self.reason {
+            Reason::Untold => ("the name or the password is wrong, or the account is locked", CORRECT),
+            Reason::NameOrPassword => ("the name or the password is wrong", CORRECT),
+            Reason::NoSuchAccount => ("no account has this name", "correct directory.bindDN"),
+            Reason::Locked => ("the account is locked", "unlock it and restart the proxy"),
+            Reason::Disabled => ("the account is disabled", "enable it and restart the proxy"),
+            Reason::AccountExpired => ("the account has expired", "extend it and restart the proxy"),
+            Reason::PasswordExpired => ("its password has expired", NEW_PASSWORD),
+            Reason::MustChange => ("its password must be changed", NEW_PASSWORD),
+            Reason::NotNowOrHere => {
+                ("the account may not log in at this time or from this host", "allow that and restart the proxy")
+            }
+            Reason::NeedsTls => {
+                ("it takes passwords only over TLS", "write tls.mode at the upstream and restart the proxy")
+            }
+            Reason::Other => ("it gives no known reason", "read the directory's log, and restart the proxy afterwards"),
+        };
+        let code = self.code;
+        write!(
+            f,
+            "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}, until then it is not tried again"
+        )
+    }
+}
