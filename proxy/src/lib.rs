@@ -40,6 +40,7 @@ pub mod server;
 mod session;
 pub mod status;
 mod status_page;
+pub mod text_file;
 pub mod tls;
 pub mod upstream;
 pub mod worker;

@@ -38,4 +38,6 @@ pub mod stale_device;
 pub mod test_directory;
 pub mod two_directories;
 
-pub use bindproxy_testkit::{ber, certificates, ldap, ports, probes, reaper, request, scrape, scratch, socket, wait};
+pub use bindproxy_testkit::{
+    ber, certificates, ldap, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
+};

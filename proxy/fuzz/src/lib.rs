@@ -8,6 +8,8 @@ use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire;
 use bindproxy::codec::name::FoldedName;
 use bindproxy::proxy_protocol::{self, MAX_HEADER_OCTETS};
+use bindproxy::text_file;
+use bindproxy::tls::{self, MaterialFile};
 use bindproxy_codec::bind_request::{self, Authentication};
 use bindproxy_codec::control::Controls;
 use bindproxy_codec::frame::{self, PEEK_MAX_OCTETS, Peek};
@@ -25,7 +27,7 @@ use rasn_ldap::{AuthenticationChoice, LdapMessage, ProtocolOp};
 pub type Check = fn(&[u8]);
 
 /// All checks, by the name of the fuzz target, which is also the corpus folder.
-pub const CHECKS: [(&str, Check); 12] = [
+pub const CHECKS: [(&str, Check); 13] = [
     ("frame", frame),
     ("bind_request", bind_request),
     ("result", result),
@@ -36,6 +38,7 @@ pub const CHECKS: [(&str, Check); 12] = [
     ("directory", directory),
     ("dn_fold", dn_fold),
     ("config", config),
+    ("saved_file", saved_file),
     ("proxy_protocol", proxy_protocol),
     ("cluster_frame", cluster_frame),
 ];
@@ -296,6 +299,36 @@ pub fn config(data: &[u8]) {
             assert!(!config.upstreams.is_empty() || !config.relays.is_empty());
         }
         Err(problems) => assert!(!problems.to_string().is_empty()),
+    }
+}
+
+/// Text files, certificates and keys: plain UTF-8 is itself, UTF-16 means the same, and a byte order mark or a comment
+/// in front changes no certificate.
+pub fn saved_file(data: &[u8]) {
+    if let Ok(text) = text_file::decode(data) {
+        if let Ok(plain) = std::str::from_utf8(data)
+            && !plain.contains(['\0', '\u{feff}'])
+        {
+            assert_eq!(*text, plain);
+        }
+        if !text.starts_with('\0') {
+            let wide: Vec<u8> =
+                "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
+            assert_eq!(text_file::decode(&wide), Ok(text));
+        }
+    }
+    let value = text_file::value(data);
+    assert_eq!(text_file::value(value), value);
+    let file = MaterialFile::read(data);
+    assert!(file.skipped().iter().all(|part| !part.to_string().contains(char::is_control)));
+    if let Ok(certificates) = file.certificates() {
+        assert!(!certificates.is_empty());
+        if data.starts_with(b"-----") {
+            assert_eq!(tls::certificates(&[b"\xef\xbb\xbf# a comment\r\n", data].concat()), Ok(certificates.clone()));
+        }
+        if let Ok(key) = tls::private_key(data) {
+            drop(tls::Identity::new(certificates, key));
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The commands that query a running proxy: `status`, `offenders`, `report`, `explain` and `flush`.
 
-use std::io::Write;
-use std::net::{IpAddr, SocketAddr};
+use std::io::{self, Write};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,8 +10,10 @@ use bindproxy_client::{AskError, Form};
 use hyper::Uri;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use zeroize::Zeroizing;
 
-use crate::cli::{AdminArgs, Outcome, Output};
+use crate::cli::{AdminArgs, Outcome, Output, config_files};
+use crate::config::{self, secret};
 use crate::logging::Escaped;
 use crate::net::resolve::Resolver;
 
@@ -25,8 +27,22 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
     if options.output == Output::Csv && !matches!(verb, Verb::Report { .. }) {
         bail!("--output csv: only `report` has this form; write text or json");
     }
-    let admin = Admin::parse(&options.admin)?;
-    let token = options.token_file.as_deref().map(read_token).transpose()?;
+    let configured = match configured(options) {
+        Ok(configured) => configured,
+        Err(problems) => {
+            writeln!(io::stderr(), "{problems}")?;
+            return Ok(Outcome::BadConfiguration);
+        }
+    };
+    let admin = match &options.admin {
+        Some(url) => Admin::parse(url)?,
+        None => Admin::listening_on(configured.address),
+    };
+    let token = match (&options.token_file, &configured.token_file) {
+        (Some(file), _) => Some(read_token("--token-file", file)?),
+        (None, Some(file)) => Some(read_token("admin.tokenFile", file)?),
+        (None, None) => None,
+    };
     let form = match options.output {
         Output::Text => Form::Text,
         Output::Json => Form::Json,
@@ -35,11 +51,25 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let answer = runtime.block_on(async {
         let (stream, host) = (admin.connect().await?, admin.authority());
-        let asked = bindproxy_client::ask(stream, &host, token.as_deref(), verb, form).await;
+        let asked = bindproxy_client::ask(stream, &host, token.as_deref().map(String::as_str), verb, form).await;
         asked.map_err(|error| admin.explained(error))
     })?;
     out.write_all(answer.text.as_bytes())?;
     Ok(if answer.is_good { Outcome::Done } else { Outcome::Fault })
+}
+
+/// Returns `admin` of the configuration that the command line or the environment names, or the defaults.
+fn configured(options: &AdminArgs) -> Result<config::Admin, config::Problems> {
+    if !options.config.is_empty() {
+        return config::admin_of(&config_files::named(&options.config));
+    }
+    // The variable is set for the proxy. It must not fail the command of a user who may not read these files, and must
+    // not send the token to the other proxy that --admin names.
+    let variable = std::env::var_os(config_files::VARIABLE).filter(|_| options.admin.is_none());
+    let admin = variable.and_then(|value| config::admin_of(&config_files::named(&[value.into()])).ok());
+    let mut admin = admin.unwrap_or_default();
+    admin.token_file.take_if(|file| std::fs::File::open(file).is_err());
+    Ok(admin)
 }
 
 /// The address of a proxy's admin port.
@@ -50,6 +80,12 @@ struct Admin {
 }
 
 impl Admin {
+    fn listening_on(address: SocketAddr) -> Self {
+        // `[::]` includes every IPv4 address, and works on hosts without `::1`.
+        let host = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
+        Self { host: host.to_string(), port: address.port() }
+    }
+
     fn parse(url: &str) -> anyhow::Result<Self> {
         // The text before an @ may contain a password.
         let shown = if url.contains('@') { "(not shown)".to_owned() } else { safe(url) };
@@ -101,7 +137,7 @@ impl Admin {
     fn explained(&self, error: AskError) -> anyhow::Error {
         let remedy = match &error {
             AskError::NotBindproxy => ": give the address of its admin port with --admin",
-            AskError::NoToken(_) => "; FILE holds what the proxy's admin.tokenFile holds",
+            AskError::NoToken(_) => "; FILE holds what the proxy's admin.tokenFile holds, which --config finds too",
             AskError::Timeout
             | AskError::Garbled(_)
             | AskError::Strange(_)
@@ -113,20 +149,17 @@ impl Admin {
 
     fn unreachable(&self) -> String {
         format!(
-            "cannot reach {}: is bindproxy running there? Its admin.address is in its configuration; name it with --admin http://HOST:PORT",
+            "cannot reach {}: is bindproxy running there? Name its configuration with --config FILE, or its admin.address with --admin http://HOST:PORT",
             safe(&self.authority())
         )
     }
 }
 
-fn read_token(file: &Path) -> anyhow::Result<String> {
+/// `source` is the option or field that names the file.
+fn read_token(source: &str, file: &Path) -> anyhow::Result<Zeroizing<String>> {
     let shown = file.display();
-    let contents = std::fs::read_to_string(file).with_context(|| format!("--token-file {shown}: cannot be read"))?;
-    let token = contents.trim();
-    if token.is_empty() || !token.bytes().all(|octet| octet.is_ascii_graphic()) {
-        bail!("--token-file {shown}: must hold one word of printable ASCII");
-    }
-    Ok(token.to_owned())
+    let contents = std::fs::read(file).with_context(|| format!("{source} {shown}: cannot be read"))?;
+    secret::token(&contents).with_context(|| format!("{source} {shown}: must hold one word of printable ASCII"))
 }
 
 fn safe(text: &str) -> String {

@@ -9,9 +9,11 @@ use clap::Args;
 pub struct ConfigFiles {
     /// Configuration file. Several, as in --config A --config B or A:B, are merged, and later ones win [default: those
     /// that exist of /etc/bindproxy/bindproxy.yaml, ~/.config/bindproxy/bindproxy.yaml and ./bindproxy.yaml].
-    #[arg(long, short, env = "BINDPROXY_CONFIG", value_name = "FILE")]
+    #[arg(long, short, env = VARIABLE, value_name = "FILE")]
     config: Vec<PathBuf>,
 }
+
+pub(super) const VARIABLE: &str = "BINDPROXY_CONFIG";
 
 /// The last standard place, for the file of the working directory.
 const HERE: &str = "bindproxy.yaml";
@@ -21,12 +23,17 @@ impl ConfigFiles {
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
         if !self.config.is_empty() {
-            return self.config.iter().flat_map(|value| files_in(value, Path::exists)).collect();
+            return named(&self.config);
         }
         let home = std::env::var_os("HOME").map(PathBuf::from);
         // A file that this user may not look for counts as existing: without it, the result would be another one.
         in_standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
     }
+}
+
+/// Returns the files that the values of `--config` name.
+pub(super) fn named(values: &[PathBuf]) -> Vec<PathBuf> {
+    values.iter().flat_map(|value| files_in(value, Path::exists)).collect()
 }
 
 /// Returns the files that one value names. A colon separates files, unless the whole is the name of one.

@@ -144,10 +144,14 @@ pub struct DemoArgs {
 /// The connection to a running proxy's admin port.
 #[derive(Clone, Debug, Args)]
 pub struct AdminArgs {
-    /// URL of the proxy's admin port.
-    #[arg(long, env = "BINDPROXY_ADMIN", value_name = "URL", default_value = "http://127.0.0.1:9390")]
-    pub admin: String,
-    /// File with the bearer token, as in admin.tokenFile of the proxy.
+    /// Configuration of the proxy, for its admin.address and admin.tokenFile [default without --admin: the files in
+    /// BINDPROXY_CONFIG].
+    #[arg(long, short, value_name = "FILE")]
+    pub config: Vec<PathBuf>,
+    /// URL of the proxy's admin port [default: admin.address of --config, or else 127.0.0.1:9390].
+    #[arg(long, env = "BINDPROXY_ADMIN", value_name = "URL")]
+    pub admin: Option<String>,
+    /// File with the bearer token [default: admin.tokenFile of --config].
     #[arg(long, env = "BINDPROXY_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// Output format.
@@ -236,7 +240,7 @@ pub struct ProbeArgs {
     /// Use StartTLS.
     #[arg(long)]
     pub starttls: bool,
-    /// PEM file of the authority that signed the server's certificate [default: the system's authorities].
+    /// Certificate of the authority that signed the server's certificate [default: the system's authorities].
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
     /// Time limit in seconds.

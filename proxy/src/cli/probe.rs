@@ -1,6 +1,7 @@
 //! `bindproxy probe`: reads the rootDSE anonymously, as the health check does. Useful in container images without
 //! another LDAP client.
 
+use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -73,7 +74,12 @@ fn encryption(place: &HostPort, start_tls: bool, ca: Option<&Path>) -> anyhow::R
         Some(file) => {
             let shown = || format!("--ca {}", file.display());
             let contents = std::fs::read(file).with_context(shown)?;
-            tls::certificates(&contents).and_then(tls::authorities).with_context(shown)?
+            let read = tls::MaterialFile::read(&contents);
+            for skipped in read.skipped() {
+                writeln!(io::stderr(), "warning: {}: {skipped}; {}", shown(), skipped.remedy())?;
+            }
+            let roots = read.certificates().and_then(tls::authorities);
+            roots.map_err(|error| anyhow::anyhow!("{}: {error}; {}", shown(), error.remedy()))?
         }
         None => tls::system_roots().context("name the authority's file with --ca")?,
     });

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use ipnet::IpNet;
 
 /// A network: `10.0.0.0/8`, `2001:db8::/32`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cidr(IpNet);
 
 /// Why a text is not a network. The message continues a sentence that begins with the text.

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use super::limit::MAX_PATH_BYTES;
 use super::problem::{Problem, below};
 use super::tree::{Node, element, field};
 
@@ -125,7 +126,8 @@ fn child<'n, 'p>(node: &'n Node, path: &'p str) -> Option<(&'n Node, &'p str)> {
     match node {
         Node::Map(fields) => fields.iter().find_map(|(name, value)| Some((value, below(path, name)?))),
         Node::List(items) => {
-            items.iter().enumerate().find_map(|(index, item)| Some((item, below(path, &element("", index))?)))
+            let (index, rest) = path.strip_prefix('[')?.split_once(']')?;
+            Some((items.get(index.parse::<usize>().ok()?)?, below(rest, "")?))
         }
         Node::Null | Node::Bool(_) | Node::Integer(_) | Node::Float(_) | Node::Text(_) => None,
     }
@@ -134,6 +136,7 @@ fn child<'n, 'p>(node: &'n Node, path: &'p str) -> Option<(&'n Node, &'p str)> {
 /// Adds a problem for each further time that a mapping in `node` has the same field.
 fn repetitions(path: &str, node: &Node, problems: &mut Vec<Problem>) {
     match node {
+        _ if path.len() > MAX_PATH_BYTES => {}
         Node::Map(fields) => {
             let mut seen = BTreeSet::new();
             for (name, value) in fields {

@@ -8,11 +8,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::layers::Layers;
 use super::material::{self, Material, Surroundings};
+use super::number::WrongNumber;
 use super::overrides::{self, Overrides};
-use super::problem::{Problem, Problems, Report};
+use super::problem::{Problem, Problems, Report, below};
 use super::tree::Node;
 use super::watch::Fingerprint;
-use super::{Config, ConfigHash, named_files, read, rules, shape};
+use super::{Admin, Config, ConfigHash, named_files, read, rules, shape};
 
 /// A valid configuration, with the contents of all files that it names.
 pub struct Loaded {
@@ -84,6 +85,18 @@ pub fn review(text: &str) -> Result<Reviewed, Problems> {
     Ok(Reviewed { config: written, hash, warnings })
 }
 
+/// Returns `admin` of a configuration, for the commands that ask its proxy. It opens no other file and ignores mistakes
+/// elsewhere, because the proxy goes on with its last good configuration.
+pub fn admin_of(files: &[PathBuf]) -> Result<Admin, Problems> {
+    let layers = read::files(files)?;
+    let Read { written, mut problems, .. } = Read::of(&layers)?;
+    problems.retain(|problem| below(&problem.path, "admin").is_some());
+    if !problems.is_empty() {
+        return Err(Problems(problems));
+    }
+    Ok(named_files::resolved(&written, |field| layers.folder_of(field)).admin)
+}
+
 impl Surroundings {
     fn present() -> Self {
         Self { now_unix: now_unix(), system_roots: LazyCell::new(crate::tls::system_roots) }
@@ -106,6 +119,7 @@ struct Read<'a> {
     layers: &'a Layers,
     written: Config,
     problems: Vec<Problem>,
+    numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
     order: BTreeMap<String, usize>,
 }
@@ -117,7 +131,7 @@ impl<'a> Read<'a> {
             let remedy = "write at least `listeners` and `upstreams`";
             return Err(Problems(vec![Problem::new("", "the file is empty", remedy)]));
         }
-        let shape::Shaped { value, problems: mut misshapen, unreadable } = shape::fit(&root);
+        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable } = shape::fit(&root);
         layers.locate(&mut misshapen);
         let mut problems = layers.repetitions();
         problems.extend(misshapen);
@@ -126,7 +140,7 @@ impl<'a> Read<'a> {
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;
-        Ok(Self { layers, written, problems, unreadable, order: root.order() })
+        Ok(Self { layers, written, problems, numbers, unreadable, order: root.order() })
     }
 
     /// Returns the result of `check`, unless `check` or the shape check found a problem.
@@ -136,7 +150,9 @@ impl<'a> Read<'a> {
     ) -> Result<(T, ConfigHash, Config, Vec<Problem>), Problems> {
         let mut report = Report::new(self.unreadable);
         let made = check(&mut report);
-        let (mut found, mut warnings) = report.finish();
+        let mut found: Vec<_> = self.numbers.iter().map(|wrong| wrong.problem(report.allowed(&wrong.path))).collect();
+        let (of_rules, mut warnings) = report.finish();
+        found.extend(of_rules);
         let in_files = |problem: &&mut Problem| !overrides::VARIABLES.contains(&problem.path.as_str());
         self.layers.locate(found.iter_mut().chain(&mut warnings).filter(in_files));
         self.problems.extend(found);

@@ -12,9 +12,9 @@ use zeroize::Zeroizing;
 use super::named_files::{self, read_bounded};
 use super::problem::Report;
 use super::rules;
-use super::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey};
+use super::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
 use super::{ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, ServerTls, UpstreamTlsMode};
-use crate::tls::{self, Identity, MaterialError, PeerError, PeerTls, Trust};
+use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, Skipped, Trust};
 
 /// Everything that the proxy needs besides the fields of the configuration.
 #[derive(Default)]
@@ -263,8 +263,8 @@ impl Loading<'_> {
 
     /// Reads a certificate chain and its key, and verifies that they belong together.
     fn identity(&mut self, certificate: (&str, &Path), key: (&str, &Path), role: &str) -> Option<Identity> {
-        let chain = self.parsed(certificate, tls::certificates);
-        let key = (key.0, self.parsed(key, tls::private_key));
+        let chain = self.parsed(certificate, MaterialFile::certificates);
+        let key = (key.0, self.parsed(key, MaterialFile::private_key));
         if let Some(chain) = &chain {
             self.expiry(certificate.0, role, chain, Iterator::min);
         }
@@ -284,7 +284,7 @@ impl Loading<'_> {
     }
 
     fn authorities(&mut self, path: &str, file: &Path, role: &str) -> Option<Arc<RootCertStore>> {
-        let certificates = self.parsed((path, file), tls::certificates)?;
+        let certificates = self.parsed((path, file), MaterialFile::certificates)?;
         self.expiry(path, role, &certificates, Iterator::max);
         match tls::authorities(certificates) {
             Ok(roots) => Some(roots),
@@ -298,13 +298,24 @@ impl Loading<'_> {
     fn parsed<T>(
         &mut self,
         (path, file): (&str, &Path),
-        parse: impl FnOnce(&[u8]) -> Result<T, MaterialError>,
+        take: impl FnOnce(MaterialFile) -> Result<T, MaterialError>,
     ) -> Option<T> {
-        let contents = self.contents(path, file)?;
-        match parse(&contents) {
+        let read = MaterialFile::read(&self.contents(path, file)?);
+        let skipped = read.skipped().to_vec();
+        for part in &skipped {
+            self.report.warning(path, &[], format!("{}: {part}", file.display()), part.remedy());
+        }
+        match take(read) {
             Ok(value) => Some(value),
             Err(error) => {
-                self.report.problem(path, &[], format!("{}: {error}", file.display()), error.remedy());
+                // Warnings are not shown beside problems, and this one is the cause.
+                let (cause, remedy) = match (&error, skipped.first()) {
+                    (MaterialError::NoCertificate, Some(part @ (Skipped::Stray(_) | Skipped::TrustSettings(_)))) => {
+                        (part.to_string(), part.remedy())
+                    }
+                    _ => (error.to_string(), error.remedy()),
+                };
+                self.report.problem(path, &[], format!("{}: {cause}", file.display()), remedy);
                 None
             }
         }
@@ -415,13 +426,19 @@ impl Loading<'_> {
             None => directory.bind_dn.clone(),
         };
         let password = directory.password_file.as_deref().and_then(|file| {
-            let remedy = "write the password of the account into it";
-            self.text(("directory.passwordFile", file), DirectoryPassword::from_file_contents, remedy)
+            let (path, remedy) = ("directory.passwordFile", "write the password of the account into it");
+            let password = self.text((path, file), DirectoryPassword::from_file_contents, remedy)?;
+            for doubt in PasswordDoubt::of(&password) {
+                let remedy = "it is sent as it is, and a wrong password counts against the account: unless this is \
+                              intended, save only the password, as UTF-8";
+                self.report.warning(path, &[], format!("{}: {doubt}", file.display()), remedy);
+            }
+            Some(password)
         });
         Some(DirectoryLogin { name: name?, password: password? })
     }
 
-    /// Reads a file that is no PEM file.
+    /// Reads a file that holds neither certificates nor their keys.
     fn text<T, E: std::fmt::Display>(
         &mut self,
         (path, file): (&str, &Path),
@@ -445,7 +462,7 @@ impl Loading<'_> {
         let remedy = "write one random word, as from `openssl rand -hex 32`";
         match AdminToken::from_file_contents(&contents) {
             Ok(token) => {
-                if contents.trim_ascii().len() < SHORT_TOKEN_BYTES {
+                if secret::token(&contents).is_ok_and(|token| token.len() < SHORT_TOKEN_BYTES) {
                     let cause = format!("{}: it is shorter than {SHORT_TOKEN_BYTES} characters", file.display());
                     self.report.warning(path, &[], cause, remedy);
                 }

@@ -1,5 +1,6 @@
 //! The files that a configuration names: finds them, makes their paths absolute and reads them.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -116,9 +117,9 @@ pub(crate) fn resolved<'a>(config: &Config, folder_of: impl Fn(&str) -> &'a Path
 
 /// Returns the files of `config` whose contents are read, each once.
 pub(crate) fn contents(config: &Config) -> Vec<PathBuf> {
-    let mut files = Vec::new();
+    let (mut files, mut seen) = (Vec::new(), HashSet::new());
     each(&mut config.clone(), |_, purpose, file| {
-        if purpose == Purpose::Contents && !file.as_os_str().is_empty() && !files.contains(file) {
+        if purpose == Purpose::Contents && !file.as_os_str().is_empty() && seen.insert(file.clone()) {
             files.push(file.clone());
         }
     });

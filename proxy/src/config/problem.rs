@@ -1,6 +1,8 @@
 //! The problems of a configuration, explained for the administrator who has to fix them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::RangeInclusive;
 
 /// One problem: the field, the cause and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +56,9 @@ impl fmt::Display for Problems {
 /// would be about a value that is not in the file.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
-    unreadable: Vec<String>,
+    unreadable: BTreeSet<String>,
+    /// The numbers that unreadable fields may have.
+    ranges: BTreeMap<String, RangeInclusive<u32>>,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
 }
@@ -62,7 +66,7 @@ pub(crate) struct Report {
 impl Report {
     /// Creates a report that ignores the fields in `unreadable`.
     pub(crate) fn new(unreadable: Vec<String>) -> Self {
-        Self { unreadable, problems: Vec::new(), warnings: Vec::new() }
+        Self { unreadable: unreadable.into_iter().collect(), ..Self::default() }
     }
 
     /// Reports a problem of `path`, unless it or one of the fields in `because` could not be read.
@@ -93,13 +97,28 @@ impl Report {
         }
     }
 
+    /// Notes the numbers that `path` may have, for the remedy if it could not be read.
+    pub(crate) fn allow(&mut self, path: &str, range: RangeInclusive<u32>) {
+        if self.unreadable.contains(path) {
+            self.ranges.insert(path.to_owned(), range);
+        }
+    }
+
+    pub(crate) fn allowed(&self, path: &str) -> Option<&RangeInclusive<u32>> {
+        self.ranges.get(path)
+    }
+
     /// Returns the problems, then the warnings.
     pub(crate) fn finish(self) -> (Vec<Problem>, Vec<Problem>) {
         (self.problems, self.warnings)
     }
 
     fn concerns_unreadable(&self, path: &str) -> bool {
-        self.unreadable.iter().any(|unreadable| is_within(path, unreadable) || is_within(unreadable, path))
+        let parents = path.match_indices(['.', '[']).map(|(end, _)| &path[..end]);
+        let has_child =
+            |start: String| self.unreadable.range(start.clone()..).next().is_some_and(|next| next.starts_with(&start));
+        parents.chain(["", path]).any(|known| self.unreadable.contains(known))
+            || ['.', '['].into_iter().any(|separator| has_child(format!("{path}{separator}")))
     }
 }
 
@@ -107,11 +126,6 @@ impl Report {
 pub(crate) fn below<'p>(path: &'p str, parent: &str) -> Option<&'p str> {
     let rest = path.strip_prefix(parent)?;
     rest.strip_prefix('.').or_else(|| (rest.is_empty() || rest.starts_with('[')).then_some(rest))
-}
-
-/// Returns whether `path` is `parent` or a field below it.
-fn is_within(path: &str, parent: &str) -> bool {
-    parent.is_empty() || below(path, parent).is_some()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use super::layers::{Layer, Layers, names};
 use super::named_files::read_bounded;
 use super::problem::{Problem, Problems};
 use super::tree;
+use crate::text_file;
 
 /// Reads all files, or returns a problem for each that cannot be parsed.
 pub(super) fn files(files: &[PathBuf]) -> Result<Layers, Problems> {
@@ -57,11 +58,7 @@ fn contents(path: &Path) -> Result<String, Problem> {
             "write the path of the configuration file after --config",
         )
     })?;
-    String::from_utf8(contents).map_err(|error| {
-        Problem::new(
-            "",
-            format!("{} is not UTF-8 from byte {} on", path.display(), error.utf8_error().valid_up_to()),
-            "save it as UTF-8",
-        )
-    })
+    let text = text_file::decode(&contents)
+        .map_err(|error| Problem::new("", format!("{} {error}", path.display()), "save it as UTF-8"))?;
+    Ok(text.as_str().to_owned())
 }

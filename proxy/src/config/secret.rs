@@ -6,6 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use zeroize::Zeroizing;
 
+use crate::text_file::{self, NotText};
+
 /// The key for hashing failed passwords: 32 octets. It has no `Debug` and no `Display`.
 #[derive(Clone)]
 pub struct HashKey(Zeroizing<[u8; 32]>);
@@ -23,7 +25,12 @@ pub enum HashKeyError {
 impl HashKey {
     /// Reads a key file: 32 raw octets or their base64, with or without a line end.
     pub fn from_file_contents(contents: &[u8]) -> Result<Self, HashKeyError> {
-        let key = raw(contents).or_else(|| from_base64(contents)).ok_or(HashKeyError::WrongLength(contents.len()))?;
+        // Raw octets first, because they may begin like a byte order mark.
+        let key = raw(contents).or_else(|| {
+            let text = text_file::decode(contents).ok()?;
+            raw(text_file::value(text.as_bytes())).or_else(|| from_base64(text.as_bytes()))
+        });
+        let key = key.ok_or(HashKeyError::WrongLength(contents.len()))?;
         if key.iter().all(|octet| *octet == key[0]) {
             return Err(HashKeyError::Constant);
         }
@@ -44,13 +51,8 @@ impl HashKey {
 }
 
 fn raw(contents: &[u8]) -> Option<Zeroizing<[u8; 32]>> {
-    let octets = match contents.len() {
-        32 => contents,
-        33 => contents.strip_suffix(b"\n")?,
-        34 => contents.strip_suffix(b"\r\n")?,
-        _ => return None,
-    };
-    octets.try_into().ok().map(Zeroizing::new)
+    let (octets, rest) = contents.split_first_chunk()?;
+    rest.iter().all(u8::is_ascii_whitespace).then(|| Zeroizing::new(*octets))
 }
 
 fn from_base64(contents: &[u8]) -> Option<Zeroizing<[u8; 32]>> {
@@ -74,19 +76,23 @@ pub enum NoName {
     Empty,
     #[error("it holds more than one line of text")]
     NotOneLine,
+    #[error("it {0}")]
+    NotText(#[from] NotText),
 }
 
-/// Reads a file with the name of an account. A line end after the name is ignored.
+/// Reads a file with the name of an account. White space around the name is ignored.
 pub(super) fn account_name(contents: &[u8]) -> Result<String, NoName> {
-    let name = std::str::from_utf8(without_line_end(contents)).map_err(|_| NoName::NotOneLine)?;
-    if name.trim().is_empty() {
+    let text = text_file::decode(contents)?;
+    let name = text.trim();
+    if name.is_empty() {
         return Err(NoName::Empty);
     }
-    if name.contains(char::is_control) { Err(NoName::NotOneLine) } else { Ok(name.to_owned()) }
-}
-
-fn without_line_end(contents: &[u8]) -> &[u8] {
-    contents.strip_suffix(b"\n").map_or(contents, |line| line.strip_suffix(b"\r").unwrap_or(line))
+    if name.contains(char::is_control) {
+        return Err(NoName::NotOneLine);
+    }
+    // A DN may end with an escaped space.
+    let is_escaped = name.ends_with('\\') && text.trim_start()[name.len()..].starts_with(' ');
+    Ok(if is_escaped { format!("{name} ") } else { name.to_owned() })
 }
 
 /// The password with which the proxy reads the directory. It has no `Display`, and `Debug` hides it.
@@ -98,9 +104,11 @@ pub struct DirectoryPassword(Zeroizing<Vec<u8>>);
 pub struct NoPassword;
 
 impl DirectoryPassword {
-    /// Reads a password file. One line end after the password is ignored, white space is not.
+    /// Reads a password file. Line ends and blank lines are ignored, spaces are not. A file that is no text counts
+    /// octet for octet.
     pub fn from_file_contents(contents: &[u8]) -> Result<Self, NoPassword> {
-        let line = without_line_end(contents);
+        let text = text_file::decode(contents);
+        let line = text_file::value(text.as_ref().map_or(contents, |text| text.as_bytes()));
         // A bind without a password succeeds as anonymous at some servers.
         if line.is_empty() { Err(NoPassword) } else { Ok(Self(Zeroizing::new(line.to_vec()))) }
     }
@@ -109,6 +117,48 @@ impl DirectoryPassword {
     #[must_use]
     pub fn expose(&self) -> &[u8] {
         &self.0
+    }
+}
+
+/// Something in a password file that is rarely part of a password. It is sent all the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PasswordDoubt {
+    #[error("it is not UTF-8, as if it was saved in Windows-1252 or another code page")]
+    CodePage,
+    #[error("it has several lines")]
+    SeveralLines,
+    #[error("it ends with a space, as `echo PASSWORD > FILE` writes it in cmd")]
+    SpaceAtEnd,
+    #[error("it begins with a space")]
+    SpaceAtStart,
+    #[error("it is in quotes, which `echo` keeps in cmd")]
+    Quotes,
+    #[error("it has an invisible or damaged character")]
+    Invisible,
+    #[error("it looks like the encrypted output of ConvertFrom-SecureString")]
+    SecureString,
+}
+
+impl PasswordDoubt {
+    /// Returns what is doubtful about `password`.
+    pub(super) fn of(password: &DirectoryPassword) -> Vec<Self> {
+        let Ok(text) = str::from_utf8(password.expose()) else { return vec![Self::CodePage] };
+        let word = text.trim();
+        let is_in = |quote| word.strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote));
+        let is_invisible = |c: char| {
+            c.is_control() && !matches!(c, '\r' | '\n')
+                || matches!(c, '\u{a0}' | '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' | '\u{fffd}')
+        };
+        let doubts = [
+            (Self::SeveralLines, text.contains(['\r', '\n'])),
+            (Self::SpaceAtEnd, text.ends_with(' ')),
+            (Self::SpaceAtStart, text.starts_with(' ')),
+            (Self::Quotes, is_in('"') || is_in('\'')),
+            (Self::Invisible, text.contains(is_invisible)),
+            // The header of everything that the data protection of Windows encrypts.
+            (Self::SecureString, text.starts_with("01000000d08c9ddf")),
+        ];
+        doubts.into_iter().filter_map(|(doubt, applies)| applies.then_some(doubt)).collect()
     }
 }
 
@@ -130,19 +180,24 @@ pub enum AdminTokenError {
     /// A bearer token is one word of visible ASCII (RFC 6750 section 2.1).
     #[error("it holds more than one word of printable ASCII")]
     NotOneWord,
+    #[error("it {0}")]
+    NotText(#[from] NotText),
+}
+
+/// Returns the token in a token file. White space around it is ignored.
+pub(crate) fn token(contents: &[u8]) -> Result<Zeroizing<String>, AdminTokenError> {
+    let text = text_file::decode(contents)?;
+    match text.trim() {
+        "" => Err(AdminTokenError::Empty),
+        token if token.bytes().all(|octet| octet.is_ascii_graphic()) => Ok(Zeroizing::new(token.to_owned())),
+        _ => Err(AdminTokenError::NotOneWord),
+    }
 }
 
 impl AdminToken {
-    /// Reads a token file. White space around the token is ignored.
+    /// Reads a token file.
     pub fn from_file_contents(contents: &[u8]) -> Result<Self, AdminTokenError> {
-        let token = contents.trim_ascii();
-        if token.is_empty() {
-            return Err(AdminTokenError::Empty);
-        }
-        if !token.iter().all(u8::is_ascii_graphic) {
-            return Err(AdminTokenError::NotOneWord);
-        }
-        Ok(Self(blake3::hash(token)))
+        Ok(Self(blake3::hash(token(contents)?.as_bytes())))
     }
 
     /// Returns whether `presented` is the token, in constant time.
@@ -201,7 +256,7 @@ mod tests {
     #[test]
     fn a_password_loses_only_its_line_end() {
         let read = |contents: &[u8]| DirectoryPassword::from_file_contents(contents).map(|read| read.expose().to_vec());
-        for (contents, password) in [("s3cret", "s3cret"), ("a b \n", "a b "), ("x\r\n", "x"), ("x\n\n", "x\n")] {
+        for (contents, password) in [("s3cret", "s3cret"), ("a b \n", "a b "), ("x\r\n", "x"), ("x\n\n", "x")] {
             assert_eq!(read(contents.as_bytes()), Ok(password.as_bytes().to_vec()), "{contents:?}");
         }
         assert_eq!((read(b""), read(b"\n")), (Err(NoPassword), Err(NoPassword)));
@@ -213,13 +268,15 @@ mod tests {
         for (contents, name) in [
             ("cn=a,dc=b", Ok("cn=a,dc=b")),
             ("cn=Ärzte Nord\r\n", Ok("cn=Ärzte Nord")),
+            ("CORP\\svc \r\n\r\n", Ok("CORP\\svc")),
+            ("cn=a\\ \n", Ok("cn=a\\ ")),
             ("\n", Err(NoName::Empty)),
             (" ", Err(NoName::Empty)),
             ("cn=a\ncn=b\n", Err(NoName::NotOneLine)),
         ] {
             assert_eq!(account_name(contents.as_bytes()), name.map(str::to_owned), "{contents:?}");
         }
-        assert_eq!(account_name(b"cn=\xFF"), Err(NoName::NotOneLine));
+        assert_eq!(account_name(b"cn=\xFF"), Err(NotText::NotUtf8 { byte: 3, line: 1 }.into()));
     }
 
     #[test]

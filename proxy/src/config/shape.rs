@@ -10,6 +10,8 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value};
 
 use super::Config;
+use super::mismatch::{self, Explained, Fields, one_of};
+use super::number::WrongNumber;
 use super::problem::Problem;
 use super::tree::{Node, element, field, quoted};
 
@@ -19,6 +21,8 @@ pub(crate) struct Shaped {
     /// Deserialises as [`Config`].
     pub(crate) value: Value,
     pub(crate) problems: Vec<Problem>,
+    /// Further problems.
+    pub(crate) numbers: Vec<WrongNumber>,
     /// Fields whose value in `value` is not the one in the file.
     pub(crate) unreadable: Vec<String>,
 }
@@ -32,14 +36,15 @@ pub(crate) fn schema() -> &'static Value {
 /// Fits `node` to the schema of the file.
 pub(crate) fn fit(node: &Node) -> Shaped {
     let schema = schema();
-    let mut walker = Walker { root: schema, problems: Vec::new(), unreadable: Vec::new() };
+    let mut walker = Walker { root: schema, problems: Vec::new(), numbers: Vec::new(), unreadable: Vec::new() };
     let value = walker.fit("", node, schema).unwrap_or_else(|| walker.placeholder(schema));
-    Shaped { value, problems: walker.problems, unreadable: walker.unreadable }
+    Shaped { value, problems: walker.problems, numbers: walker.numbers, unreadable: walker.unreadable }
 }
 
 struct Walker<'s> {
     root: &'s Value,
     problems: Vec<Problem>,
+    numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
 }
 
@@ -64,6 +69,7 @@ enum Format {
 impl<'s> Walker<'s> {
     /// Returns the value for `node`, or `None` if it does not fit. The problem has been reported then.
     fn fit(&mut self, path: &str, node: &Node, schema: &'s Value) -> Option<Value> {
+        let name = path.rsplit('.').next().filter(|name| !name.ends_with(']'));
         match (self.kind(schema), node) {
             (Kind::Object(properties), Node::Map(fields)) => {
                 Some(self.fit_object(path, fields, properties, self.required(schema)))
@@ -82,7 +88,7 @@ impl<'s> Walker<'s> {
             (Kind::Text(Format::SocketAddress), Node::Text(text)) => match text.parse::<SocketAddr>() {
                 Ok(_) => Some(text.as_str().into()),
                 Err(_) => {
-                    let (cause, remedy) = explain_address(text);
+                    let (cause, remedy) = mismatch::not_an_address(text);
                     self.refuse(path, cause, remedy)
                 }
             },
@@ -98,11 +104,38 @@ impl<'s> Walker<'s> {
                 u64::try_from(*number).ok().map(Value::from)
             }
             (Kind::Bool, Node::Bool(value)) => Some((*value).into()),
-            (kind, node) => {
-                let (cause, remedy) = explain_mismatch(&kind, node);
-                self.refuse(path, cause, remedy)
+            (Kind::Integer { max }, node) => {
+                self.unreadable.push(path.to_owned());
+                let is_port = max == i128::from(u16::MAX);
+                self.numbers.push(WrongNumber { path: path.to_owned(), found: node.clone(), is_port });
+                None
             }
+            (Kind::Object(properties), node) => {
+                let fields = Fields {
+                    choices: properties
+                        .iter()
+                        .filter_map(|(name, schema)| Some((name.as_str(), choices(resolve(schema))?)))
+                        .collect(),
+                    has_address: properties.contains_key("address"),
+                    may_be_empty: self.required(schema).is_empty(),
+                };
+                self.explain(path, mismatch::not_fields(name, &fields, node))
+            }
+            (Kind::List(items), node) => {
+                let of_texts = matches!(self.kind(items), Kind::Text(_));
+                self.explain(path, mismatch::not_a_list(name, of_texts, node))
+            }
+            (Kind::Choice(choices), node) => self.explain(path, mismatch::not_a_choice(&choices, node)),
+            (Kind::Text(Format::SocketAddress), Node::Integer(port)) => {
+                self.explain(path, mismatch::not_an_address(&port.to_string()))
+            }
+            (Kind::Text(_), node) => self.explain(path, mismatch::not_a_text(node)),
+            (Kind::Bool, node) => self.explain(path, mismatch::not_a_bool(node)),
         }
+    }
+
+    fn explain(&mut self, path: &str, (cause, remedy): Explained) -> Option<Value> {
+        self.refuse(path, cause, remedy)
     }
 
     fn fit_object(
@@ -162,7 +195,9 @@ impl<'s> Walker<'s> {
     }
 
     fn unknown(&mut self, path: &str, name: &str, properties: &Map<String, Value>) {
-        let remedy = if let Some(near) = nearest(name, properties.keys().map(String::as_str)) {
+        let remedy = if name.contains('=') {
+            "put the whole DN before it in quotes: between `{` and `}`, a comma ends a value".to_owned()
+        } else if let Some(near) = nearest(name, properties.keys().map(String::as_str)) {
             // The misspelt field is probably this one, so the rules must not report it as missing.
             self.unreadable.push(field(path, near));
             format!("write `{near}`")
@@ -311,16 +346,6 @@ fn choices(schema: &Value) -> Option<Vec<&str>> {
     Some(variants.iter().filter_map(choices).flatten().collect())
 }
 
-fn one_of(choices: &[&str]) -> String {
-    match choices {
-        [only] => format!("`{only}`"),
-        _ => {
-            let names: Vec<String> = choices.iter().map(|choice| format!("`{choice}`")).collect();
-            format!("one of {}", names.join(", "))
-        }
-    }
-}
-
 /// Returns the known name that was probably meant.
 pub(super) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let lower = name.to_lowercase();
@@ -329,78 +354,6 @@ pub(super) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> O
         .filter(|(distance, candidate)| *distance <= candidate.len().min(name.len()) / 3)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
-}
-
-fn explain_mismatch(kind: &Kind<'_>, node: &Node) -> (String, String) {
-    let found = node.describe();
-    match (kind, node) {
-        (Kind::Object(_), _) => {
-            (format!("expected fields, found {found}"), "write `field: value` lines below it".into())
-        }
-        (Kind::List(_), _) => (format!("expected a list, found {found}"), "begin every item with `- `".into()),
-        (Kind::Choice(choices), Node::Text(text)) => {
-            let remedy = match choices.iter().find(|choice| choice.eq_ignore_ascii_case(text)) {
-                Some(choice) => format!("write `{choice}`; case matters"),
-                None => format!("write {}", one_of(choices)),
-            };
-            (format!("{} is not a valid value", quoted(text)), remedy)
-        }
-        (Kind::Choice(choices), _) => (format!("{found} is not a valid value"), format!("write {}", one_of(choices))),
-        (Kind::Text(_), Node::Bool(_) | Node::Integer(_) | Node::Float(_)) => {
-            (format!("expected a text, found {found}"), "put the value in quotes".into())
-        }
-        (Kind::Text(_), _) => (format!("expected a text, found {found}"), "write one text".into()),
-        (Kind::Integer { max }, Node::Integer(number)) => {
-            (format!("{number} is out of range"), format!("write a whole number from 0 to {max}"))
-        }
-        (Kind::Integer { max }, Node::Text(text))
-            if text.parse::<u32>().is_ok_and(|number| i128::from(number) <= *max) =>
-        {
-            let plain = text.trim_start_matches('0');
-            let plain = if plain.is_empty() { "0" } else { plain };
-            (format!("expected a number, found {found}"), format!("write {plain} without quotes or leading zeros"))
-        }
-        (Kind::Integer { max }, _) => (
-            format!("expected a whole number, found {found}"),
-            format!("write a whole number from 0 to {max}; the field's name says the unit"),
-        ),
-        (Kind::Bool, Node::Text(text)) => {
-            let remedy = match text.to_ascii_lowercase().as_str() {
-                "yes" | "on" | "y" | "true" => "write `true`",
-                "no" | "off" | "n" | "false" => "write `false`",
-                _ => "write `true` or `false`",
-            };
-            (format!("{found} is neither true nor false in YAML 1.2"), remedy.into())
-        }
-        (Kind::Bool, _) => (format!("{found} is neither true nor false"), "write `true` or `false`".into()),
-    }
-}
-
-fn explain_address(text: &str) -> (String, String) {
-    let port_of = |rest: &str| rest.parse::<u16>().ok();
-    if let Some((address, port)) = text.rsplit_once(':')
-        && let (Ok(address @ IpAddr::V6(_)), Some(port)) = (address.parse::<IpAddr>(), port_of(port))
-    {
-        let bracketed = SocketAddr::new(address, port);
-        return (format!("{} lacks the brackets of an IPv6 address", quoted(text)), format!("write `\"{bracketed}\"`"));
-    }
-    if let Ok(address) = text.parse::<IpAddr>() {
-        let with_port = SocketAddr::new(address, 3389);
-        return (format!("{} has no port", quoted(text)), format!("write `\"{with_port}\"` with the port you want"));
-    }
-    if let Some(port) = text.strip_prefix(':').or_else(|| text.strip_prefix("*:")).and_then(port_of) {
-        return (
-            format!("{} has no IP address", quoted(text)),
-            format!("write `\"[::]:{port}\"` for every interface or `\"127.0.0.1:{port}\"` for this host only"),
-        );
-    }
-    if let Some(port) = text.strip_prefix("localhost:").and_then(port_of) {
-        return (format!("{} is a name, not an IP address", quoted(text)), format!("write `\"127.0.0.1:{port}\"`"));
-    }
-    (
-        format!("{} is not an IP address with a port", quoted(text)),
-        "write it as in `\"127.0.0.1:3389\"` or `\"[::]:3389\"`".into(),
-    )
 }
 
 #[cfg(test)]
@@ -450,23 +403,6 @@ mod tests {
             [
                 "listeners[0].tls: \"ldaps\" is not a valid value; write `LDAPS`; case matters",
                 "listeners[1].tls: \"Yes\" is not a valid value; write one of `Disabled`, `StartTLS`, `LDAPS`, `TLS`",
-            ]
-        );
-    }
-
-    #[test]
-    fn numbers_that_cannot_be() {
-        let text = format!(
-            "{GOOD}limits: {{maxConnections: -1, idleTimeoutSeconds: 15m, maxMessageBytes: 1e9, maxPipelinedRequests: 99999999999999999999, handshakeTimeoutSeconds: \"10\"}}\n"
-        );
-        assert_eq!(
-            problems(&text),
-            [
-                "limits.maxConnections: -1 is out of range; write a whole number from 0 to 4294967295",
-                "limits.idleTimeoutSeconds: expected a whole number, found the text \"15m\"; write a whole number from 0 to 4294967295; the field's name says the unit",
-                "limits.maxMessageBytes: expected a whole number, found the number 1000000000; write a whole number from 0 to 4294967295; the field's name says the unit",
-                "limits.maxPipelinedRequests: expected a whole number, found the number 100000000000000000000; write a whole number from 0 to 4294967295; the field's name says the unit",
-                "limits.handshakeTimeoutSeconds: expected a number, found the text \"10\"; write 10 without quotes or leading zeros",
             ]
         );
     }

@@ -16,7 +16,7 @@ pub fn show(loaded: &Loaded, out: &mut impl Write) -> io::Result<()> {
     config.limits.max_message_bytes = Some(config.limits.message_bytes());
     // The text is parsed again, because a tree keeps the order of the fields and a JSON value does not.
     let text = serde_saphyr::to_string_with_options(&config, options()).map_err(io::Error::other)?;
-    let root = tree::parse(&text).map_err(|problem| io::Error::other(Problems(vec![problem])))?;
+    let root = tree::parse_own(&text).map_err(|problem| io::Error::other(Problems(vec![problem])))?;
     let shown = Shown { node: &root, path: String::new(), loaded };
     out.write_all(serde_saphyr::to_string_with_options(&shown, options()).map_err(io::Error::other)?.as_bytes())
 }

@@ -6,15 +6,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_saphyr::budget::Budget;
 use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 
+use super::limit::{self, MAX_FIELDS, MAX_NAME_BYTES, MAX_PATH_BYTES, MAX_TEXT_BYTES};
 use super::problem::Problem;
-
-/// The longest file that is read. A configuration with a thousand upstreams is a tenth as long.
-pub(crate) const MAX_TEXT_BYTES: usize = 4 << 20;
-
-/// Deeper than any configuration and shallow enough for every stack.
-const MAX_DEPTH: usize = 64;
+use super::syntax;
 
 /// A YAML node. Repeated keys of a mapping are kept, so that they can be reported.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,7 +33,7 @@ pub(crate) enum Node {
 /// A text without any field is an empty mapping.
 ///
 /// # Errors
-/// A single problem if the text is not YAML or not a mapping.
+/// A single problem if the text is not YAML, not a mapping, or above a limit.
 pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
     if text.len() > MAX_TEXT_BYTES {
         return Err(Problem::new(
@@ -45,15 +42,31 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
             format!("write at most {MAX_TEXT_BYTES} bytes"),
         ));
     }
+    if let Some((before, _)) = text.trim_end_matches('\0').split_once('\0') {
+        let cause = format!("line {} holds a zero byte, as if UTF-16 was appended", before.split('\n').count());
+        return Err(Problem::new("", cause, "save the whole file as UTF-8; `>>` of PowerShell writes UTF-16"));
+    }
+    let root = parse_within(text, limit::of_file())?;
+    root.check_names()?;
+    Ok(root)
+}
+
+/// Parses a text that this program wrote. With all defaults, it may be above the limits of a file.
+pub(crate) fn parse_own(text: &str) -> Result<Node, Problem> {
+    parse_within(text, None)
+}
+
+fn parse_within(text: &str, budget: Option<Budget>) -> Result<Node, Problem> {
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
         non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         leading_zero_numbers_as_strings: true,
         strict_booleans: true,
         with_snippet: false,
-        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
+        budget: budget,
     };
-    let node: Node = serde_saphyr::from_str_with_options(text, options).map_err(|error| syntax(&error))?;
+    let node: Node = serde_saphyr::from_str_with_options(text, options)
+        .map_err(|error| limit::reached(&error).unwrap_or_else(|| syntax::problem(text, &error)))?;
     match node {
         Node::Null => Ok(Node::Map(Vec::new())),
         Node::Map(_) => Ok(node),
@@ -63,26 +76,6 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
             "write fields, as in `listeners:`, at the left margin",
         )),
     }
-}
-
-fn syntax(error: &serde_saphyr::Error) -> Problem {
-    if let serde_saphyr::Error::MultipleDocuments { location, .. } = error {
-        let cause = format!("a second document begins in line {}", location.line());
-        return Problem::new("", cause, "keep one document; remove the `---` before the other");
-    }
-    let place = error
-        .location()
-        .map(|location| format!(" in line {}, column {}", location.line(), location.column()))
-        .unwrap_or_default();
-    // The library puts the position at the end of the first line. The position from above replaces it.
-    let message = error.to_string();
-    let message = message.lines().next().unwrap_or_default();
-    let message = message.split(" at line ").next().unwrap_or(message);
-    Problem::new(
-        "",
-        format!("this is not YAML{place}: {message}"),
-        "correct the text there; quote a text that holds `: ` or ` #`",
-    )
 }
 
 impl Node {
@@ -99,6 +92,27 @@ impl Node {
         }
     }
 
+    fn check_names(&self) -> Result<(), Problem> {
+        match self {
+            Node::List(items) => items.iter().try_for_each(Node::check_names),
+            Node::Map(fields) => fields.iter().enumerate().try_for_each(|(index, (name, value))| {
+                let cause = if name.len() > MAX_NAME_BYTES {
+                    format!("the name of the field {} is longer than {MAX_NAME_BYTES} bytes", quoted(name))
+                } else if index == MAX_FIELDS {
+                    format!("the mapping with {} has more than {MAX_FIELDS} fields", quoted(name))
+                } else {
+                    return value.check_names();
+                };
+                Err(Problem::new(
+                    "",
+                    cause,
+                    "check that this is the configuration; `bindproxy schema` lists its fields",
+                ))
+            }),
+            Node::Null | Node::Bool(_) | Node::Integer(_) | Node::Float(_) | Node::Text(_) => Ok(()),
+        }
+    }
+
     /// Returns the position of every field path in the file.
     pub(crate) fn order(&self) -> BTreeMap<String, usize> {
         let mut order = BTreeMap::new();
@@ -110,6 +124,7 @@ impl Node {
         let position = order.len();
         order.entry(path.to_owned()).or_insert(position);
         match self {
+            _ if path.len() > MAX_PATH_BYTES => {}
             Node::List(items) => {
                 for (index, item) in items.iter().enumerate() {
                     item.number(&element(path, index), order);
@@ -291,7 +306,7 @@ mod tests {
             let previous = format!("*a{},", level - 1).repeat(10);
             bomb.push_str(&format!("a{level}: &a{level} [{previous}]\n"));
         }
-        assert!(parse(&bomb).is_err());
+        assert!(parse(&bomb).unwrap_err().cause.ends_with("has more than 500000 names and values"));
         assert!(parse(&format!("a: {}{}", "[".repeat(100_000), "]".repeat(100_000))).is_err());
     }
 }

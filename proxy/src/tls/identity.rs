@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::CertifiedKey;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::validity::{all_x509, validity};
 use super::{MaterialError, provider};
@@ -15,15 +16,15 @@ use super::{MaterialError, provider};
 pub struct Identity(pub(super) Arc<CertifiedKey>);
 
 impl Identity {
-    /// Joins chain and key. Fails if a certificate cannot be parsed, the key type is not supported, or the two do not
-    /// belong together.
+    /// Joins a key and its chain, which may be in any order. Fails if a certificate cannot be parsed, the key type is
+    /// not supported, or the two do not belong together.
     pub fn new(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<Self, MaterialError> {
         all_x509(&chain)?;
         let key = provider().key_provider.load_private_key(key).map_err(|error| {
             // The text of rustls names the key types that it supports, never octets of the key.
             MaterialError::UnusableKey(error.to_string())
         })?;
-        let certified = CertifiedKey::new(chain, key);
+        let certified = CertifiedKey::new(ordered(&chain, key.public_key().as_deref()), key);
         match certified.keys_match() {
             Ok(()) => Ok(Self(Arc::new(certified))),
             Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) => {
@@ -45,6 +46,20 @@ impl Identity {
         };
         UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(moment).unwrap_or(0)))
     }
+}
+
+/// Returns the certificate of `public_key`, then the issuer of each, then the others in their order.
+fn ordered(chain: &[CertificateDer<'static>], public_key: Option<&[u8]>) -> Vec<CertificateDer<'static>> {
+    let mut left: Vec<_> = chain.iter().filter_map(|der| Some((der, X509Certificate::from_der(der).ok()?.1))).collect();
+    let mut next = left.iter().position(|(_, parsed)| Some(parsed.public_key().raw) == public_key);
+    let mut ordered = Vec::new();
+    while let Some(position) = next {
+        let (der, parsed) = left.remove(position);
+        ordered.push(der.clone());
+        next = left.iter().position(|(_, other)| other.subject().as_raw() == parsed.issuer().as_raw());
+    }
+    ordered.extend(left.into_iter().map(|(der, _)| der.clone()));
+    ordered
 }
 
 impl fmt::Debug for Identity {

@@ -4,7 +4,10 @@
 //! linked in.
 
 mod client;
+mod der;
+mod error;
 mod fault;
+mod file;
 mod identity;
 mod peer;
 mod pem;
@@ -19,10 +22,11 @@ use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 
 pub use client::{ServerNameError, TlsVersion, client_config, server_name_of};
+pub use error::MaterialError;
 pub use fault::TlsFault;
+pub use file::{MaterialFile, Skipped, certificates, private_key};
 pub use identity::Identity;
 pub use peer::{PEER_PROTOCOL, PeerError, PeerTls, check_peer_identity, peer_server_name, peer_tls, peer_uri};
-pub use pem::{MaterialError, certificates, private_key};
 pub use roots::{authorities, system_roots};
 pub use server::{ClientAuthentication, server_config};
 pub use trust::Trust;

@@ -1,89 +1,89 @@
-//! Reads certificates and keys from PEM files (RFC 7468).
+//! Finds the sections of a PEM text (RFC 7468), also if it was indented, joined without line ends, or put on one line.
 
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use base64::Engine as _;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use zeroize::Zeroizing;
 
-/// Why a certificate or key cannot be used. No variant contains octets of the key.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MaterialError {
-    #[error("it holds no certificate in PEM")]
-    NoCertificate,
-    #[error("it holds no private key in PEM")]
-    NoPrivateKey,
-    /// A key with a pass phrase, which a service cannot type.
-    #[error("its private key is encrypted with a pass phrase")]
-    EncryptedKey,
-    #[error("it is binary (DER), not PEM")]
-    Der,
-    #[error("its PEM is damaged: {0}")]
-    Damaged(String),
-    #[error("certificate {position} in it cannot be read: {reason}")]
-    BadCertificate {
-        /// Counted from 1, in the order of the file.
-        position: usize,
-        reason: String,
+use super::MaterialError;
+
+const BEGIN: &str = "-----BEGIN ";
+const END: &str = "-----END ";
+const DASHES: &str = "-----";
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
+
+/// A part of the text. Lines are counted from 1.
+pub(super) enum Part {
+    Section(Section),
+    /// A line that names the start or the end of a certificate, but belongs to no section.
+    Stray {
+        line: usize,
     },
-    #[error("the private key cannot be used: {0}")]
-    UnusableKey(String),
-    #[error("the private key does not belong to the certificate")]
-    KeyMismatch,
-    #[error("no list of authorities was found in {0}")]
-    NoSystemRoots(String),
-    #[error("TLS cannot be set up: {0}")]
-    Setup(String),
 }
 
-impl MaterialError {
-    #[must_use]
-    pub fn remedy(&self) -> &'static str {
-        match self {
-            Self::NoCertificate => "write a file that has a `-----BEGIN CERTIFICATE-----` section",
-            Self::NoPrivateKey => "write a file that has a `-----BEGIN PRIVATE KEY-----` section",
-            Self::EncryptedKey => "decrypt it with `openssl pkey -in KEY -out PLAIN` and protect the file instead",
-            Self::Der => "convert it, for a certificate with `openssl x509 -inform DER -in FILE -out FILE.pem`",
-            Self::Damaged(_) => "copy the whole file again, with its BEGIN and END lines",
-            Self::BadCertificate { .. } => "replace it; check it with `openssl x509 -in FILE -noout -text`",
-            Self::UnusableKey(_) => "use an RSA key of 2048 bits or more, an ECDSA key on P-256 or P-384, or Ed25519",
-            Self::KeyMismatch => "name the key that the certificate was made for; after a renewal both files change",
-            Self::NoSystemRoots(_) => "install the system's certificates, set SSL_CERT_FILE, or write caFile",
-            Self::Setup(_) => "check the certificate and the key",
+pub(super) struct Section {
+    pub(super) line: usize,
+    pub(super) label: String,
+    pub(super) body: Zeroizing<String>,
+}
+
+impl Section {
+    pub(super) fn octets(&self) -> Result<Zeroizing<Vec<u8>>, MaterialError> {
+        base64(&self.body).ok_or_else(|| damaged(self.line, "is not base64"))
+    }
+}
+
+/// Decodes base64 with any white space in it.
+pub(super) fn base64(text: &str) -> Option<Zeroizing<Vec<u8>>> {
+    let text = Zeroizing::new(text.split_ascii_whitespace().collect::<String>());
+    BASE64.decode(&*text).ok().map(Zeroizing::new)
+}
+
+/// Gives each part of `text` to `take`, until one is damaged. Sections behind `#` are comments.
+pub(super) fn read(text: &str, mut take: impl FnMut(Part) -> Result<(), MaterialError>) -> Result<(), MaterialError> {
+    let mut open: Option<Section> = None;
+    for (line, mut rest) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
+        while !rest.is_empty() {
+            rest = rest.trim_start();
+            if let Some(mut section) = open.take() {
+                let (body, end) = rest.split_at(rest.find(END).unwrap_or(rest.len()));
+                if body.contains(BEGIN) {
+                    return Err(damaged(section.line, "has no END line"));
+                }
+                section.body.push_str(body);
+                if end.is_empty() {
+                    open = Some(section);
+                    break;
+                }
+                let after = marker(end, END).filter(|(label, _)| *label == section.label);
+                (_, rest) = after.ok_or_else(|| damaged(section.line, "has the END line of another"))?;
+                take(Part::Section(section))?;
+            } else if let Some((label, after)) = marker(rest, BEGIN) {
+                open = Some(Section { line, label: label.to_owned(), body: Zeroizing::default() });
+                rest = after;
+            } else {
+                if !rest.starts_with('#') && (rest.contains("BEGIN CERTIFICATE") || rest.contains("END CERTIFICATE")) {
+                    take(Part::Stray { line })?;
+                }
+                break;
+            }
         }
     }
+    open.map_or(Ok(()), |section| Err(damaged(section.line, "has no END line")))
 }
 
-/// Returns all certificates of a PEM file in their order; at least one.
-pub fn certificates(contents: &[u8]) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
-    let certificates = CertificateDer::pem_slice_iter(contents)
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| MaterialError::Damaged(error.to_string()))?;
-    if certificates.is_empty() {
-        return Err(if is_der(contents) { MaterialError::Der } else { MaterialError::NoCertificate });
-    }
-    Ok(certificates)
+/// Returns the label of the BEGIN or END line with which `text` starts, and what follows it.
+fn marker<'t>(text: &'t str, start: &str) -> Option<(&'t str, &'t str)> {
+    text.strip_prefix(start)?.split_once(DASHES)
 }
 
-/// Returns the first private key of a PEM file (PKCS#8, PKCS#1 or SEC1).
-pub fn private_key(contents: &[u8]) -> Result<PrivateKeyDer<'static>, MaterialError> {
-    match PrivateKeyDer::from_pem_slice(contents) {
-        Ok(key) if is_encrypted(contents) => {
-            // A traditional section with `Proc-Type: 4,ENCRYPTED` decodes to noise.
-            drop(key);
-            Err(MaterialError::EncryptedKey)
-        }
-        Ok(key) => Ok(key),
-        Err(_) if is_encrypted(contents) => Err(MaterialError::EncryptedKey),
-        Err(rustls::pki_types::pem::Error::NoItemsFound) if is_der(contents) => Err(MaterialError::Der),
-        Err(rustls::pki_types::pem::Error::NoItemsFound) => Err(MaterialError::NoPrivateKey),
-        // The parser's text may quote a line of the file, which here is the key.
-        Err(_) => Err(MaterialError::Damaged("a section is cut off or not base64".into())),
-    }
-}
-
-fn is_encrypted(contents: &[u8]) -> bool {
-    contents.windows(9).any(|window| window == b"ENCRYPTED")
-}
-
-/// Returns whether `contents` begins like a certificate or key in DER: with a SEQUENCE of long-form length.
-fn is_der(contents: &[u8]) -> bool {
-    matches!(contents, [0x30, 0x81..=0x84, ..])
+/// The text itself is not quoted, because it may be a key.
+fn damaged(line: usize, what: &str) -> MaterialError {
+    MaterialError::Damaged(format!("the section in line {line} {what}"))
 }

@@ -13,7 +13,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 
 use super::fault::{TlsFault, printable};
 use super::validity::all_x509;
-use super::{MaterialError, certificates, provider, validity};
+use super::{MaterialError, MaterialFile, provider, validity};
 use crate::status::rfc3339;
 
 #[derive(Clone, Debug)]
@@ -26,9 +26,9 @@ pub enum Trust {
 }
 
 impl Trust {
-    /// Pins the certificates of a PEM file.
-    pub fn pinned(contents: &[u8]) -> Result<Self, MaterialError> {
-        let pinned = certificates(contents)?;
+    /// Pins the certificates of a file.
+    pub fn pinned(file: MaterialFile) -> Result<Self, MaterialError> {
+        let pinned = file.certificates()?;
         all_x509(&pinned)?;
         Ok(Self::Pinned(pinned))
     }

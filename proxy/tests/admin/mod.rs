@@ -306,7 +306,12 @@ impl Server {
     }
 
     fn options(&self) -> AdminArgs {
-        AdminArgs { admin: format!("http://{}", self.address), token_file: None, output: Output::Text }
+        AdminArgs {
+            config: Vec::new(),
+            admin: Some(format!("http://{}", self.address)),
+            token_file: None,
+            output: Output::Text,
+        }
     }
 }
 
@@ -764,7 +769,7 @@ fn the_commands_say_what_to_do_when_they_fail() {
     assert!(told.contains("short hash"), "{told}");
 
     let nobody = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    let options = AdminArgs { admin: nobody.to_string(), ..server.options() };
+    let options = AdminArgs { admin: Some(nobody.to_string()), ..server.options() };
     let told = run(Verb::Status, &options).expect_err("refused");
     assert!(
         told.contains("127.0.0.1:1") && told.contains("--admin") && told.contains("is bindproxy running"),
@@ -793,7 +798,7 @@ fn the_commands_recognise_what_is_no_bindproxy() {
             let _ = stream.write_all(answer.as_bytes());
         }
     });
-    let options = AdminArgs { admin, token_file: None, output: Output::Text };
+    let options = AdminArgs { config: Vec::new(), admin: Some(admin), token_file: None, output: Output::Text };
     let told = [(); 3].map(|()| run(Verb::Status, &options).expect_err("no bindproxy"));
     assert!(told[0].contains("is not a bindproxy"), "{}", told[0]);
     assert!(told[1].contains("did not answer as a bindproxy does"), "{}", told[1]);

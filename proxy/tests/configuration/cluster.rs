@@ -281,6 +281,8 @@ fn files_that_are_missing_and_fields_that_are() {
     );
     expect(
         &[("address", "7946")],
-        &["cluster.address: expected a text, found the number 7946; put the value in quotes"],
+        &[
+            r#"cluster.address: "7946" has no IP address; write `"[::]:7946"` for every interface or `"127.0.0.1:7946"` for this host only"#,
+        ],
     );
 }

@@ -3,7 +3,8 @@
 use super::folder::{FULL, Folder};
 
 /// One listener and one upstream, to which a case adds what is wrong.
-const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
+pub(super) const BASE: &str =
+    "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
 
 const MISSING: &str =
     "; write the path of a file that exists and can be read; a relative path starts at the configuration file's folder";
@@ -35,13 +36,13 @@ fn syntax_errors_name_the_place() {
     expect(
         "listeners: [{name: a, address: [::]:33}]\n",
         &[
-            "this is not YAML in line 1, column 36: while parsing a flow mapping, did not find expected ',' or '}'; correct the text there; quote a text that holds `: ` or ` #`",
+            "this is not YAML in line 1, column 36: while parsing a flow mapping, did not find expected ',' or '}'; write `address: '[::]:33'`: without quotes, `[` begins a list",
         ],
     );
     expect(
         "listeners:\n\t- a\n",
         &[
-            "this is not YAML in line 2, column 2: tabs disallowed within this context (block indentation); correct the text there; quote a text that holds `: ` or ` #`",
+            "this is not YAML in line 2, column 2: tabs disallowed within this context (block indentation); indent with spaces, not with tabs",
         ],
     );
     expect(
@@ -114,7 +115,7 @@ drain: {}
             "cache.ttlSeconds: the field is given more than once; keep one of them",
             "cache.firstTTLSeconds: 70 is above ttlSeconds, which is 60; write at most 60, or raise ttlSeconds",
             "drain: the field is given more than once; keep one of them",
-            r#"drain.timeoutSeconds: expected a whole number, found the text "x"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
+            r#"drain.timeoutSeconds: expected a whole number, found the text "x"; write a whole number from 0 to 86400, in seconds"#,
         ],
     );
 }
@@ -137,17 +138,17 @@ drain: {timeoutSeconds: 4294967296}
             "upstreams[1].name: expected a text, found the number 5; put the value in quotes",
             "upstreams[1].host: expected a text, found a list; write one text",
             r#"upstreams[1].port: expected a number, found the text "636"; write 636 without quotes or leading zeros"#,
-            "upstreams[1].priority: expected a whole number, found the number 1.5; write a whole number from 0 to 4294967295; the field's name says the unit",
-            "upstreams[1].weight: -1 is out of range; write a whole number from 0 to 4294967295",
-            r#"upstreams[1].tls: expected fields, found the text "LDAPS"; write `field: value` lines below it"#,
+            "upstreams[1].priority: expected a whole number, found the number 1.5; write a whole number from 0 to 1000000",
+            "upstreams[1].weight: -1 is out of range; write a whole number from 0 to 1000000",
+            r#"upstreams[1].tls: expected fields, found the text "LDAPS"; write `tls: {mode: LDAPS}`"#,
             r#"upstreams[1].insecureAllowCleartext: the text "yes" is neither true nor false in YAML 1.2; write `true`"#,
             "cache: expected fields, found a list; write `field: value` lines below it",
-            r#"limits.maxConnections: expected a whole number, found the text "many"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
-            r#"limits.idleTimeoutSeconds: expected a whole number, found the text "15m"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
-            "limits.maxMessageBytes: expected a whole number, found the number 100000000000000000000; write a whole number from 0 to 4294967295; the field's name says the unit",
+            r#"limits.maxConnections: expected a whole number, found the text "many"; write a whole number from 1 to 10000000"#,
+            r#"limits.idleTimeoutSeconds: expected a whole number, found the text "15m"; write 900; the field takes numbers from 0 to 31622400"#,
+            "limits.maxMessageBytes: expected a whole number, found the number 100000000000000000000; write a whole number from 4096 to 1073741824, in bytes",
             r#"logging.level: "verbose" is not a valid value; write one of `error`, `warn`, `info`, `debug`, `trace`"#,
             "logging.redactNames: the number 1 is neither true nor false; write `true` or `false`",
-            "drain.timeoutSeconds: 4294967296 is out of range; write a whole number from 0 to 4294967295",
+            "drain.timeoutSeconds: 4294967296 is out of range; write a whole number from 0 to 86400",
         ],
     );
     expect(
@@ -433,13 +434,13 @@ upstreams:
             "upstreams[2].port: a unix socket has no port; remove it",
             "upstreams[3].port: 0 is not a valid port; write a port from 1 to 65535, or remove the field",
             "upstreams[4].host: the host is empty; write a name or an IP address",
-            r#"upstreams[5].host: "ldaps://dc1.corp.example:636/" is a URL; write `host: dc1.corp.example` and `tls: {mode: LDAPS}`"#,
+            r#"upstreams[5].host: "ldaps://dc1.corp.example:636/" is a URL; write `host: dc1.corp.example`, `port: 636` and `tls: {mode: LDAPS}`"#,
             r#"upstreams[6].host: "dc1.corp.example:636" contains a port; write `host: dc1.corp.example` and `port: 636`"#,
             r#"upstreams[7].tls.mode: passwords would go to "[::1]" in clear text; write `tls: {mode: LDAPS}` or `{mode: StartTLS}`, or allow it with `insecureAllowCleartext: true`"#,
             r#"upstreams[7].host: "[::1]" has brackets; write `host: "::1"`"#,
             r#"upstreams[8].host: "dc 1" is neither a host name nor an IP address; write a name as in `dc1.corp.example`, or an IP address"#,
             "upstreams[9].tls.mode: a unix socket needs no TLS, because its data never leaves this host; remove tls",
-            "upstreams[10].port: 65536 is out of range; write a whole number from 0 to 65535",
+            "upstreams[10].port: 65536 is out of range; write a whole number from 1 to 65535",
         ],
     );
 }
@@ -497,7 +498,7 @@ upstreams:
             r#"upstreams[4].tls.serverName: "" is neither a DNS name nor an IP address; write the name that the server's certificate carries, as in `dc1.corp.example`"#,
             "upstreams[5].tls.keyFile: the private key does not belong to the certificate; name the key that the certificate was made for; after a renewal both files change",
             "upstreams[6].tls.pinnedCertificateFile: a pinned certificate needs no authority, so caFile has no effect; keep caFile to accept what that authority signs, or pinnedCertificateFile to accept one certificate",
-            "upstreams[7].tls.pinnedCertificateFile: DIR/server.key: it holds no certificate in PEM; write a file that has a `-----BEGIN CERTIFICATE-----` section",
+            "upstreams[7].tls.pinnedCertificateFile: DIR/server.key: it holds no certificate; write a file that has a `-----BEGIN CERTIFICATE-----` section",
         ],
     );
 }
@@ -523,7 +524,7 @@ fn lives() {
         &format!("{BASE}{}", "cache: {ttlSeconds: 99999, firstTTLSeconds: x}\n"),
         &[
             "cache.maxTTLSeconds: 86400 is below ttlSeconds, which is 99999; write at least 99999, or lower ttlSeconds",
-            r#"cache.firstTTLSeconds: expected a whole number, found the text "x"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
+            r#"cache.firstTTLSeconds: expected a whole number, found the text "x"; write a whole number from 1 to 31622400, in seconds"#,
         ],
     );
     expect(
@@ -725,11 +726,11 @@ cache: {keyFile: short.key, previousKeyFile: zero.key}
 admin: {tokenFile: empty}
 "#,
         &[
-            "serverTLS.certificateFile: DIR/server.key: it holds no certificate in PEM; write a file that has a `-----BEGIN CERTIFICATE-----` section",
-            "serverTLS.keyFile: DIR/server.crt: it holds no private key in PEM; write a file that has a `-----BEGIN PRIVATE KEY-----` section",
-            "serverTLS.clientCAFile: DIR/text: it holds no certificate in PEM; write a file that has a `-----BEGIN CERTIFICATE-----` section",
-            "upstreams[0].tls.caFile: DIR/empty: it holds no certificate in PEM; write a file that has a `-----BEGIN CERTIFICATE-----` section",
-            "upstreams[1].tls.caFile: DIR/damaged.crt: its PEM is damaged: base64 decode error: InvalidCharacter(33); copy the whole file again, with its BEGIN and END lines",
+            "serverTLS.certificateFile: DIR/server.key: it holds no certificate; write a file that has a `-----BEGIN CERTIFICATE-----` section",
+            "serverTLS.keyFile: DIR/server.crt: it holds no private key; write a file that has a `-----BEGIN PRIVATE KEY-----` section",
+            "serverTLS.clientCAFile: DIR/text: it holds no certificate; write a file that has a `-----BEGIN CERTIFICATE-----` section",
+            "upstreams[0].tls.caFile: DIR/empty: it holds no certificate; write a file that has a `-----BEGIN CERTIFICATE-----` section",
+            "upstreams[1].tls.caFile: DIR/damaged.crt: it is damaged: the section in line 1 is not base64; copy the whole file again",
             "upstreams[2].tls.caFile: DIR/nocert.crt: certificate 1 in it cannot be read: it is not an X.509 certificate; replace it; check it with `openssl x509 -in FILE -noout -text`",
             "upstreams[3].tls.keyFile: DIR/locked.key: its private key is encrypted with a pass phrase; decrypt it with `openssl pkey -in KEY -out PLAIN` and protect the file instead",
             "upstreams[4].tls.certificateFile: certificate 1 in it cannot be read: it is not an X.509 certificate; replace it; check it with `openssl x509 -in FILE -noout -text`",
@@ -862,7 +863,7 @@ fn the_admin_address_is_its_own() {
     expect(
         &format!("{BASE}{}", "admin: {address: \"9390\"}\n"),
         &[
-            r#"admin.address: "9390" is not an IP address with a port; write it as in `"127.0.0.1:3389"` or `"[::]:3389"`"#,
+            r#"admin.address: "9390" has no IP address; write `"[::]:9390"` for every interface or `"127.0.0.1:9390"` for this host only"#,
         ],
     );
 }
@@ -937,7 +938,7 @@ gossip: {}
             "cache.maxTTLSeconds: 30 is below ttlSeconds, which is 60; write at least 60, or lower ttlSeconds",
             "cache.keyFile: DIR/short.key: it holds 9 bytes, which is neither 32 raw bytes nor the base64 of 32; make one with `head -c 32 /dev/urandom | base64`",
             "limits.maxConnections: 0 is too small; write at least 1",
-            r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; write a whole number from 0 to 4294967295; the field's name says the unit"#,
+            r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; write a whole number from 0 to 31622400, in seconds"#,
             r#"logging.level: "loud" is not a valid value; write one of `error`, `warn`, `info`, `debug`, `trace`"#,
             "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
         ],

@@ -85,7 +85,7 @@ fn every_target_has_a_place() {
             "relays[0].targets[1].port: 0 is not a valid port; write a port from 1 to 65535",
             "relays[0].targets[2]: neither host nor socket is given; write `host:` with a name or an IP address, or the path of a unix socket as `socket:`",
             "relays[0].targets[3].port: a unix socket has no port; remove it",
-            "relays[0].targets[4].host: \"smtp://mx1:25\" is a URL; write `host: mx1`; the port is a field of its own",
+            "relays[0].targets[4].host: \"smtp://mx1:25\" is a URL; write `host: mx1` and `port: 25`",
             "relays[0].targets[5].tls.caFile: it has no effect, because tls.mode is Disabled; write `mode: TLS`, or remove it",
             "relays[0].targets[6].tls.mode: a unix socket needs no TLS, because its data never leaves this host; remove tls",
             "relays[0].targets[7]: both host and socket are given; keep one of them; write a second target for the other",

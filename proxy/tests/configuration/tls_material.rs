@@ -9,7 +9,7 @@ use rustls::{ClientConfig, ClientConnection, HandshakeKind, ProtocolVersion, Ser
 use super::folder::{FULL, Folder};
 
 /// Listener and upstream of one proxy that dials itself: both ends of a handshake.
-fn text(server: &str, client: &str) -> String {
+pub(super) fn text(server: &str, client: &str) -> String {
     format!(
         "listeners: [{{name: a, address: \"127.0.0.1:3636\", tls: LDAPS}}]\n\
          serverTLS: {{certificateFile: server.crt, keyFile: server.key{server}}}\n\
@@ -17,12 +17,12 @@ fn text(server: &str, client: &str) -> String {
     )
 }
 
-fn ends(loaded: &Loaded) -> (Arc<ClientConfig>, Arc<ServerConfig>) {
+pub(super) fn ends(loaded: &Loaded) -> (Arc<ClientConfig>, Arc<ServerConfig>) {
     (Arc::clone(&loaded.material.upstream_tls["b"]), loaded.material.server_tls.clone().unwrap())
 }
 
 /// Shakes hands in memory; the error is whichever side's first.
-fn shake(
+pub(super) fn shake(
     loaded: &Loaded,
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,

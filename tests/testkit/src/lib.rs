@@ -14,6 +14,7 @@ pub mod ports;
 pub mod probes;
 pub mod reaper;
 pub mod request;
+pub mod saved;
 pub mod scrape;
 pub mod scratch;
 pub mod socket;

@@ -5,6 +5,7 @@ use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{Settings, Slapd};
 
 use crate::every_directory::accounts::{Reading, check};
+use crate::every_directory::first_contact::Contact;
 
 #[test]
 fn the_advised_rule_is_enough() {
@@ -29,4 +30,12 @@ fn the_advised_rule_is_enough() {
             assert!(reading.proxy.metric("bindproxy_account_reads_total", &[("result", "hidden")]) >= 1.0);
         }
     }
+}
+
+#[test]
+fn a_reading_account_that_must_change_its_password_is_not_told_to_get_rights() {
+    let Some(slapd) = crate::directory() else { return };
+    let reader = slapd.add_user("reset-reader", "old");
+    slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"new"])]);
+    Contact::new(&slapd.ldaps(), &reader, "new").is_refused("the password of directory.bindDN must be changed");
 }

@@ -7,6 +7,7 @@ mod affinity;
 mod audit;
 mod bind_controls;
 mod client_address;
+mod commands;
 mod crowd;
 mod devices;
 #[path = "../every_directory/mod.rs"]

@@ -3,11 +3,13 @@
 use std::thread;
 
 use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::request::Change;
 use bindproxy_tests::samba::Samba;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::accounts::{Reading, ask, check, explain};
+use crate::every_directory::first_contact::Contact;
 use crate::every_directory::settled::SETTLED;
 
 #[test]
@@ -65,4 +67,18 @@ fn guesses_for_six_names_of_one_account_count_together() {
         }
     });
     assert_eq!((samba.failures(&dn), samba.locked(&dn)), (2, false));
+}
+
+#[test]
+fn the_sub_code_of_a_refused_reading_account_is_put_into_words() {
+    let Some(samba) = crate::directory() else { return };
+    for (user, attribute, value, reason) in [
+        ("disabled-reader", "userAccountControl", "514", "the account is disabled"),
+        ("expired-reader", "accountExpires", "132223104000000000", "the account has expired"),
+        ("new-reader", "pwdLastSet", "0", "its password must be changed"),
+    ] {
+        let dn = samba.add_user(user, "right");
+        samba.modify(&dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
+        Contact::new(&samba.ldaps(), &dn, "right").is_refused(reason);
+    }
 }

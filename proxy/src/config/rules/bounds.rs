@@ -113,6 +113,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
 }
 
 pub(super) fn within(report: &mut Report, path: &str, value: u32, min: u32, max: u32) {
+    report.allow(path, min..=max);
     if value < min {
         report.problem(path, &[], format!("{value} is too small"), format!("write at least {min}"));
     } else if value > max {

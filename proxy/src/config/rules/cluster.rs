@@ -1,5 +1,7 @@
 //! Rules for `cluster`.
 
+use std::collections::HashMap;
+
 use super::listeners::collide;
 use crate::config::host_port::{HostPort, HostPortError};
 use crate::config::problem::Report;
@@ -175,7 +177,7 @@ fn listed(addresses: &[String], report: &mut Report) {
             "list the members, each as `HOST:PORT`",
         );
     }
-    let mut earlier: Vec<HostPort> = Vec::new();
+    let mut firsts = HashMap::new();
     for (index, text) in addresses.iter().enumerate() {
         let path = format!("{path}[{index}]");
         let mut peer = match HostPort::parse(text, None) {
@@ -186,10 +188,10 @@ fn listed(addresses: &[String], report: &mut Report) {
             }
         };
         peer.host.make_ascii_lowercase();
-        if let Some(first) = earlier.iter().position(|known| *known == peer) {
+        let first = *firsts.entry(peer).or_insert(index);
+        if first != index {
             let cause = format!("{} is listed already", quoted(text));
             report.problem(path, &[&format!("cluster.discovery.static[{first}]")], cause, "remove one of them");
         }
-        earlier.push(peer);
     }
 }

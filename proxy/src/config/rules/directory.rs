@@ -1,5 +1,6 @@
 //! Rules for `directory` and `softLockout`.
 
+use super::names;
 use crate::codec::search::Filter;
 use crate::config::problem::Report;
 use crate::config::tree::element;
@@ -42,14 +43,10 @@ pub(super) fn check(directory: &Directory, report: &mut Report) {
             "write the name of an account, or remove bindDN and passwordFile to read anonymously",
         );
     }
-    for (index, _) in base_dns.iter().enumerate().filter(|(_, base)| empty(base)) {
-        report.problem(
-            element("directory.baseDNs", index),
-            &[],
-            "the DN is empty",
-            "write a DN as in `dc=corp,dc=example`",
-        );
+    if let Some((cause, remedy)) = bind_dn.as_deref().filter(|name| !empty(name)).and_then(names::escaped) {
+        report.problem("directory.bindDN", &[], cause, remedy);
     }
+    names::bases(base_dns, report);
 }
 
 fn people(people: &People, report: &mut Report) {
@@ -81,6 +78,9 @@ pub(super) fn soft_lockout(settings: &SoftLockout, config: &Config, report: &mut
         report.problem("softLockout", &["directory"], "it needs directory", remedy);
     }
     let max_failures = config.lockout_policy.as_ref().map(|policy| policy.max_failures);
+    if let Some(max_failures @ 2..) = max_failures {
+        report.allow("softLockout.reserve", 1..=max_failures - 1);
+    }
     if *reserve == 0 {
         report.problem("softLockout.reserve", &[], "0 is too small", "write at least 1");
     } else if let Some(max_failures @ 1..) = max_failures

@@ -1,5 +1,6 @@
 //! Rules for `listeners` and `serverTLS`.
 
+use std::collections::HashSet;
 use std::net::SocketAddr;
 
 use super::{name, network, socket};
@@ -13,11 +14,14 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         let example = "write at least one, as in `- {name: ldap, address: \"127.0.0.1:3389\"}`";
         report.problem("listeners", &[], "there is no listener", example);
     }
+    if super::too_many(report, "listeners", config.listeners.len()) {
+        return;
+    }
+    let mut names = HashSet::new();
     for (index, listener) in config.listeners.iter().enumerate() {
         let earlier = config.listeners.get(..index).unwrap_or_default();
         let path = format!("listeners[{index}]");
-        let names: Vec<&str> = earlier.iter().map(|listener| listener.name.as_str()).collect();
-        name(report, &format!("{path}.name"), &listener.name, &names);
+        name(report, &format!("{path}.name"), &listener.name, &mut names);
         place(report, &path, listener);
         taken(report, &path, listener, earlier);
         if listener.tls != ListenerTls::Disabled && listener.socket.is_some() {

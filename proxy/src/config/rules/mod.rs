@@ -8,6 +8,7 @@ mod cluster;
 mod directory;
 mod discover;
 mod listeners;
+mod names;
 mod relays;
 mod search_cache;
 mod servers;
@@ -18,7 +19,10 @@ mod verdicts;
 
 pub(super) use cluster::{is_cluster_name, node_name, peers_dns};
 
+use std::collections::HashSet;
+
 use super::cidr::{Cidr, CidrError};
+use super::limit::MAX_COMPARED_ITEMS;
 use super::problem::Report;
 use super::{Cache, Config};
 
@@ -94,7 +98,7 @@ fn lives(cache: &Cache, report: &mut Report) {
 }
 
 /// Checks a name that is used as metric label, log field and DNS label: letters, digits, `-`, `_`, `.`.
-fn name(report: &mut Report, path: &str, name: &str, earlier: &[&str]) {
+fn name<'n>(report: &mut Report, path: &str, name: &'n str, earlier: &mut HashSet<&'n str>) {
     const LONGEST: usize = 63;
     let known = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if name.is_empty() || name.len() > LONGEST || !name.chars().all(known) {
@@ -104,9 +108,17 @@ fn name(report: &mut Report, path: &str, name: &str, earlier: &[&str]) {
             format!("{} cannot be a name", super::tree::quoted(name)),
             format!("write 1 to {LONGEST} letters, digits, `-`, `_` or `.`"),
         );
-    } else if earlier.contains(&name) {
+    } else if !earlier.insert(name) {
         report.problem(path, &[], format!("the name {name} is taken by an earlier one"), "write another name");
     }
+}
+
+/// Reports a list that is too long to compare each of its items with every other.
+fn too_many(report: &mut Report, path: &str, items: usize) -> bool {
+    if items > MAX_COMPARED_ITEMS {
+        report.problem(path, &[], format!("{items} items are too many"), format!("write at most {MAX_COMPARED_ITEMS}"));
+    }
+    items > MAX_COMPARED_ITEMS
 }
 
 /// Checks a network in CIDR notation, and returns it if it is one.

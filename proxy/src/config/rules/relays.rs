@@ -1,5 +1,6 @@
 //! Rules for `relays` and the listeners that name them.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 use super::name;
@@ -18,12 +19,12 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             known(report, &format!("listeners[{index}].relay"), relay, &config.relays);
         }
     }
+    let used: HashSet<&str> = config.listeners.iter().filter_map(|listener| listener.relay.as_deref()).collect();
+    let mut names = HashSet::new();
     for (index, relay) in config.relays.iter().enumerate() {
-        let earlier = config.relays.get(..index).unwrap_or_default();
         let path = format!("relays[{index}]");
-        let names: Vec<&str> = earlier.iter().map(|relay| relay.name.as_str()).collect();
-        name(report, &format!("{path}.name"), &relay.name, &names);
-        if !config.listeners.iter().any(|listener| listener.relay.as_deref() == Some(&relay.name)) {
+        name(report, &format!("{path}.name"), &relay.name, &mut names);
+        if !used.contains(relay.name.as_str()) {
             let remedy = format!("write `relay: {}` at a listener, or remove it", relay.name);
             report.warning(&path, &["listeners"], "no listener uses it", remedy);
         }
@@ -31,11 +32,10 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             let example = "write at least one, as in `- {name: mx1, host: mx1.corp.example, port: 25}`";
             report.problem(format!("{path}.targets"), &[], "there is no target", example);
         }
+        let mut names = HashSet::new();
         for (index, target) in relay.targets.iter().enumerate() {
-            let earlier = relay.targets.get(..index).unwrap_or_default();
-            let names: Vec<&str> = earlier.iter().map(|target| target.name.as_str()).collect();
             let path = format!("{path}.targets[{index}]");
-            name(report, &format!("{path}.name"), &target.name, &names);
+            name(report, &format!("{path}.name"), &target.name, &mut names);
             place(report, &path, target);
             remembered_binds(report, &path, relay, target);
         }

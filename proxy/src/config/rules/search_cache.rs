@@ -1,6 +1,9 @@
 //! Rules for `searchCache`.
 
+use std::collections::HashSet;
+
 use super::bounds::within;
+use super::names;
 use crate::codec::attribute::may_be_secret;
 use crate::codec::dn::Dn;
 use crate::codec::name::FoldedName;
@@ -24,10 +27,10 @@ pub(super) fn check(cache: &SearchCache, config: &Config, report: &mut Report) {
         let remedy = format!("write at most {}", SearchCache::MOST_RULES);
         return report.problem("searchCache.rules", &[], format!("{} rules are too many", rules.len()), remedy);
     }
-    let names: Vec<&str> = rules.iter().map(|rule| rule.name.as_str()).collect();
+    let mut names = HashSet::new();
     for (index, rule) in rules.iter().enumerate() {
         let path = format!("searchCache.rules[{index}]");
-        super::name(report, &format!("{path}.name"), &rule.name, &names[..index]);
+        super::name(report, &format!("{path}.name"), &rule.name, &mut names);
         fields(rule, &path, report);
         let is_anonymous = |names: &Vec<String>| names.iter().all(|name| name == SearchRule::ANONYMOUS);
         if config.cache.request_password_policy == RequestPasswordPolicy::Never
@@ -66,6 +69,11 @@ fn fields(rule: &SearchRule, path: &str, report: &mut Report) {
     for (name, list) in [("attributes", attributes), ("identities", identities), ("dependsOn", depends_on)] {
         if list.as_ref().is_some_and(|list| list.is_empty() || list.iter().any(String::is_empty)) {
             report.problem(field(name), &[], "a name is missing", "write one, or remove the field");
+        }
+    }
+    for (index, identity) in identities.iter().flatten().enumerate() {
+        if let Some((cause, remedy)) = names::escaped(identity) {
+            report.warning(format!("{path}.identities[{index}]"), &[], cause, remedy);
         }
     }
     within(report, &field("ttlSeconds"), ttl_seconds.0, 1, 86_400);

@@ -76,13 +76,7 @@ impl<Mode> Server<'_, Mode> {
             return;
         }
         if let Some((scheme, rest)) = host.split_once("://") {
-            let bare = rest.split(['/', ':']).next().unwrap_or_default();
-            let remedy = match (self.kind, scheme) {
-                (Kind::Upstream, "ldaps") => format!("write `host: {bare}` and `tls: {{mode: LDAPS}}`"),
-                (Kind::Upstream | Kind::Target, _) => {
-                    format!("write `host: {bare}`; the port is a field of its own")
-                }
-            };
+            let remedy = self.instead_of_url(&scheme.to_ascii_lowercase(), rest);
             report.problem(host_path, &[], format!("{} is a URL", quoted(host)), remedy);
             return;
         }
@@ -97,12 +91,33 @@ impl<Mode> Server<'_, Mode> {
             && port.parse::<u16>().is_ok()
         {
             let cause = format!("{} contains a port", quoted(host));
-            report.problem(host_path, &[], cause, format!("write `host: {bare}` and `port: {port}`"));
+            report.problem(host_path, &[], cause, format!("write {} and `port: {port}`", host_line(bare)));
             return;
         }
         if !is_host(host) {
             let cause = format!("{} is neither a host name nor an IP address", quoted(host));
             report.problem(host_path, &[], cause, "write a name as in `dc1.corp.example`, or an IP address");
+        }
+    }
+
+    /// Returns the remedy for a host that is a URL. `rest` follows its `://`.
+    fn instead_of_url(&self, scheme: &str, rest: &str) -> String {
+        let authority = rest.split(['/', '?']).next().unwrap_or_default();
+        if scheme == "ldapi" {
+            return "write the path of the unix socket as `socket:` instead".to_owned();
+        }
+        let (host, port) = match authority.rsplit_once(':').map(|(host, port)| (host, port.parse::<u16>())) {
+            Some((host, Ok(port))) => (host, Some(port)),
+            Some((_, Err(_))) | None => (authority, None),
+        };
+        let mut lines = vec![host_line(host.rsplit('@').next().unwrap_or(host))];
+        lines.extend(port.map(|port| format!("`port: {port}`")));
+        if (self.kind, scheme) == (Kind::Upstream, "ldaps") {
+            lines.push("`tls: {mode: LDAPS}`".to_owned());
+        }
+        match &lines[..] {
+            [others @ .., last] if !others.is_empty() => format!("write {} and {last}", others.join(", ")),
+            _ => format!("write {}", lines.concat()),
         }
     }
 
@@ -172,6 +187,14 @@ impl<Mode> Server<'_, Mode> {
                 "write the name that the server's certificate carries, as in `dc1.corp.example`",
             );
         }
+    }
+}
+
+/// Returns the line for a host as it is written in front of a port.
+fn host_line(host: &str) -> String {
+    match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => format!("`host: \"{}\"`", address.escape_debug()),
+        None => format!("`host: {}`", host.escape_debug()),
     }
 }
 

@@ -1,21 +1,24 @@
 //! Rules for `sources`.
 
-use super::network;
+use std::collections::HashSet;
+
+use super::{names, network};
 use crate::config::Source;
-use crate::config::cidr::Cidr;
 use crate::config::problem::Report;
 use crate::config::tree::element;
 
 pub(super) fn check(sources: &[Source], report: &mut Report) {
-    let mut known: Vec<Cidr> = Vec::new();
+    let mut known = HashSet::new();
     for (index, Source { cidr, name, hint }) in sources.iter().enumerate() {
         let path = element("sources", index);
-        if let Some(cidr) = network(report, format!("{path}.cidr"), cidr) {
-            if known.contains(&cidr) {
-                let remedy = "keep one of them";
-                report.problem(format!("{path}.cidr"), &[], "an earlier source has the same addresses", remedy);
+        if network(report, format!("{path}.cidr"), cidr).is_some_and(|cidr| !known.insert(cidr)) {
+            report.problem(format!("{path}.cidr"), &[], "an earlier source has the same addresses", "keep one of them");
+        }
+        let lines = hint.iter().flat_map(|hint| hint.lines()).map(|line| ("hint", line));
+        for (field, text) in std::iter::once(("name", name.as_str())).chain(lines) {
+            if let Some((cause, remedy)) = names::escaped(text) {
+                report.warning(format!("{path}.{field}"), &[], cause, remedy);
             }
-            known.push(cidr);
         }
         if name.trim().is_empty() {
             report.problem(

@@ -1,5 +1,6 @@
 //! Rules for `upstreams` and `upstreamPolicy`.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 use super::servers::{Kind, Server};
@@ -16,11 +17,10 @@ pub(super) fn check(config: &Config, report: &mut Report) {
         let example = "write at least one, as in `- {name: dc1, host: dc1.corp.example, tls: {mode: LDAPS}}`";
         report.problem("upstreams", &[], "there is no upstream", example);
     }
+    let mut names = HashSet::new();
     for (index, upstream) in config.upstreams.iter().enumerate() {
-        let earlier = config.upstreams.get(..index).unwrap_or_default();
         let path = format!("upstreams[{index}]");
-        let names: Vec<&str> = earlier.iter().map(|upstream| upstream.name.as_str()).collect();
-        name(report, &format!("{path}.name"), &upstream.name, &names);
+        name(report, &format!("{path}.name"), &upstream.name, &mut names);
         let server = Server {
             kind: Kind::Upstream,
             path: &path,
@@ -73,6 +73,7 @@ fn affinity(upstreams: &[Upstream], report: &mut Report) {
 /// `reservedForBinds < maxConnections`.
 fn reserve(policy: &UpstreamPolicy, report: &mut Report) {
     let max = policy.max_connections;
+    report.allow("upstreamPolicy.reservedForBinds", 0..=max.saturating_sub(1));
     // A maximum of zero is reported elsewhere.
     if let Some(reserved) = policy.reserved_for_binds.filter(|reserved| max > 0 && *reserved >= max) {
         report.problem(
@@ -86,7 +87,9 @@ fn reserve(policy: &UpstreamPolicy, report: &mut Report) {
 
 fn sharing(config: &Config, report: &mut Report) {
     let sharing = &config.upstream_policy.sharing;
-    if !(1..=90).contains(&sharing.max_in_flight) {
+    let in_flight = 1..=90;
+    report.allow("upstreamPolicy.sharing.maxInFlight", in_flight.clone());
+    if !in_flight.contains(&sharing.max_in_flight) {
         report.problem(
             "upstreamPolicy.sharing.maxInFlight",
             &[],

@@ -10,6 +10,9 @@ const SASL_BIND_IN_PROGRESS: u32 = 14;
 
 /// Checks `cache.verdicts.rules`.
 pub(super) fn check(verdicts: &Verdicts, report: &mut Report) {
+    if super::too_many(report, "cache.verdicts.rules", verdicts.rules.len()) {
+        return;
+    }
     for (index, rule) in verdicts.rules.iter().enumerate() {
         let path = format!("cache.verdicts.rules[{index}]");
         for (name, text) in [("diagnostic", &rule.diagnostic), ("diagnosticContains", &rule.diagnostic_contains)] {

@@ -1,0 +1,133 @@
+//! Explains a value of the wrong type, if possible with the line to write instead.
+
+use std::net::{IpAddr, SocketAddr};
+
+use super::syntax::single_quoted;
+use super::tree::{Node, quoted};
+
+/// The cause and the remedy.
+pub(super) type Explained = (String, String);
+
+/// A longer text is not repeated in a remedy.
+const LONGEST_REPEATED_BYTES: usize = 200;
+
+pub(super) fn one_of(choices: &[&str]) -> String {
+    match choices {
+        [only] => format!("`{only}`"),
+        _ => {
+            let names: Vec<String> = choices.iter().map(|choice| format!("`{choice}`")).collect();
+            format!("one of {}", names.join(", "))
+        }
+    }
+}
+
+/// What the mapping of a field can hold.
+pub(super) struct Fields<'s> {
+    /// The fields that are a choice, with their choices.
+    pub(super) choices: Vec<(&'s str, Vec<&'s str>)>,
+    pub(super) has_address: bool,
+    pub(super) may_be_empty: bool,
+}
+
+/// `name` is that of the field; `None` for an item of a list.
+pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -> Explained {
+    let chosen = |text: &str| {
+        fields.choices.iter().find_map(|(field, choices)| {
+            choices.iter().find(|choice| choice.eq_ignore_ascii_case(text)).map(|choice| format!("{field}: {choice}"))
+        })
+    };
+    let modes = fields.choices.iter().find_map(|(field, choices)| (*field == "mode").then_some(choices));
+    let remedy = match (name, node) {
+        (Some(name), Node::Text(text)) if let Some(line) = chosen(text) => format!("write `{name}: {{{line}}}`"),
+        (Some(name), Node::Text(text)) if fields.has_address && text.parse::<SocketAddr>().is_ok() => {
+            format!("write `{name}: {{address: \"{text}\"}}`")
+        }
+        (Some(name), Node::Text(_) | Node::Bool(_)) if let Some(modes) = modes => {
+            format!("write `{name}: {{mode: …}}` with {}", one_of(modes))
+        }
+        (Some(name), Node::Bool(true)) if fields.may_be_empty => format!("write `{name}: {{}}`"),
+        (Some(_), Node::Bool(false)) => "remove the field".to_owned(),
+        _ => "write `field: value` lines below it".to_owned(),
+    };
+    (format!("expected fields, found {}", node.describe()), remedy)
+}
+
+pub(super) fn not_a_list(name: Option<&str>, of_texts: bool, node: &Node) -> Explained {
+    let remedy = match (name, node) {
+        (Some(name), Node::Text(text))
+            if of_texts && text.len() <= LONGEST_REPEATED_BYTES && !text.contains(char::is_control) =>
+        {
+            // The commas of a DN separate no items.
+            let items = if text.contains('=') { vec![text.as_str()] } else { text.split(',').collect() };
+            let items: Vec<String> = items.into_iter().map(|item| single_quoted(item.trim())).collect();
+            format!("write `{name}: [{}]`", items.join(", "))
+        }
+        _ => "begin every item with `- `".to_owned(),
+    };
+    (format!("expected a list, found {}", node.describe()), remedy)
+}
+
+pub(super) fn not_a_choice(choices: &[&str], node: &Node) -> Explained {
+    let Node::Text(text) = node else {
+        return (format!("{} is not a valid value", node.describe()), format!("write {}", one_of(choices)));
+    };
+    let remedy = match choices.iter().find(|choice| choice.eq_ignore_ascii_case(text)) {
+        Some(choice) => format!("write `{choice}`; case matters"),
+        None => format!("write {}", one_of(choices)),
+    };
+    (format!("{} is not a valid value", quoted(text)), remedy)
+}
+
+pub(super) fn not_a_text(node: &Node) -> Explained {
+    let remedy = match node {
+        Node::Bool(_) | Node::Integer(_) | Node::Float(_) => "put the value in quotes".to_owned(),
+        Node::List(items)
+            if let [Node::Text(text)] = &items[..]
+                && text.parse::<IpAddr>().is_ok() =>
+        {
+            format!("write `\"{text}\"`, without brackets")
+        }
+        Node::Null | Node::Text(_) | Node::List(_) | Node::Map(_) => "write one text".to_owned(),
+    };
+    (format!("expected a text, found {}", node.describe()), remedy)
+}
+
+pub(super) fn not_a_bool(node: &Node) -> Explained {
+    let found = node.describe();
+    let Node::Text(text) = node else {
+        return (format!("{found} is neither true nor false"), "write `true` or `false`".into());
+    };
+    let remedy = match text.to_ascii_lowercase().as_str() {
+        "yes" | "on" | "y" | "true" => "write `true`",
+        "no" | "off" | "n" | "false" => "write `false`",
+        _ => "write `true` or `false`",
+    };
+    (format!("{found} is neither true nor false in YAML 1.2"), remedy.into())
+}
+
+pub(super) fn not_an_address(text: &str) -> Explained {
+    let port_of = |rest: &str| rest.parse::<u16>().ok();
+    if let Some((address, port)) = text.rsplit_once(':')
+        && let (Ok(address @ IpAddr::V6(_)), Some(port)) = (address.parse::<IpAddr>(), port_of(port))
+    {
+        let bracketed = SocketAddr::new(address, port);
+        return (format!("{} lacks the brackets of an IPv6 address", quoted(text)), format!("write `\"{bracketed}\"`"));
+    }
+    if let Ok(address) = text.parse::<IpAddr>() {
+        let with_port = SocketAddr::new(address, 3389);
+        return (format!("{} has no port", quoted(text)), format!("write `\"{with_port}\"` with the port you want"));
+    }
+    if let Some(port) = port_of(text.strip_prefix(':').or_else(|| text.strip_prefix("*:")).unwrap_or(text)) {
+        return (
+            format!("{} has no IP address", quoted(text)),
+            format!("write `\"[::]:{port}\"` for every interface or `\"127.0.0.1:{port}\"` for this host only"),
+        );
+    }
+    if let Some(port) = text.strip_prefix("localhost:").and_then(port_of) {
+        return (format!("{} is a name, not an IP address", quoted(text)), format!("write `\"127.0.0.1:{port}\"`"));
+    }
+    (
+        format!("{} is not an IP address with a port", quoted(text)),
+        "write it as in `\"127.0.0.1:3389\"` or `\"[::]:3389\"`".into(),
+    )
+}

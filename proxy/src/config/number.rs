@@ -1,0 +1,104 @@
+//! Explains a value that is not the whole number that its field needs, and finds the number that was meant.
+
+use std::ops::RangeInclusive;
+
+use super::problem::Problem;
+use super::tree::Node;
+
+/// The units of a kind of field, as multiples of the smallest. Single letters are lower case here.
+type Units = &'static [(&'static [&'static str], f64)];
+
+const MILLISECONDS: Units = &[
+    (&["ms", "msec", "milliseconds"], 1.0),
+    (&["s", "sec", "secs", "second", "seconds"], 1e3),
+    (&["m", "min", "mins", "minute", "minutes"], 6e4),
+    (&["h", "hr", "hrs", "hour", "hours"], 3.6e6),
+    (&["d", "day", "days"], 8.64e7),
+    (&["w", "week", "weeks"], 6.048e8),
+];
+const BYTES: Units = &[
+    (&["b", "bytes"], 1.0),
+    (&["k", "kb"], 1e3),
+    (&["m", "mb"], 1e6),
+    (&["g", "gb"], 1e9),
+    (&["ki", "kib"], 1_024.0),
+    (&["mi", "mib"], 1_048_576.0),
+    (&["gi", "gib"], 1_073_741_824.0),
+];
+const COUNT: Units = &[(&["k"], 1e3), (&["m"], 1e6)];
+
+/// A field without its number. Only the rules know its range, so the problem is worded after they ran.
+#[derive(Debug)]
+pub(crate) struct WrongNumber {
+    pub(crate) path: String,
+    pub(crate) found: Node,
+    /// The range of a port, which no rule narrows.
+    pub(crate) is_port: bool,
+}
+
+impl WrongNumber {
+    pub(crate) fn problem(&self, range: Option<&RangeInclusive<u32>>) -> Problem {
+        let Self { path, found, is_port } = self;
+        let range = if *is_port { Some(&(1..=65_535)) } else { range };
+        let fits = |number: &u32| range.is_none_or(|range| range.contains(number));
+        let bounds = range.map(|range| format!(" from {} to {}", range.start(), range.end())).unwrap_or_default();
+        let (cause, meant) = match found {
+            Node::Integer(number) => {
+                let size = if *number < 0 { "that is not negative" } else { "that is smaller" };
+                let remedy =
+                    range.map_or(format!("write a whole number {size}"), |_| format!("write a whole number{bounds}"));
+                return Problem::new(path, format!("{number} is out of range"), remedy);
+            }
+            Node::Text(text) => {
+                if let Some(number) = text.parse().ok().filter(fits) {
+                    let cause = format!("expected a number, found {}", found.describe());
+                    return Problem::new(path, cause, format!("write {number} without quotes or leading zeros"));
+                }
+                (found.describe(), quantity(path, text))
+            }
+            Node::Float(number) => (found.describe(), Some(*number)),
+            Node::Null | Node::Bool(_) | Node::List(_) | Node::Map(_) => (found.describe(), None),
+        };
+        let remedy = match meant.and_then(whole).filter(fits) {
+            Some(number) if range.is_some() => format!("write {number}; the field takes numbers{bounds}"),
+            Some(number) => format!("write {number}"),
+            None => format!("write a whole number{bounds}{}", unit_of(path).map_or("", |(_, _, words)| words)),
+        };
+        Problem::new(path, format!("expected a whole number, found {cause}"), remedy)
+    }
+}
+
+/// Returns the units that a field may be written in, its own as a multiple of their smallest, and its own in words.
+fn unit_of(path: &str) -> Option<(Units, f64, &'static str)> {
+    [
+        ("Milliseconds", (MILLISECONDS, 1.0, ", in milliseconds")),
+        ("Seconds", (MILLISECONDS, 1e3, ", in seconds")),
+        ("Bytes", (BYTES, 1.0, ", in bytes")),
+    ]
+    .into_iter()
+    .find_map(|(suffix, unit)| path.ends_with(suffix).then_some(unit))
+}
+
+/// Reads a text such as `15m`, `1h 30m`, `64Mi` or `10,000` in the unit of the field.
+fn quantity(path: &str, text: &str) -> Option<f64> {
+    let (units, own, _) = unit_of(path).unwrap_or((COUNT, 1.0, ""));
+    if text.split([',', '_', ' ']).skip(1).all(|group| group.len() == 3)
+        && let Ok(number) = text.replace([',', '_', ' '], "").parse::<u32>()
+    {
+        return Some(number.into());
+    }
+    let text = text.to_lowercase().replace(' ', "");
+    let (mut rest, mut sum) = (text.as_str(), None);
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|c: char| c.is_ascii_alphabetic())?);
+        let (unit, after) = after.split_at(after.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(after.len()));
+        let (_, factor) = units.iter().find(|(names, _)| names.contains(&unit))?;
+        sum = Some(sum.unwrap_or(0.0) + number.parse::<f64>().ok()? * factor);
+        rest = after;
+    }
+    Some(sum? / own)
+}
+
+fn whole(number: f64) -> Option<u32> {
+    number.to_string().parse().ok()
+}

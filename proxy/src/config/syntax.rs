@@ -1,0 +1,92 @@
+//! Explains a text that is not YAML, if possible with what to write instead.
+
+use std::net::SocketAddr;
+
+use super::problem::Problem;
+
+/// A longer line is not searched for the mistake, and not repeated.
+const LONGEST_LINE_BYTES: usize = 1_000;
+
+pub(super) fn problem(text: &str, error: &serde_saphyr::Error) -> Problem {
+    if let serde_saphyr::Error::MultipleDocuments { location, .. } = error {
+        let cause = format!("a second document begins in line {}", location.line());
+        return Problem::new("", cause, "keep one document; remove the `---` before the other");
+    }
+    let location = error.location();
+    let place = location.map(|at| format!(" in line {}, column {}", at.line(), at.column())).unwrap_or_default();
+    // The library puts the position at the end of the first line. The position from above replaces it.
+    let message = error.to_string();
+    let message = message.lines().next().unwrap_or_default();
+    let message = message.split(" at line ").next().unwrap_or(message);
+    let line = location.and_then(|at| text.lines().nth(usize::try_from(at.line()).ok()?.checked_sub(1)?));
+    let remedy = line.filter(|line| line.len() <= LONGEST_LINE_BYTES).and_then(remedy);
+    let remedy = remedy.unwrap_or_else(|| "correct the text there; quote a text that holds `: ` or ` #`".to_owned());
+    Problem::new("", format!("this is not YAML{place}: {message}"), remedy)
+}
+
+/// Returns `text` as YAML in which a backslash is a backslash.
+pub(super) fn single_quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+fn remedy(line: &str) -> Option<String> {
+    if line.trim_start_matches(' ').starts_with('\t') {
+        return Some("indent with spaces, not with tabs".to_owned());
+    }
+    let (start, value, reason) = backslash(line).or_else(|| address(line)).or_else(|| unquoted(line))?;
+    let before = line[..start].trim_end();
+    let name = before.trim_end_matches([' ', '[']).rsplit([' ', '{', ',']).next().filter(|name| name.ends_with(':'));
+    // No field holds a secret, but somebody may have tried it.
+    let lower = line.to_lowercase();
+    let may_be_secret = ["pass", "pw", "secret", "token", "key", "credential"]
+        .iter()
+        .any(|word| name.map_or(lower.contains(word), |name| name.to_lowercase().contains(word)));
+    let value =
+        if may_be_secret || value.contains(char::is_control) { "'…'".to_owned() } else { single_quoted(&value) };
+    Some(match name.filter(|name| before.ends_with(name) && !name.contains(char::is_control)) {
+        Some(name) => format!("write `{name} {value}`: {reason}"),
+        None => format!("write `{value}`: {reason}"),
+    })
+}
+
+/// Where a value begins in its line, what it was meant to be, and why it needs quotes.
+type Mistake = (usize, String, &'static str);
+
+/// Finds a text as in `"CORP\svc"`.
+fn backslash(line: &str) -> Option<Mistake> {
+    let mut start = 0;
+    for (index, part) in line.split('"').enumerate() {
+        if index % 2 == 1 && !part.ends_with('\\') && serde_saphyr::from_str::<String>(&format!("\"{part}\"")).is_err()
+        {
+            return Some((start - 1, part.replace(r"\\", r"\"), "in double quotes, a backslash begins an escape"));
+        }
+        start += part.len() + 1;
+    }
+    None
+}
+
+/// Finds an address as in `[::]:389`.
+fn address(line: &str) -> Option<Mistake> {
+    line.match_indices('[').filter(|(start, _)| !line[..*start].ends_with(['"', '\''])).find_map(|(start, _)| {
+        let word = line[start..].split([' ', ',', '}']).next()?.trim_end_matches(']');
+        word.parse::<SocketAddr>().ok().map(|_| (start, word.to_owned(), "without quotes, `[` begins a list"))
+    })
+}
+
+/// Finds a value that is alone in its line, and begins with a sign of YAML or holds a colon.
+fn unquoted(line: &str) -> Option<Mistake> {
+    let (name, rest) = line.split_once(": ")?;
+    let value = rest.split(" #").next()?.trim();
+    let is_name = |text: &str| text.bytes().all(|octet| octet.is_ascii_alphanumeric());
+    if !is_name(name.trim_start_matches([' ', '-'])) || value.starts_with(['{', '[', '"', '\'', '&']) {
+        return None;
+    }
+    let reason = if value.starts_with(['@', '%', '`']) || value.strip_prefix('*').is_some_and(|alias| !is_name(alias)) {
+        "without quotes, its first character has a meaning in YAML"
+    } else if value.contains(": ") {
+        "without quotes, `: ` begins another field, which needs a line of its own"
+    } else {
+        return None;
+    };
+    Some((line.len() - rest.len(), value.to_owned(), reason))
+}

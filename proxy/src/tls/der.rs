@@ -1,0 +1,74 @@
+//! Recognises certificates, keys and their containers in binary form.
+
+use x509_parser::asn1_rs::{Any, Class, FromBer as _, Tag};
+
+/// What an ASN.1 value is, by its first two elements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Also anything unknown, which is refused where it is used as a certificate.
+    Certificate,
+    Key,
+    EncryptedKey,
+    Pkcs7,
+    Pkcs12,
+}
+
+pub(super) fn kind(value: &[u8]) -> Kind {
+    let elements = Any::from_ber(value).ok().and_then(|(_, value)| elements(value.data)).unwrap_or_default();
+    let [(_, first), (_, second), ..] = &elements[..] else { return Kind::Certificate };
+    match (first.tag(), second.tag()) {
+        (Tag::Oid, _) => Kind::Pkcs7,
+        // The version: 3 for an archive (RFC 7292), 0 or 1 for a key.
+        (Tag::Integer, _) if first.data == [3] => Kind::Pkcs12,
+        (Tag::Integer, _) => Kind::Key,
+        (Tag::Sequence, Tag::OctetString) => Kind::EncryptedKey,
+        _ => Kind::Certificate,
+    }
+}
+
+/// Returns where the first binary value begins. Within a text only long ones are recognised, whose second octet cannot
+/// follow the first in UTF-8.
+pub(super) fn start(contents: &[u8]) -> Option<usize> {
+    if matches!(contents, [0x30, 0..=0x80, 0x02, 0x01, ..] | [0x30, 0..=0x80, 0x06, 0x09, ..]) {
+        return Some(0);
+    }
+    (0..contents.len()).find(|at| match &contents[*at..] {
+        [0x30, 0x81, _, first, ..] | [0x30, 0x82, _, _, first, ..] | [0x30, 0x83, _, _, _, first, ..] => {
+            // An INTEGER, an OBJECT IDENTIFIER or a SEQUENCE.
+            matches!(first, 0x02 | 0x06 | 0x30)
+        }
+        _ => false,
+    })
+}
+
+/// Splits `contents` behind its first value. Returns `None` if that is cut off.
+pub(super) fn split(contents: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (rest, _) = Any::from_ber(contents).ok()?;
+    contents.split_at_checked(contents.len() - rest.len())
+}
+
+/// Returns the certificates of a PKCS#7 SignedData (RFC 2315 section 9.1), in their order and octet for octet: a
+/// signature or a pin would not survive being encoded again.
+pub(super) fn certificates_of_pkcs7(value: &[u8]) -> Option<Vec<&[u8]>> {
+    let (_, content_info) = Any::from_ber(value).ok()?;
+    let (_, signed_data) = Any::from_ber(first_tagged(content_info.data)?).ok()?;
+    let certificates = elements(first_tagged(signed_data.data).unwrap_or_default())?;
+    Some(certificates.into_iter().map(|(whole, _)| whole).collect())
+}
+
+/// Returns the contents of the element `[0]`.
+fn first_tagged(contents: &[u8]) -> Option<&[u8]> {
+    let is_it = |element: &Any<'_>| element.class() == Class::ContextSpecific && element.tag() == Tag(0);
+    elements(contents)?.into_iter().find_map(|(_, element)| is_it(&element).then_some(element.data))
+}
+
+/// Returns the elements of a SEQUENCE or SET, each with all of its octets.
+fn elements(mut contents: &[u8]) -> Option<Vec<(&[u8], Any<'_>)>> {
+    let mut elements = Vec::new();
+    while !contents.is_empty() {
+        let (rest, element) = Any::from_ber(contents).ok()?;
+        elements.push((&contents[..contents.len() - rest.len()], element));
+        contents = rest;
+    }
+    Some(elements)
+}

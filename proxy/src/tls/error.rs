@@ -1,0 +1,51 @@
+//! What can be wrong with certificates and keys.
+
+/// Why a certificate or key cannot be used. No variant contains octets of the key.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MaterialError {
+    #[error("it holds no certificate")]
+    NoCertificate,
+    #[error("it holds no private key")]
+    NoPrivateKey,
+    /// A key with a pass phrase, which a service cannot type.
+    #[error("its private key is encrypted with a pass phrase")]
+    EncryptedKey,
+    #[error("it is a PKCS#12 archive that has a pass phrase, or is of a kind that cannot be read")]
+    ClosedArchive,
+    #[error("it is damaged: {0}")]
+    Damaged(String),
+    #[error("certificate {position} in it cannot be read: {reason}")]
+    BadCertificate {
+        /// Counted from 1, in the order of the file.
+        position: usize,
+        reason: String,
+    },
+    #[error("the private key cannot be used: {0}")]
+    UnusableKey(String),
+    #[error("the private key does not belong to the certificate")]
+    KeyMismatch,
+    #[error("no list of authorities was found in {0}")]
+    NoSystemRoots(String),
+    #[error("TLS cannot be set up: {0}")]
+    Setup(String),
+}
+
+impl MaterialError {
+    #[must_use]
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::NoCertificate => "write a file that has a `-----BEGIN CERTIFICATE-----` section",
+            Self::NoPrivateKey => "write a file that has a `-----BEGIN PRIVATE KEY-----` section",
+            Self::EncryptedKey => "decrypt it with `openssl pkey -in KEY -out PLAIN` and protect the file instead",
+            Self::ClosedArchive => {
+                "convert it with `openssl pkcs12 -legacy -nodes -in FILE -out FILE.pem`, and name that file instead"
+            }
+            Self::Damaged(_) => "copy the whole file again",
+            Self::BadCertificate { .. } => "replace it; check it with `openssl x509 -in FILE -noout -text`",
+            Self::UnusableKey(_) => "use an RSA key of 2048 bits or more, an ECDSA key on P-256 or P-384, or Ed25519",
+            Self::KeyMismatch => "name the key that the certificate was made for; after a renewal both files change",
+            Self::NoSystemRoots(_) => "install the system's certificates, set SSL_CERT_FILE, or write caFile",
+            Self::Setup(_) => "check the certificate and the key",
+        }
+    }
+}

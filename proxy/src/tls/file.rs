@@ -1,0 +1,173 @@
+//! Reads the certificates and keys of a file, in whatever form it has them: PEM in any encoding, DER, PKCS#7, PKCS#12,
+//! the base64 of these, or several of them joined.
+
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::MaterialError;
+use super::der::{self, Kind};
+use super::pem::{self, Part, Section};
+use crate::text_file;
+
+/// More parts than this that are not used are not named.
+const MOST_SKIPPED: usize = 5;
+
+/// What a file holds, in its order.
+#[derive(Default)]
+pub struct MaterialFile {
+    certificates: Vec<CertificateDer<'static>>,
+    keys: Vec<Result<PrivateKeyDer<'static>, MaterialError>>,
+    skipped: Vec<Skipped>,
+    /// What ended the reading.
+    damage: Option<MaterialError>,
+}
+
+/// A part of a file that is not used, although its owner may expect that.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Skipped {
+    #[error("line {0} is no proper start or end of a certificate, so that one is not used")]
+    Stray(usize),
+    /// Its settings may forbid what it would be used for here.
+    #[error("the certificate in line {0} has trust settings of OpenSSL, so it is not used")]
+    TrustSettings(usize),
+    #[error("the section {label} in line {line} is not used")]
+    Section { line: usize, label: String },
+    #[error("it holds several private keys, and only the first is used")]
+    FurtherKey,
+}
+
+impl Skipped {
+    #[must_use]
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::Stray(_) => "copy it again, from `-----BEGIN CERTIFICATE-----` to `-----END CERTIFICATE-----`",
+            Self::TrustSettings(_) => "write it without them, as `openssl x509 -in FILE` prints it",
+            Self::Section { .. } => "remove it",
+            Self::FurtherKey => "remove the others",
+        }
+    }
+}
+
+/// Returns all certificates of a file in their order; at least one.
+pub fn certificates(contents: &[u8]) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
+    MaterialFile::read(contents).certificates()
+}
+
+/// Returns the first private key of a file (PKCS#8, PKCS#1 or SEC1).
+pub fn private_key(contents: &[u8]) -> Result<PrivateKeyDer<'static>, MaterialError> {
+    MaterialFile::read(contents).private_key()
+}
+
+impl MaterialFile {
+    #[must_use]
+    pub fn read(contents: &[u8]) -> Self {
+        let mut file = Self::default();
+        file.damage = file.add_all(contents).err();
+        if file.certificates.is_empty()
+            && file.keys.is_empty()
+            && let Some(octets) = pem::base64(&text_file::ascii(contents))
+            && der::start(&octets) == Some(0)
+        {
+            file.damage = file.add_all(&octets).err();
+        }
+        file
+    }
+
+    /// Returns the first few parts that are not used.
+    #[must_use]
+    pub fn skipped(&self) -> &[Skipped] {
+        &self.skipped
+    }
+
+    /// Returns all certificates; at least one.
+    pub fn certificates(self) -> Result<Vec<CertificateDer<'static>>, MaterialError> {
+        match self.damage {
+            Some(damage) => Err(damage),
+            None if self.certificates.is_empty() => Err(MaterialError::NoCertificate),
+            None => Ok(self.certificates),
+        }
+    }
+
+    /// Returns the first key.
+    pub fn private_key(self) -> Result<PrivateKeyDer<'static>, MaterialError> {
+        self.keys.into_iter().next().unwrap_or(Err(self.damage.unwrap_or(MaterialError::NoPrivateKey)))
+    }
+
+    fn add_all(&mut self, mut contents: &[u8]) -> Result<(), MaterialError> {
+        loop {
+            let (text, binary) = contents.split_at(der::start(contents).unwrap_or(contents.len()));
+            pem::read(&text_file::ascii(text), |part| match part {
+                Part::Section(section) => self.add_section(&section),
+                Part::Stray { line } => {
+                    self.skip(Skipped::Stray(line));
+                    Ok(())
+                }
+            })?;
+            if binary.is_empty() {
+                return Ok(());
+            }
+            let (value, rest) = der::split(binary).ok_or_else(|| damaged("it is binary (DER) and cut off"))?;
+            self.add_value(value)?;
+            contents = rest;
+        }
+    }
+
+    fn add_section(&mut self, section: &Section) -> Result<(), MaterialError> {
+        let line = section.line;
+        match section.label.as_str() {
+            "ENCRYPTED PRIVATE KEY" => self.add_key(Err(MaterialError::EncryptedKey)),
+            "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" if section.body.contains("Proc-Type: 4,ENCRYPTED") => {
+                self.add_key(Err(MaterialError::EncryptedKey));
+            }
+            "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" => self.add_key(key(&section.octets()?)),
+            // The certificate services of Windows label PKCS#7 as CERTIFICATE, so the contents decide.
+            "CERTIFICATE" | "X509 CERTIFICATE" | "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" | "PKCS12" => {
+                self.add_value(&section.octets()?)?;
+            }
+            "TRUSTED CERTIFICATE" => self.skip(Skipped::TrustSettings(line)),
+            // OpenSSL writes these beside keys.
+            "EC PARAMETERS" | "DH PARAMETERS" => {}
+            label => {
+                // After a BEGIN line without its dashes, the label runs on into the body.
+                let words = label.split(' ').take_while(|word| word.len() < 16 && !word.contains(char::is_control));
+                self.skip(Skipped::Section { line, label: words.take(4).collect::<Vec<_>>().join(" ") });
+            }
+        }
+        Ok(())
+    }
+
+    fn add_value(&mut self, value: &[u8]) -> Result<(), MaterialError> {
+        match der::kind(value) {
+            Kind::Certificate => self.certificates.push(value.to_vec().into()),
+            Kind::Key => self.add_key(key(value)),
+            Kind::EncryptedKey => self.add_key(Err(MaterialError::EncryptedKey)),
+            Kind::Pkcs7 => {
+                let inside = der::certificates_of_pkcs7(value).ok_or_else(|| damaged("its PKCS#7 cannot be read"))?;
+                self.certificates.extend(inside.into_iter().map(|certificate| certificate.to_vec().into()));
+            }
+            Kind::Pkcs12 => return Err(MaterialError::ClosedArchive),
+        }
+        Ok(())
+    }
+
+    fn add_key(&mut self, key: Result<PrivateKeyDer<'static>, MaterialError>) {
+        if self.keys.len() == 1 {
+            self.skip(Skipped::FurtherKey);
+        }
+        self.keys.push(key);
+    }
+
+    fn skip(&mut self, skipped: Skipped) {
+        if self.skipped.len() < MOST_SKIPPED {
+            self.skipped.push(skipped);
+        }
+    }
+}
+
+fn key(octets: &[u8]) -> Result<PrivateKeyDer<'static>, MaterialError> {
+    let key = PrivateKeyDer::try_from(octets).map_err(|reason| MaterialError::UnusableKey(reason.to_owned()))?;
+    Ok(key.clone_key())
+}
+
+fn damaged(what: &str) -> MaterialError {
+    MaterialError::Damaged(what.to_owned())
+}

@@ -1,0 +1,121 @@
+//! What `check --connect` says about a new configuration. The directory's own counter is the oracle.
+
+use std::process::Command;
+
+use bindproxy_tests::ldap::{Address, Endpoint};
+use bindproxy_tests::proxy::binary;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::{process, saved};
+
+use super::setting;
+use crate::WAYS;
+
+/// A configuration that reads a directory over LDAPS, with the files `ca` and `password`.
+pub(crate) struct Contact {
+    files: Scratch,
+    text: String,
+}
+
+impl Contact {
+    pub(crate) fn new(ldaps: &Endpoint, reader: &str, password: &str) -> Self {
+        let files = Scratch::new("contact");
+        files.write("ca", std::fs::read(ldaps.ca_file.as_ref().expect("an authority")).expect("its file"));
+        files.write("password", password);
+        let Address::Tcp(address) = ldaps.address else { panic!("LDAPS is TCP") };
+        let (host, port, name) = (address.ip(), address.port(), &ldaps.server_name);
+        let text = format!(
+            "listeners: [{{name: a, address: '127.0.0.1:0'}}]\n\
+             upstreams: [{{name: dc, host: '{host}', port: {port}, tls: {{mode: LDAPS, caFile: ca, serverName: {name}}}}}]\n\
+             upstreamPolicy: {{connectTimeoutSeconds: 60}}\n\
+             directory:\n  bindDN: '{reader}'\n  passwordFile: password\n"
+        );
+        Self { files, text }
+    }
+
+    /// Returns whether the check passes, and its output. `more` follows the fields of `directory`.
+    pub(crate) fn check(&self, more: &str) -> (bool, String) {
+        let file = self.files.write("bindproxy.yaml", format!("{}{more}", self.text));
+        let (status, output) = process::outcome(Command::new(binary()).args(["check", "--connect", "-c"]).arg(file));
+        (status.success(), output)
+    }
+
+    #[track_caller]
+    pub(crate) fn is_refused(&self, reason: &str) {
+        let (passes, output) = self.check("");
+        assert!(!passes && output.contains(reason), "{reason}: {output}");
+    }
+}
+
+/// Adds an account that may read the others, and returns its DN.
+fn reader(name: &str, password: &str) -> Option<(String, Contact)> {
+    let (directory, _) = setting()?;
+    let dn = directory.add_user(name, password);
+    // OpenLDAP shows that accounts can be read only after a password was changed.
+    let other = directory.add_user(&format!("{name}-2"), "old");
+    let answer = directory.admin().ask(&(WAYS.password_resets)(&other, "new")[0]);
+    assert_eq!(answer.code(), 0, "{answer:?}");
+    (WAYS.let_read)(&dn);
+    let contact = Contact::new(&directory.ldaps(), &dn, password);
+    Some((dn, contact))
+}
+
+#[test]
+fn no_form_of_a_file_costs_a_failed_bind() {
+    const PASSWORD: &str = "Grüße-4711";
+    let (Some((directory, _)), Some((dn, contact))) = (setting(), reader("saved-reader", PASSWORD)) else { return };
+    let authority = std::fs::read_to_string(contact.files.join("ca")).expect("the authority");
+    let passwords = saved::texts(PASSWORD);
+    for ((form, ca), (encoding, password)) in saved::certificates(&[&authority]).iter().zip(passwords.iter().cycle()) {
+        contact.files.write("ca", ca);
+        contact.files.write("password", password);
+        let (passes, output) = contact.check("");
+        assert!(
+            passes && output.contains("accounts of dc") && !output.contains("warning:"),
+            "{form}, {encoding}: {output}"
+        );
+        assert_eq!(directory.failures(&dn), 0, "{encoding}");
+    }
+    contact.files.write("password", format!("{PASSWORD} \r\n"));
+    let (passes, output) = contact.check("");
+    assert!(!passes && output.contains("it ends with a space"), "{output}");
+    directory.assert_failures(&dn, 1);
+}
+
+#[test]
+fn a_refusal_of_the_reading_account_is_put_into_words() {
+    let (Some((directory, _)), Some((dn, contact))) = (setting(), reader("locked-reader", "right")) else { return };
+    directory.lock(&dn);
+    contact.is_refused(": the account is locked; unlock it");
+    let (passes, output) = Contact::new(&directory.ldaps(), WAYS.nobody, "right").check("");
+    assert!(!passes && output.contains("correct directory.bindDN"), "{output}");
+}
+
+#[test]
+fn bases_and_groups_that_do_not_exist_are_named() {
+    let Some((dn, contact)) = reader("seeking-reader", "right") else { return };
+    let suffix = &dn[dn.to_lowercase().find("dc=").expect("a domain")..];
+    let (passes, output) = contact.check(&format!("  baseDNs: [{suffix}]\n"));
+    assert!(!passes && output.contains("do not exist in this directory; write each whole DN in quotes"), "{output}");
+    assert!(output.contains(&format!("write `baseDNs: ['{suffix}']`")), "{output}");
+
+    let (passes, output) = contact.check(&format!("  baseDNs: ['{suffix}', 'ou=gone,{suffix}']\n"));
+    assert!(
+        passes && output.contains(&format!("directory.baseDNs at dc: ou=gone,{suffix} does not exist")),
+        "{output}"
+    );
+    assert_eq!(output.matches("directory.baseDNs").count(), 1, "{output}");
+
+    let page = |viewers: &str| {
+        let (passes, output) =
+            contact.check(&format!("statusPage: {{address: '127.0.0.1:0', login: {{viewers: '{viewers}'}}}}\n"));
+        assert!(passes, "{output}");
+        output
+    };
+    let output = page(&format!("(|(objectClass=person)(memberOf=cn=helpdesk,{suffix}))"));
+    let told = format!("WARN  statusPage.login.viewers at dc: the group cn=helpdesk,{suffix} does not exist");
+    assert!(output.contains(&told), "{output}");
+    let output = page(&format!("(memberOf={dn})"));
+    assert!(output.contains("WARN  statusPage.login.viewers at dc: nobody matches"), "{output}");
+    let output = page("(objectClass=person)");
+    assert!(!output.contains("statusPage"), "{output}");
+}
