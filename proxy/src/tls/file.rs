@@ -1,6 +1,7 @@
 //! Reads the certificates and keys of a file, in whatever form it has them: PEM in any encoding, DER, PKCS#7, PKCS#12,
 //! the base64 of these, or several of them joined.
 
+use p12_keystore::Pkcs12Archive;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::MaterialError;
@@ -144,7 +145,13 @@ impl MaterialFile {
                 let inside = der::certificates_of_pkcs7(value).ok_or_else(|| damaged("its PKCS#7 cannot be read"))?;
                 self.certificates.extend(inside.into_iter().map(|certificate| certificate.to_vec().into()));
             }
-            Kind::Pkcs12 => return Err(MaterialError::ClosedArchive),
+            Kind::Pkcs12 => {
+                let archive = Pkcs12Archive::from_pkcs12(value, "").map_err(|_| MaterialError::ClosedArchive)?;
+                self.certificates.extend(archive.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()));
+                for bag in &archive.keys {
+                    self.add_key(key(bag.key.as_der()));
+                }
+            }
         }
         Ok(())
     }

@@ -142,6 +142,19 @@ fn certificates_and_keys_in_every_form() {
 }
 
 #[test]
+fn an_archive_without_a_pass_phrase_is_chain_and_key() {
+    let chain = Chain::new();
+    let (folder, clean) = (chain.folder(), shown(&chain.folder(), "clean"));
+    let both = [&*chain.key, &chain.leaf, &chain.issuing].concat();
+    for kind in ["", " -legacy", " -keypbe NONE -certpbe NONE -nomac"] {
+        let archive = openssl(&format!("pkcs12 -export -in IN -passout pass:{kind}"), &both);
+        folder.write("server.crt", &archive);
+        folder.write("server.key", &archive);
+        assert_eq!(shown(&folder, kind), clean);
+    }
+}
+
+#[test]
 fn keys_of_every_kind_in_der() {
     for algorithm in ["RSA", "ED25519", "EC -pkeyopt ec_paramgen_curve:P-384"] {
         let key = openssl(&format!("genpkey -algorithm {algorithm}"), "");
@@ -245,7 +258,7 @@ fn the_command_for_an_archive_with_a_pass_phrase_works() {
     }
 }
 
-/// Every form of two certificates, and what they hold.
+/// Every form of two certificates.
 static SAMPLES: std::sync::LazyLock<saved::Forms> = std::sync::LazyLock::new(|| {
     let Chain { root, issuing, .. } = Chain::new();
     saved::certificates(&[&root, &issuing])
