@@ -14,6 +14,7 @@ use crate::codec::bind::Bind;
 use crate::codec::{build, code};
 use crate::gate::{NoTurn, Ruling, Turn};
 use crate::metrics::{BindDecision, BindResult};
+use crate::upstream::attachment::Attachment;
 
 impl Session {
     pub(super) async fn exchange_bind(&mut self, bind: Bind, plan: BindPlan) -> Flow {
@@ -62,8 +63,12 @@ impl Session {
     }
 
     async fn wait_for_turn(&mut self, bind: &Bind, turn: Turn) {
-        // The wait may end with an answer, and the session must be anonymous before it.
-        self.become_anonymous();
+        // The bind whose turn it is may need the connection. One with an unfinished search would only be closed, and
+        // the client may go on with that search after its bind.
+        self.account_for_requests();
+        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
+            self.become_anonymous();
+        }
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         let gate = self.worker.shared.gate.clone();
         match gate.wait(turn, limit).await {
@@ -88,6 +93,7 @@ impl Session {
         if verdict.code() == code::INVALID_CREDENTIALS {
             self.answer_locally(bind, verdict, BindDecision::Coalesced, Passwords::default()).await;
         } else {
+            self.become_anonymous();
             verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());
             self.count_bind(BindDecision::Coalesced, BindResult::Other);
         }

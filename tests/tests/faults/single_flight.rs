@@ -6,10 +6,12 @@ use bindproxy_directory::script::ScriptedResult;
 use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::Proxy;
-use bindproxy_tests::request;
+use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with};
+use crate::stage::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with,
+};
 
 const CLIENTS: usize = 16;
 const LOOKUPS: &str = "bindproxy_cache_lookups_total";
@@ -114,4 +116,47 @@ fn different_passwords_do_not_wait_for_each_other() {
         hold.release();
         assert_eq!(slow.join().expect("the slow client"), 49);
     });
+}
+
+/// Two clients of Alice, of which the second has left a control on its connection.
+fn two_logged_in(proxy: &Proxy) -> [Connection; 2] {
+    let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
+    clients.iter_mut().for_each(|client| assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0));
+    let search = request::search(ALICE, Scope::Base, &request::present("objectClass"), &["cn"], 0);
+    clients[1].call_with(&search, &[request::control("1.2.3.4.5.6", false, None)]);
+    clients
+}
+
+/// Both bind as Bob, and the second waits for the first.
+fn bind_again(directory: &RunningDirectory, proxy: &Proxy, clients: &mut [Connection; 2]) -> [u32; 2] {
+    let standstill = directory.directory();
+    for client in clients.iter_mut() {
+        let before = proxy.metric(LOOKUPS, &[]);
+        client.send(&request::message(9, &request::bind(BOB, BOB_PASSWORD)));
+        proxy.wait_for_metric(LOOKUPS, &[], before + 1.0);
+    }
+    drop(standstill);
+    clients.each_mut().map(|client| client.frame().code())
+}
+
+/// The client may be between two pages, or in a view.
+#[test]
+fn a_bind_that_waits_keeps_a_connection_with_traces() {
+    let (directory, proxy) = stage();
+    let mut clients = two_logged_in(&proxy);
+    let before = directory.connections();
+    assert_eq!(bind_again(&directory, &proxy, &mut clients), [0, 0]);
+    assert_eq!(directory.connections(), before);
+}
+
+#[test]
+fn a_bind_that_waited_with_its_connection_ends_the_login_if_it_fails() {
+    let (directory, proxy) = stage();
+    let mut clients = two_logged_in(&proxy);
+    directory.script(|script| {
+        script.when(Match::bind(), Behaviour::Result(ScriptedResult::code(19)));
+    });
+    assert_eq!(bind_again(&directory, &proxy, &mut clients), [19, 19]);
+    assert_eq!(directory.binds(BOB), 1);
+    assert_eq!(clients[1].who_am_i(), "");
 }
