@@ -60,13 +60,14 @@ simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or t
 
 DIRECTORY ?= openldap directory_server_389 samba active_directory
 # Without SEED it begins somewhere new each time; with SEED alone it replays that one script.
-differential: ## odd but legal LDAP, directly and through the proxy, must be answered alike (STEPS=20000 SEED=7 DIRECTORY=samba)
+differential: ## odd but legal LDAP, directly and through the proxy, must be answered alike (STEPS=20000 or MINUTES=20, SEED=7 DIRECTORY=samba SHARING=low)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_DIFFERENTIAL_SEED=$(or $(SEED),$$RANDOM$$RANDOM); \
 	$(if $(STEPS)$(SEED),,export BINDPROXY_DIFFERENTIAL_STEPS=20000;) $(if $(STEPS),export BINDPROXY_DIFFERENTIAL_STEPS=$(STEPS);) \
+	export BINDPROXY_DIFFERENTIAL_MINUTES=$(MINUTES) BINDPROXY_DIFFERENTIAL_SHARING=$(SHARING); \
 	status=0; \
 	for directory in $(DIRECTORY); do \
 	  $(TIMED) "$$directory" cargo test --locked --package bindproxy-tests --test $$directory differential -- --nocapture || status=1; \

@@ -12,7 +12,7 @@ use crate::ldap::{Connection, Endpoint, Security};
 use crate::process::{self, Process};
 use crate::request::{self, Change};
 use crate::scratch::Scratch;
-use crate::wait::Stopwatch;
+use crate::wait::{self, PATIENCE, Stopwatch};
 use crate::{packages, ports};
 
 pub const PEOPLE: &str = "ou=people,dc=example,dc=org";
@@ -73,7 +73,7 @@ exec dscreate from-file "$here/ds.inf"
 pub struct DirectoryServer389 {
     scratch: Scratch,
     /// `dscreate` has ended, but the server that it started stays in its process group.
-    _group: Process,
+    group: Process,
     address: SocketAddr,
     secure_address: SocketAddr,
 }
@@ -86,7 +86,7 @@ impl DirectoryServer389 {
         SHARED.get_or_init(Self::start).as_ref()
     }
 
-    fn start() -> Option<Self> {
+    pub fn start() -> Option<Self> {
         if !packages::installed(&PROGRAMS) {
             return None;
         }
@@ -106,7 +106,7 @@ impl DirectoryServer389 {
         );
         let status = creation.wait(Duration::from_secs(180));
         assert!(status.success(), "dscreate: {}\n{}", Process::describe(status), creation.log());
-        let server = Self { scratch, _group: creation, address, secure_address };
+        let server = Self { scratch, group: creation, address, secure_address };
         // The default scheme makes every bind slow on purpose.
         for (attribute, value) in [
             ("passwordStorageScheme", "SSHA512"),
@@ -123,6 +123,30 @@ impl DirectoryServer389 {
         assert_eq!(answer.code(), 0, "add {PEOPLE}: {answer:?}");
         watch.report("389 DS created and started");
         Some(server)
+    }
+
+    /// Ends it at once.
+    pub fn stop(&mut self) {
+        self.group.kill();
+        wait::until_true("the end of 389 DS", PATIENCE, || self.endpoint().try_connect().is_err());
+    }
+
+    /// Starts it again after [`DirectoryServer389::stop`], on the same ports, with what it knew.
+    pub fn start_again(&mut self) {
+        let root = self.scratch.join("root");
+        // It would take the killed process for a running one until init has collected that.
+        std::fs::remove_dir_all(root.join("run/lock/dirsrv/slapd-tests/server")).expect("remove the lock");
+        self.group = Process::start(
+            "ns-slapd",
+            Command::new("setpriv")
+                .args(["--reuid", "dirsrv", "--regid", "dirsrv", "--clear-groups", PROGRAMS[0], "-d", "0", "-D"])
+                .arg(root.join("etc/dirsrv/slapd-tests")),
+            &self.scratch.join("log"),
+        );
+        let endpoint = self.endpoint();
+        self.group.wait_until("accepting binds", Duration::from_secs(180), || {
+            endpoint.try_connect().is_ok_and(|mut connection| connection.bind(MANAGER, MANAGER_PASSWORD) == 0)
+        });
     }
 
     pub fn endpoint(&self) -> Endpoint {
@@ -223,8 +247,11 @@ impl DirectoryServer389 {
     }
 
     pub fn log(&self) -> String {
-        let path = self.scratch.join("root/var/log/dirsrv/slapd-tests/access");
-        String::from_utf8_lossy(&std::fs::read(path).expect("read the access log")).into_owned()
+        String::from_utf8_lossy(&std::fs::read(self.access_log()).expect("read the access log")).into_owned()
+    }
+
+    pub fn access_log(&self) -> PathBuf {
+        self.scratch.join("root/var/log/dirsrv/slapd-tests/access")
     }
 }
 

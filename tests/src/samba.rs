@@ -24,6 +24,10 @@ pub const ADMINISTRATOR_PASSWORD: &str = "Adm1n.Passw0rd";
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;
 const FIXED_PORTS: [u16; 4] = [LDAP_PORT, LDAPS_PORT, 3268, 3269];
+/// At level 5 it logs each search with its client.
+const LOG_LEVELS: &str = "5 auth_json_audit:3 auth:1 auth_audit:1 ldb:1 dsdb_audit:1 dsdb_json_audit:1 \
+                          dsdb_password_audit:1 dsdb_password_json_audit:1 dsdb_transaction_audit:1 \
+                          dsdb_transaction_json_audit:1 dsdb_group_audit:1 dsdb_group_json_audit:1";
 
 #[derive(Debug)]
 pub struct Samba {
@@ -41,7 +45,7 @@ impl Samba {
         SHARED.get_or_init(Self::start).as_ref()
     }
 
-    fn start() -> Option<Self> {
+    pub fn start() -> Option<Self> {
         if !packages::installed(&PROGRAMS) {
             return None;
         }
@@ -53,28 +57,23 @@ impl Samba {
         std::fs::set_permissions(&identity.key_file, PermissionsExt::from_mode(0o600)).expect("close the key file");
         let address = ports::free_loopback(&FIXED_PORTS);
         provision(&scratch, address, &authority);
-
-        let configuration = scratch.join("etc/smb.conf");
-        let mut process = Process::start(
-            "samba",
-            Command::new("/usr/sbin/samba").arg("-s").arg(configuration).args([
-                "-i",
-                "-M",
-                "single",
-                "-d",
-                "1 auth_json_audit:3",
-                "--debug-stdout",
-            ]),
-            &scratch.join("log"),
-        );
-        let endpoint = Endpoint::tcp(SocketAddr::from((address, LDAP_PORT)));
-        process.wait_until("accepting binds", Duration::from_secs(60), || {
-            endpoint
-                .try_connect()
-                .is_ok_and(|mut connection| connection.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD) == 0)
-        });
+        let process = launch(&scratch, address);
         watch.report("Samba provisioned and started");
         Some(Self { process, scratch, address, ca_file: authority.ca_file })
+    }
+
+    /// Ends it at once.
+    pub fn stop(&mut self) {
+        self.process.kill();
+    }
+
+    /// Starts it again after [`Samba::stop`], with what it knew.
+    pub fn start_again(&mut self) {
+        self.process = launch(&self.scratch, self.address);
+    }
+
+    pub fn process(&self) -> &Process {
+        &self.process
     }
 
     pub fn endpoint(&self) -> Endpoint {
@@ -170,6 +169,27 @@ impl Samba {
     pub fn log(&self) -> String {
         self.process.log()
     }
+}
+
+fn launch(scratch: &Scratch, address: Ipv4Addr) -> Process {
+    let configuration = scratch.join("etc/smb.conf");
+    let mut process = Process::start(
+        "samba",
+        Command::new("/usr/sbin/samba").arg("-s").arg(configuration).args([
+            "-i",
+            "-M",
+            "single",
+            "-d",
+            LOG_LEVELS,
+            "--debug-stdout",
+        ]),
+        &scratch.join("log"),
+    );
+    let endpoint = Endpoint::tcp(SocketAddr::from((address, LDAP_PORT)));
+    process.wait_until("accepting binds", Duration::from_secs(60), || {
+        endpoint.try_connect().is_ok_and(|mut connection| connection.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD) == 0)
+    });
+    process
 }
 
 /// A password as `unicodePwd` takes it: quoted, in UTF-16 ([MS-ADTS] 3.1.1.3.1.5).

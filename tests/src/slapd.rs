@@ -42,6 +42,8 @@ pub struct Settings {
     /// The overlay sssvlv: sorting and virtual list views. It keeps an unfinished one until its connection ends, at
     /// most 5 for a connection and 8 in all.
     pub sorts: bool,
+    /// Another number in the place of those 8.
+    pub most_views: Option<u32>,
     /// The overlay otp: a one-time code follows the password of accounts that have a token.
     pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
@@ -229,6 +231,7 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     let sort = if settings.sorts { "overlay sssvlv" } else { "" };
     let code_module = if settings.checks_codes { "moduleload otp" } else { "" };
     let codes = if settings.checks_codes { "overlay otp" } else { "" };
+    let most_views = settings.most_views.map_or(String::new(), |most| format!("sssvlv-max {most}"));
     let provider = settings.follows.as_ref().map_or(String::new(), |provider| {
         format!(
             "syncrepl rid=1 provider={} type=refreshOnly interval=00:00:00:05 retry=\"1 +\" searchbase={PEOPLE}
@@ -279,6 +282,7 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {lockout}
 {sync}
 {sort}
+{most_views}
 {codes}
 {provider}
 "

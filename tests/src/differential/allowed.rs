@@ -1,20 +1,59 @@
 //! What the proxy does differently on purpose, in one table.
 
-use super::client::{Answer, Outcome, State};
+use bindproxy::codec::code::{BUSY, UNAVAILABLE};
+
 use super::difference::Difference;
+use super::outcome::{Answer, Outcome, State};
 use super::step::{Kind, Request, Step};
+use super::work::{Reader, Work};
 use crate::ldap::Frame;
 
 /// A step with a difference.
 #[derive(Clone, Copy, Debug)]
 pub struct Case<'a> {
     pub kind: Kind,
+    /// Whether clients that are logged in share connections.
+    pub shares: bool,
+    /// Whether the directory knows the proxy by a certificate.
+    pub own_identity: bool,
     pub step: &'a Step,
     pub direct: &'a Outcome,
     pub proxied: &'a Outcome,
 }
 
 impl Case<'_> {
+    /// Returns the row that allows `difference`. A row that applies always cannot allow a refusal or a disconnection.
+    pub fn allowed_by(self, table: &[Allowed], difference: &Difference) -> Option<&'static str> {
+        let applies = |row: &&Allowed| match row.applies {
+            Applies::Always => !self.turns_away(difference),
+            Applies::WhileSharing => self.shares,
+            Applies::WithOwnIdentity => self.own_identity,
+        };
+        table.iter().filter(applies).find(|row| (row.explains)(self, difference)).map(|row| row.heading)
+    }
+
+    /// Whether the proxy ends a connection that the directory keeps, or refuses a request that the directory serves.
+    fn turns_away(&self, difference: &Difference) -> bool {
+        match difference {
+            Difference::State([direct, _]) => *direct == State::Open,
+            Difference::Answers(at, _, [direct, proxied]) => match (code(direct), code(proxied)) {
+                (None, _) => false,
+                (Some(_), None | Some(BUSY | UNAVAILABLE)) => true,
+                // After a failed bind it is the directory that refuses, because the client is anonymous.
+                (Some(direct), Some(proxied)) => direct == 0 && proxied != 0 && !self.follows_failed_bind(*at),
+            },
+            Difference::Others(_) | Difference::Identity(_) => false,
+        }
+    }
+
+    fn proxy_said(&self, text: &str) -> bool {
+        self.proxied.results().any(|result| result.diagnostic().contains(text))
+    }
+
+    fn works(&self) -> &[Work] {
+        if let Step::Work(works, _) = self.step { works } else { &[] }
+    }
+
     /// The last bind before a place in the step, as the proxy answered it.
     fn bind_before(&self, at: usize) -> Option<&Answer> {
         self.proxied.answers[..at].iter().rfind(|answer| answer.sent.request.is_some_and(Request::is_bind))
@@ -41,12 +80,21 @@ impl Case<'_> {
 pub struct Allowed {
     /// Its heading in `docs/differences.md`, where the reason stands.
     pub heading: &'static str,
+    pub applies: Applies,
     pub explains: fn(Case<'_>, &Difference) -> bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Applies {
+    Always,
+    WhileSharing,
+    WithOwnIdentity,
 }
 
 pub const ALLOWED: &[Allowed] = &[
     Allowed {
         heading: "StartTLS ends at the proxy",
+        applies: Applies::Always,
         explains: |case, difference| {
             *case.step == Step::StartTls
                 && match difference {
@@ -58,6 +106,7 @@ pub const ALLOWED: &[Allowed] = &[
     },
     Allowed {
         heading: "A failed bind ends the previous login",
+        applies: Applies::Always,
         explains: |case, difference| {
             matches!(case.kind, Kind::Samba | Kind::DirectoryServer389)
                 && match difference {
@@ -73,6 +122,7 @@ pub const ALLOWED: &[Allowed] = &[
     },
     Allowed {
         heading: "The directory closes the connection instead of answering a bind",
+        applies: Applies::Always,
         explains: |case, _| {
             let answers = || case.proxied.answers.iter().flat_map(|answer| &answer.frames);
             case.direct.state == State::Closed
@@ -80,20 +130,21 @@ pub const ALLOWED: &[Allowed] = &[
         },
     },
     Allowed {
-        heading: "SASL EXTERNAL",
-        explains: |_, difference| match difference {
-            Difference::Answers(
-                _,
-                Some(Request::SaslStart("EXTERNAL") | Request::SaslGarbage("EXTERNAL")),
-                [_, proxied],
-            ) => {
-                matches!(&proxied[..], [answer] if answer.diagnostic().starts_with("SASL EXTERNAL is not possible"))
+        heading: "The directory goes away",
+        applies: Applies::Always,
+        explains: |case, difference| match difference {
+            Difference::Others([direct, proxied]) => {
+                *case.step == Step::Outage
+                    && direct.is_empty()
+                    && proxied.len() == 1
+                    && code(proxied) == Some(UNAVAILABLE)
             }
             _ => false,
         },
     },
     Allowed {
-        heading: "State left over from an earlier SASL bind",
+        heading: "State left over from an earlier bind",
+        applies: Applies::Always,
         explains: |case, difference| match (case.kind, difference) {
             // The text of an earlier failure.
             (Kind::OpenLdap, Difference::Answers(_, Some(request), [direct, proxied])) if request.is_sasl() => {
@@ -117,17 +168,22 @@ pub const ALLOWED: &[Allowed] = &[
         },
     },
     Allowed {
-        heading: "Controls after an LDAPv2 bind",
+        heading: "State left over from an earlier bind",
+        applies: Applies::Always,
         explains: |case, _| {
             let refused = |answer: &Answer| {
-                matches!(answer.sent.request, Some(Request::BindWithPolicy(_) | Request::BindWithUnknownControl(_)))
-                    && answer.frames.last().is_some_and(|answer| answer.code() == 2)
+                let has_controls = match answer.sent.request {
+                    Some(request) => matches!(request, Request::BindWithPolicy(_) | Request::BindWithUnknownControl(_)),
+                    None => !case.works().is_empty(),
+                };
+                has_controls && code(&answer.frames) == Some(2)
             };
             case.kind == Kind::DirectoryServer389 && case.direct.answers.iter().any(refused)
         },
     },
     Allowed {
         heading: "Malformed messages",
+        applies: Applies::Always,
         explains: |case, difference| match difference {
             Difference::Others([direct, proxied]) => {
                 let malformed = |frame: &Frame| frame.message_id() == 0 && frame.op() == 0x30;
@@ -136,21 +192,45 @@ pub const ALLOWED: &[Allowed] = &[
             _ => false,
         },
     },
+    // The generated steps leave it out, because it cannot be told from a password that is wrongly refused.
+    Allowed { heading: "A password changed after a SASL login", applies: Applies::Always, explains: |_, _| false },
     Allowed {
-        heading: "A request that cannot use a shared connection",
-        explains: |case, _| {
-            let is_refusal = |frame: &Frame| frame.diagnostic().contains("needs a connection of its own");
-            let mut unknown =
-                case.proxied.answers.iter().filter(|answer| answer.sent.request == Some(Request::Unknown));
-            unknown.any(|answer| answer.frames.last().is_some_and(is_refusal))
+        heading: "SASL EXTERNAL",
+        applies: Applies::WithOwnIdentity,
+        explains: |_, difference| match difference {
+            Difference::Answers(
+                _,
+                Some(Request::SaslStart("EXTERNAL") | Request::SaslGarbage("EXTERNAL")),
+                [_, proxied],
+            ) => {
+                matches!(&proxied[..], [answer] if answer.diagnostic().starts_with("SASL EXTERNAL is not possible"))
+            }
+            _ => false,
         },
     },
-    // The generated steps leave it out, because it cannot be told from a password that is wrongly refused.
-    Allowed { heading: "A password changed after a SASL login", explains: |_, _| false },
+    Allowed {
+        heading: "Limits of shared connections",
+        applies: Applies::WhileSharing,
+        explains: |case, _| {
+            let unknown = |answer: &Answer| answer.sent.request == Some(Request::Unknown);
+            (case.proxied.answers.iter().any(unknown) || case.works().iter().any(|work| work.needs_own_connection()))
+                && case.proxy_said("needs a connection of its own")
+        },
+    },
+    Allowed {
+        heading: "Limits of shared connections",
+        applies: Applies::WhileSharing,
+        explains: |case, _| match case.works() {
+            // In the middle of an entry there is no room for a reason.
+            [Work::Photos(Reader::Stalling)] => case.proxied.state == State::Closed,
+            [Work::Photos(_)] => case.proxy_said("maxBacklogBytes"),
+            _ => false,
+        },
+    },
 ];
 
 fn code(answer: &[Frame]) -> Option<u32> {
-    answer.last().map(Frame::code)
+    answer.last().filter(|last| last.is_final()).map(Frame::code)
 }
 
 #[cfg(test)]
@@ -161,6 +241,24 @@ mod tests {
     fn the_documentation_has_a_reason_for_each() {
         let page = include_str!("../../../docs/differences.md");
         let headings: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("## ")).collect();
-        assert_eq!(headings, ALLOWED.iter().map(|row| row.heading).collect::<Vec<_>>());
+        let mut rows: Vec<&str> = ALLOWED.iter().map(|row| row.heading).collect();
+        rows.dedup();
+        assert_eq!(headings, rows);
+    }
+
+    #[test]
+    fn with_default_settings_no_row_can_allow_a_disconnection() {
+        let (open, closed) = (Outcome::default(), Outcome::closed());
+        let (kind, step) = (Kind::OpenLdap, &Step::Idle);
+        let case = Case { kind, shares: false, own_identity: false, step, direct: &open, proxied: &closed };
+        let table = [Applies::Always, Applies::WhileSharing, Applies::WithOwnIdentity].map(|applies| Allowed {
+            heading: "anything",
+            applies,
+            explains: |_, _| true,
+        });
+        let disconnection = Difference::State([State::Open, State::Closed]);
+        assert_eq!(case.allowed_by(&table, &disconnection), None);
+        assert!(Case { shares: true, ..case }.allowed_by(&table, &disconnection).is_some());
+        assert!(case.allowed_by(&table, &Difference::State([State::Closed, State::Open])).is_some());
     }
 }

@@ -1,69 +1,68 @@
-//! One client on one side: plays a step, and reports everything that can be seen of it.
+//! One client on one side, which plays steps.
 
-use std::io::ErrorKind;
+use std::thread::sleep;
+use std::time::Duration;
 
-use super::step::{Kind, Request, Step};
+use super::outcome::{Answer, Outcome, State};
+use super::searches::Searches;
+use super::step::{Kind, Login, Request, Step};
 use super::wire::{Accounts, Answered, Sent, identity, who, writes};
-use crate::ldap::{Connection, Endpoint, Frame};
+use super::work::{Reader, Then, Work};
+use crate::ldap::{Connection, Endpoint};
 use crate::request;
-use crate::wait::PATIENCE;
+use crate::wait::{PATIENCE, Stopwatch};
 
-/// Everything that was seen of a step.
-#[derive(Clone, Debug, Default)]
-pub struct Outcome {
-    /// The requests, each with its answers.
-    pub answers: Vec<Answer>,
-    /// Messages that answer none of them.
-    pub others: Vec<Frame>,
-    pub state: State,
-    /// The identity that the directory gives for the client; none when the connection has ended.
-    pub identity: Option<String>,
-    /// The step's first message ID. What comes for an earlier one is the late answer to an abandoned operation.
-    first_id: u32,
-}
+/// How long clients and the proxy wait for an answer. It may stand behind large ones, on a machine that is starved.
+pub const ANSWER_PATIENCE: Duration = PATIENCE.saturating_mul(3);
 
-/// A request and its answers in order.
+/// How long the proxy waits for the next step of a SASL bind.
+const SASL_STEP: Duration = Duration::from_secs(10);
+
+/// What the clients of one side have in common.
 #[derive(Clone, Debug)]
-pub struct Answer {
-    pub sent: Sent,
-    pub frames: Vec<Frame>,
-}
-
-impl Answer {
-    /// Whether nothing more will come.
-    pub fn is_complete(&self) -> bool {
-        self.frames.last().is_some_and(Frame::is_final)
-    }
-}
-
-/// How a connection stands after a step.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum State {
-    #[default]
-    Open,
-    /// Closed by the server, or by the client's wish.
-    Closed,
-    /// Something that had to be answered was not.
-    Silent,
+pub struct Side {
+    pub kind: Kind,
+    pub accounts: Accounts,
+    pub server: Endpoint,
+    /// How a client goes on after StartTLS.
+    pub start_tls: Endpoint,
+    /// Whether the clients of the proxy share connections, so that each bind ends their searches.
+    pub shares: bool,
 }
 
 #[derive(Debug)]
 pub struct Client {
-    pub kind: Kind,
-    pub accounts: Accounts,
-    pub server: Endpoint,
-    /// How it goes on after StartTLS.
-    pub start_tls: Endpoint,
+    side: Side,
+    /// The first request on each of its connections.
+    login: Option<Login>,
     connection: Option<Connection>,
-    /// Whether StartTLS was done, which tells the directory behind a proxy nothing.
+    past: Past,
+    searches: Searches,
+    since_last_step: Stopwatch,
+}
+
+/// What has happened on a connection.
+#[derive(Debug, Default)]
+struct Past {
+    /// StartTLS, which tells the directory behind a proxy nothing.
     upgraded: bool,
+    /// A bind that is not a simple one of LDAPv3. The next bind may get another connection to the directory.
+    odd_bind: bool,
+    logged_in: bool,
 }
 
 impl Client {
-    /// A client that connects with its first step.
-    pub fn new(kind: Kind, accounts: &Accounts, server: &Endpoint, start_tls: &Endpoint) -> Self {
-        let (accounts, server, start_tls) = (accounts.clone(), server.clone(), start_tls.clone());
-        Self { kind, accounts, server, start_tls, connection: None, upgraded: false }
+    /// A client that connects with its first step. `name` begins the marks of its searches.
+    pub fn new(side: &Side, login: Option<Login>, name: String) -> Self {
+        let searches = Searches::new(side.kind, name);
+        Self {
+            side: side.clone(),
+            login,
+            connection: None,
+            past: Past::default(),
+            searches,
+            since_last_step: Stopwatch::start(),
+        }
     }
 
     /// Ends the connection; the next step makes a new one.
@@ -71,107 +70,179 @@ impl Client {
         self.connection = None;
     }
 
+    /// Ends the connection, and returns the marks of all searches of which the directory may have kept something.
+    pub fn leave(self) -> Vec<String> {
+        self.searches.into_left()
+    }
+
+    /// Replaces the connection, if there is one, and goes on with its message IDs.
+    pub fn reconnect(&mut self) {
+        let Some(mut old) = self.connection.take() else { return };
+        let (last_id, mut new) = (old.next_id() - 1, self.connect());
+        while new.next_id() < last_id {}
+        self.connection = Some(new);
+    }
+
+    fn connect(&mut self) -> Connection {
+        self.past = Past::default();
+        self.searches.begin_connection();
+        let connection = self.side.server.connect();
+        connection.set_patience(ANSWER_PATIENCE);
+        connection
+    }
+
     pub fn play(&mut self, step: &Step) -> Outcome {
-        let mut connection = self.connection.take().unwrap_or_else(|| {
-            self.upgraded = false;
-            let connection = self.server.connect();
-            connection.set_patience(PATIENCE);
-            connection
-        });
-        let mut outcome = Outcome { first_id: connection.next_id(), ..Outcome::default() };
+        let kept = self.connection.take();
+        let pause = std::mem::replace(&mut self.since_last_step, Stopwatch::start());
+        if *step == Step::Outage {
+            return kept.map_or_else(Outcome::closed, |connection| self.sit_out(connection));
+        }
+        let login = self.login.filter(|_| kept.is_none());
+        let mut connection = kept.unwrap_or_else(|| self.connect());
+        let mut outcome = Outcome::on(&mut connection);
+        if let Some(login) = login {
+            self.request(&Step::Ask(vec![Request::Bind(login)]), &mut connection, &mut outcome);
+            self.past.logged_in = true;
+        }
+        let mut then = Then::Stays;
         match step {
-            Step::HangUp => {
-                return Outcome { state: State::Closed, ..outcome };
-            }
-            Step::Unbind => {
-                let id = connection.next_id();
-                connection.send(&request::message(id, &request::unbind()));
-                outcome.state = outcome.receive(&mut connection, |_| false);
-                return outcome;
-            }
-            Step::StartTls => {
-                let start_tls = request::extended(request::START_TLS, None);
-                let sent = Sent::new(connection.next_id(), &start_tls);
-                outcome.ask(&mut connection, vec![sent]);
-                if outcome.state == State::Open && outcome.answers[0].frames[0].code() == 0 {
-                    connection = connection.upgrade(&self.start_tls).expect("the handshake after StartTLS");
-                    connection.set_patience(PATIENCE);
-                    self.upgraded = true;
-                }
+            Step::HangUp | Step::Outage => then = Then::HangsUp,
+            Step::Unbind => then = Then::Unbinds,
+            Step::StartTls => connection = self.start_tls(connection, &mut outcome),
+            Step::Work(works, after) => {
+                works.iter().for_each(|&work| self.work(work, &mut connection, &mut outcome));
+                then = *after;
             }
             Step::Idle | Step::Ask(_) | Step::Pipeline(_) | Step::SameId(_) | Step::Abandon(_) => {
-                for write in writes(step, self.kind, &self.accounts, || connection.next_id()) {
-                    // What a directory allows only over TLS depends on the proxy's connection then.
-                    let depends_on_tls = |sent: &Sent| sent.request.is_some_and(Request::changes_password);
-                    if outcome.state == State::Open && !(self.upgraded && write.iter().any(depends_on_tls)) {
-                        outcome.ask(&mut connection, write);
-                    }
-                }
+                self.request(step, &mut connection, &mut outcome);
             }
         }
         if outcome.state == State::Open {
-            let question = who(connection.next_id(), self.kind);
-            outcome.ask(&mut connection, vec![question]);
-            let answer = outcome.answers.pop().expect("the question was asked last");
-            if outcome.state == State::Open {
-                outcome.identity = Some(identity(&answer.frames, &self.accounts));
-                self.connection = Some(connection);
+            self.end_step(then, connection, &mut outcome);
+        }
+        outcome.is_overdue = self.past.odd_bind && outcome.state == State::Closed && pause.has_reached(SASL_STEP);
+        outcome
+    }
+
+    fn end_step(&mut self, then: Then, mut connection: Connection, outcome: &mut Outcome) {
+        match then {
+            Then::HangsUp => outcome.state = State::Closed,
+            Then::Unbinds => {
+                let id = connection.next_id();
+                let _closed = connection.try_send(&request::message(id, &request::unbind()));
+                outcome.state = outcome.receive(&mut connection, |_| false);
             }
+            Then::Stays => {
+                let question = who(connection.next_id(), self.side.kind);
+                outcome.ask(&mut connection, vec![question]);
+                let answer = outcome.answers.pop().expect("the question was asked last");
+                if outcome.state == State::Open {
+                    let identity = identity(&answer.frames, &self.side.accounts);
+                    self.past.logged_in = identity.contains("user") && !identity.starts_with("error");
+                    outcome.identity = Some(identity);
+                    self.connection = Some(connection);
+                }
+            }
+        }
+    }
+
+    fn request(&mut self, step: &Step, connection: &mut Connection, outcome: &mut Outcome) {
+        for write in writes(step, self.side.kind, &self.side.accounts, || connection.next_id()) {
+            // What a directory allows only over TLS depends on the proxy's connection then.
+            let depends_on_tls = |sent: &Sent| sent.request.is_some_and(Request::changes_password);
+            if outcome.state == State::Open && !(self.past.upgraded && write.iter().any(depends_on_tls)) {
+                outcome.ask(connection, write);
+            }
+        }
+        for Answer { sent, frames } in &outcome.answers {
+            let Some(bind) = sent.request.filter(|request| request.is_bind()) else { continue };
+            let is_login = matches!(bind, Request::Bind(_) | Request::BindWithPolicy(_));
+            self.past.odd_bind |= !is_login && bind != Request::Anonymous;
+            // A bind that may be unanswered must not make the two sides go different ways.
+            let succeeded = sent.answered == Answered::Always && frames.last().is_some_and(|last| last.code() == 0);
+            // See "A failed bind ends the previous login" in `docs/differences.md`.
+            if !is_login || !succeeded || self.past.odd_bind || self.side.shares {
+                self.searches.forget_cookies();
+            }
+        }
+    }
+
+    fn start_tls(&mut self, mut connection: Connection, outcome: &mut Outcome) -> Connection {
+        self.searches.forget_cookies();
+        let sent = Sent::new(connection.next_id(), &request::extended(request::START_TLS, None));
+        outcome.ask(&mut connection, vec![sent]);
+        if outcome.state == State::Open && outcome.answers.last().is_some_and(|answer| answer.frames[0].code() == 0) {
+            connection = connection.upgrade(&self.side.start_tls).expect("the handshake after StartTLS");
+            connection.set_patience(ANSWER_PATIENCE);
+            self.past.upgraded = true;
+        }
+        connection
+    }
+
+    fn work(&mut self, work: Work, connection: &mut Connection, outcome: &mut Outcome) {
+        while outcome.state == State::Open
+            && let Some((operation, controls)) = self.searches.request(work, self.past.logged_in)
+        {
+            let sent = Sent::with(connection.next_id(), &operation, &controls);
+            match work {
+                Work::Photos(reader) => read_photos(reader, sent, connection, outcome),
+                _ => ask_when_ready(&sent, connection, outcome),
+            }
+            if let Some(done) = outcome.answers.last().and_then(|answer| answer.frames.last())
+                && done.is_final()
+            {
+                self.searches.learn(work, done);
+            }
+            if !matches!(work, Work::RemainingPages(_)) {
+                return;
+            }
+        }
+    }
+
+    /// A client that has lost something must hear of it without asking. An anonymous one keeps its connection, to go on
+    /// with it through the proxy.
+    fn sit_out(&mut self, mut connection: Connection) -> Outcome {
+        let mut outcome = Outcome::closed();
+        if self.past.logged_in || self.searches.is_paging() {
+            connection.set_patience(PATIENCE);
+            outcome.state = outcome.receive(&mut connection, |_| false);
+        } else if !(self.past.upgraded || self.past.odd_bind || self.searches.has_paged()) {
+            self.searches.begin_connection();
+            self.connection = Some(connection);
         }
         outcome
     }
 }
 
-impl Outcome {
-    /// The same with every `from` replaced by `to`.
-    pub fn replacing(self, from: &str, to: &str) -> Self {
-        let replaced = |frames: Vec<Frame>| frames.into_iter().map(|frame| frame.replacing(from, to)).collect();
-        let answers = self.answers.into_iter().map(|answer| Answer { frames: replaced(answer.frames), ..answer });
-        Self {
-            answers: answers.collect(),
-            others: replaced(self.others),
-            state: self.state,
-            identity: self.identity.map(|identity| identity.replace(from, to)),
-            first_id: self.first_id,
+/// Asks until the directory has finished the request before: slapd frees a sorted search only after its answer.
+fn ask_when_ready(sent: &Sent, connection: &mut Connection, outcome: &mut Outcome) {
+    let watch = Stopwatch::start();
+    loop {
+        outcome.ask(connection, vec![sent.clone()]);
+        let last = outcome.answers.last().and_then(|answer| answer.frames.first()).filter(|frame| frame.is_final());
+        let too_early = last.is_some_and(|done| done.diagnostic() == "Other sort requests already in progress");
+        if !too_early || watch.has_reached(PATIENCE) {
+            return;
         }
+        outcome.answers.pop();
+        sleep(Duration::from_millis(10));
     }
+}
 
-    /// Sends requests in one write and waits until each has its answer.
-    fn ask(&mut self, connection: &mut Connection, requests: Vec<Sent>) {
-        let octets: Vec<u8> = requests.iter().flat_map(|sent| sent.octets.iter().copied()).collect();
-        self.answers.extend(requests.into_iter().map(|sent| Answer { sent, frames: Vec::new() }));
-        // A server that has closed is found out by reading.
-        let _closed = connection.try_send(&octets);
-        self.state = self.receive(connection, |outcome| {
-            let open = |answer: &Answer| answer.sent.answered == Answered::Always && !answer.is_complete();
-            !outcome.answers.iter().any(open)
-        });
-    }
-
-    fn receive(&mut self, connection: &mut Connection, done: impl Fn(&Self) -> bool) -> State {
-        while !done(self) {
-            match connection.try_frame() {
-                Ok(Some(frame)) => self.take(frame),
-                Ok(None) => return State::Closed,
-                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-                    return State::Silent;
-                }
-                Err(_) => return State::Closed,
-            }
-        }
-        State::Open
-    }
-
-    fn take(&mut self, frame: Frame) {
-        let id = frame.message_id();
-        let open = |answer: &&mut Answer| answer.sent.id == id && !answer.is_complete();
-        let fits = |answer: &&mut Answer| open(answer) && answer.sent.is_answered_by(frame.op());
-        if let Some(answer) = self.answers.iter_mut().find(fits) {
-            answer.frames.push(frame);
-        } else if let Some(answer) = self.answers.iter_mut().rev().find(open) {
-            answer.frames.push(frame);
-        } else if id == 0 || id >= self.first_id {
-            self.others.push(frame);
-        }
+fn read_photos(reader: Reader, sent: Sent, connection: &mut Connection, outcome: &mut Outcome) {
+    let (first_pause, pause) = match reader {
+        Reader::Fast | Reader::Leaving => (0, 0),
+        Reader::Slow => (200, 10),
+        Reader::Stalling => (2500, 0),
+    };
+    outcome.send(connection, vec![sent]);
+    sleep(Duration::from_millis(first_pause));
+    let leaves = reader == Reader::Leaving;
+    outcome.state = outcome.receive(connection, |outcome| {
+        sleep(Duration::from_millis(pause));
+        outcome.is_answered() || (leaves && outcome.answers.last().is_some_and(|answer| !answer.frames.is_empty()))
+    });
+    if leaves && outcome.state == State::Open {
+        outcome.state = State::Closed;
     }
 }

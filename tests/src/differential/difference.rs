@@ -2,12 +2,15 @@
 
 use std::fmt;
 
+use bindproxy::codec::control::Control;
 use bindproxy::codec::{code, op};
 
-use super::client::{Answer, Outcome, State};
+use super::outcome::{Answer, Outcome, State};
+use super::searches::{VIEW_RESPONSE, split_cookie};
 use super::step::Request;
 use super::wire::Answered;
 use crate::ldap::Frame;
+use crate::request::PAGED_RESULTS;
 
 /// One difference. The first value is the directory's own, the second the proxy's.
 #[derive(Clone, Debug)]
@@ -44,7 +47,8 @@ pub fn differences(direct: &Outcome, proxied: &Outcome) -> Vec<Difference> {
     found
 }
 
-/// Whether answers are the same but for what a server draws anew each time: the challenge of a SASL mechanism.
+/// Whether answers are the same but for what a server draws anew each time: the challenge of a SASL mechanism,
+/// and cookies.
 fn same(direct: &[Frame], proxied: &[Frame]) -> bool {
     match (direct, proxied) {
         ([left], [right]) if left.op() == op::BIND_RESPONSE && right.op() == op::BIND_RESPONSE => {
@@ -54,15 +58,48 @@ fn same(direct: &[Frame], proxied: &[Frame]) -> bool {
                     && right_result.code == left_result.code
                     && left_result.diagnostic == right_result.diagnostic)
         }
+        ([left_entries @ .., left], [right_entries @ .., right])
+            if left.op() == op::SEARCH_RESULT_DONE && right.op() == op::SEARCH_RESULT_DONE =>
+        {
+            left_entries == right_entries && (left == right || same_but_for_cookies(left, right))
+        }
         _ => direct == proxied,
     }
+}
+
+fn same_but_for_cookies(direct: &Frame, proxied: &Frame) -> bool {
+    let (left, right) = (direct.result(), proxied.result());
+    let same_control = |(left, right): (Control<'_>, Control<'_>)| {
+        let has_cookie = [PAGED_RESULTS, VIEW_RESPONSE].iter().any(|oid| oid.as_bytes() == left.oid);
+        let [one, other] = [left, right].map(|control| {
+            let (numbers, cookie) = split_cookie(control.value.unwrap_or_default());
+            (control.oid, control.critical, numbers, cookie.is_empty())
+        });
+        if has_cookie { one == other } else { left.whole == right.whole }
+    };
+    left.operation == right.operation
+        && left.controls.iter().count() == right.controls.iter().count()
+        && left.controls.iter().zip(right.controls.iter()).all(same_control)
+}
+
+/// Tells the first message that differs from `other`, and the last.
+fn brief(frames: &[Frame], other: &[Frame]) -> String {
+    let at = frames.iter().zip(other).take_while(|(one, other)| one == other).count();
+    format!(
+        "{} messages, {at} of them alike, then {:?}, last {:?}",
+        frames.len(),
+        frames.get(at),
+        frames.get(at + 1..).and_then(<[_]>::last)
+    )
 }
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Answers(_, request, [direct, proxied]) => {
-                write!(f, "answers to {request:?}\n  directly: {direct:?}\n  proxied:  {proxied:?}")
+            Self::Answers(at, request, [direct, proxied]) => {
+                let request = request.map(|request| format!(", {request:?}")).unwrap_or_default();
+                let (direct, proxied) = (brief(direct, proxied), brief(proxied, direct));
+                write!(f, "answers to request {at}{request}\n  directly: {direct}\n  proxied:  {proxied}")
             }
             Self::Others([direct, proxied]) => {
                 write!(f, "messages that answer nothing\n  directly: {direct:?}\n  proxied:  {proxied:?}")

@@ -1,14 +1,23 @@
 //! What a directory has to offer to be compared with a proxy in front of it.
 
+use std::path::PathBuf;
+
+use super::searches::photo;
 use super::step::{Kind, PASSWORDS};
 use super::wire::Account;
+use super::work::LISTED;
 use crate::active_directory::{self, ActiveDirectory};
+use crate::ber;
 use crate::directory_server_389::DirectoryServer389;
-use crate::ldap::Endpoint;
+use crate::ldap::{Connection, Endpoint};
 use crate::request::{self, Change};
 use crate::samba::{self, Samba};
 use crate::slapd::{self, Slapd};
 use crate::test_directory::Served;
+
+/// Together 20 MB: more than `maxBacklogBytes` and the buffers of two sockets.
+const PHOTOS: usize = 40;
+const PHOTO_BYTES: usize = 500_000;
 
 /// A directory under comparison.
 pub trait Directory: Served {
@@ -19,6 +28,50 @@ pub trait Directory: Served {
     }
     /// The account `name` with the first of the [`PASSWORDS`], which failed binds do not lock.
     fn account(&self, name: &str) -> Account;
+    /// Gives an account the first of the [`PASSWORDS`] again.
+    fn reset_password(&self, account: &Account);
+    /// Adds the entries below [`Kind::list`] and [`Kind::photos`].
+    fn fill(&self);
+    /// The log that names the connection of each search.
+    fn log_file(&self) -> Option<PathBuf>;
+}
+
+/// A directory that can be killed, and started again on the same ports.
+pub trait Restartable: Directory {
+    fn stop(&mut self);
+    fn start_again(&mut self);
+}
+
+macro_rules! restartable {
+    ($($directory:ident),+) => {$(
+        impl Restartable for $directory {
+            fn stop(&mut self) {
+                self.stop();
+            }
+
+            fn start_again(&mut self) {
+                self.start_again();
+            }
+        }
+    )+};
+}
+
+restartable!(Slapd, DirectoryServer389, Samba);
+
+/// The directory of a comparison.
+pub enum Server<'a> {
+    Own(&'a mut dyn Restartable),
+    /// Other tests use it too, so scripts leave their restarts out.
+    Shared(&'a dyn Directory),
+}
+
+impl Server<'_> {
+    pub fn directory(&self) -> &dyn Directory {
+        match self {
+            Self::Own(directory) => &**directory,
+            Self::Shared(directory) => *directory,
+        }
+    }
 }
 
 impl Directory for Slapd {
@@ -39,6 +92,18 @@ impl Directory for Slapd {
         );
         added(&self.admin().ask(&add));
         Account { dn: self.add_user_with(name, PASSWORDS[0], &[("pwdPolicySubentry", &policy)]), sid: Vec::new() }
+    }
+
+    fn reset_password(&self, account: &Account) {
+        self.modify(&account.dn, &[(Change::Replace, "userPassword", &[PASSWORDS[0].as_bytes()])]);
+    }
+
+    fn fill(&self) {
+        fill(self.admin(), self.kind(), &[]);
+    }
+
+    fn log_file(&self) -> Option<PathBuf> {
+        Some(self.process().log_file())
     }
 }
 
@@ -62,6 +127,19 @@ impl Directory for DirectoryServer389 {
         let dn = self.add_user(name, PASSWORDS[0]);
         self.modify(&dn, &[(Change::Replace, "pwdpolicysubentry", &[POLICY.as_bytes()])]);
         Account { dn, sid: Vec::new() }
+    }
+
+    fn reset_password(&self, account: &Account) {
+        self.modify(&account.dn, &[(Change::Replace, "userPassword", &[PASSWORDS[0].as_bytes()])]);
+    }
+
+    fn fill(&self) {
+        let rule = br#"(targetattr="*")(version 3.0; acl "all"; allow (read, search) userdn="ldap:///anyone";)"#;
+        fill(self.admin(), self.kind(), &[("aci", &[rule])]);
+    }
+
+    fn log_file(&self) -> Option<PathBuf> {
+        Some(self.access_log())
     }
 }
 
@@ -94,6 +172,18 @@ impl Directory for Samba {
         let sid = self.values(&dn, "objectSid").remove(0);
         Account { dn, sid }
     }
+
+    fn reset_password(&self, account: &Account) {
+        self.modify(&account.dn, &[(Change::Replace, "unicodePwd", &[&samba::unicode_password(PASSWORDS[0])])]);
+    }
+
+    fn fill(&self) {
+        fill(self.admin(), self.kind(), &[]);
+    }
+
+    fn log_file(&self) -> Option<PathBuf> {
+        Some(self.process().log_file())
+    }
 }
 
 /// The proxy shows it a certificate; its clients do not.
@@ -112,6 +202,34 @@ impl Directory for ActiveDirectory {
         let user = name.rsplit('-').next().unwrap_or(name);
         Account { dn: format!("CN={user},CN=Users,{}", active_directory::SUFFIX), sid: Vec::new() }
     }
+
+    fn reset_password(&self, _: &Account) {}
+
+    /// It answers each search with one entry, and holds nothing of it.
+    fn fill(&self) {}
+
+    fn log_file(&self) -> Option<PathBuf> {
+        None
+    }
+}
+
+/// `rights` are the attributes that let everybody read below an entry.
+fn fill(mut admin: Connection, kind: Kind, rights: &[(&str, &[&[u8]])]) {
+    let class: (&str, &[&[u8]]) = ("objectClass", &[b"organizationalUnit"]);
+    for unit in [kind.list(), kind.photos()] {
+        added(&admin.ask(&request::add(&unit, &[&[class], rights].concat())));
+    }
+    let mut add = |name: &str, unit: &str, more: &[u8]| {
+        let text =
+            |name: &str, value: &str| ber::sequence(&[&ber::octets(name), &ber::element(0x31, &ber::octets(value))]);
+        let attributes: [&[u8]; 4] =
+            [&text("objectClass", "inetOrgPerson"), &text("cn", name), &text("sn", "listed"), more];
+        let entry = ber::octets(format!("cn={name},{unit}"));
+        added(&admin.ask(&ber::constructed(0x68, &[&entry, &ber::sequence(&attributes)])));
+    };
+    // Not in the order of their names.
+    (0..LISTED).for_each(|number| add(&format!("entry-{:02}", number * 5 % LISTED), &kind.list(), &[]));
+    (0..PHOTOS).for_each(|number| add(&format!("photo-{number}"), &kind.photos(), &photo(PHOTO_BYTES + number)));
 }
 
 /// An entry was added, or was there already.

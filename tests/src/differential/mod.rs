@@ -1,6 +1,6 @@
-//! The same odd but legal LDAP for a directory and for a proxy in front of it, drawn from a seed, by
-//! several clients at once that share accounts. Answers, identity and closing must be the same: the
-//! directory itself is the oracle.
+//! The same odd but legal LDAP for a directory and for a proxy in front of it, drawn from a seed, by a pool of one
+//! account and by several other clients at once. Answers, identity and closing must be the same: the directory itself
+//! is the oracle. In the end it must hold nothing for the clients that have gone.
 //!
 //! Each side has accounts of its own, so that a password changed on one does not change the other.
 
@@ -8,74 +8,94 @@ pub mod allowed;
 pub mod client;
 pub mod difference;
 pub mod directory;
+pub mod leftovers;
+pub mod outcome;
+pub mod script;
+pub mod searches;
+pub mod stage;
 pub mod step;
 pub mod wire;
+pub mod work;
 
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use proptest::strategy::{Strategy, ValueTree};
-use proptest::test_runner::{Config, RngSeed, TestRunner};
-
-use self::allowed::{ALLOWED, Case};
-use self::client::{Client, Outcome};
-use self::difference::{Difference, differences};
-use self::directory::Directory;
-use self::step::{CLIENTS, Kind, Login, Request, Round, Script, Step, USERS};
-use self::wire::Accounts;
-use crate::proxy::Configuration;
+pub use self::directory::Server;
+use self::script::{Script, Sharing};
+use self::stage::{Failure, Stage, Tally};
 use crate::wait::Stopwatch;
 
-const ROUNDS: usize = 30;
-/// Covers the suffixes of all directories.
-const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=test}, {name: c, base: dc=example}]";
 /// How long a script that fails is made shorter.
 const SHORTENING: Duration = Duration::from_secs(120);
 
-/// Compares until the number of steps is reached, or runs the one seed that is asked for.
+/// What `make differential` asks for.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Wishes {
+    seed: Option<u64>,
+    steps: Option<u64>,
+    minutes: Option<u64>,
+    sharing: Option<Sharing>,
+}
+
+impl Wishes {
+    fn from_environment() -> Self {
+        let text = |name| std::env::var(format!("BINDPROXY_DIFFERENTIAL_{name}")).ok().filter(|text| !text.is_empty());
+        let number = |name| text(name).map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number")));
+        let sharing = text("SHARING").map(|text| {
+            let known = Sharing::ALL.into_iter().find(|sharing| sharing.name() == text);
+            known.unwrap_or_else(|| panic!("SHARING is none of {:?}", Sharing::ALL.map(Sharing::name)))
+        });
+        Self { seed: number("SEED"), steps: number("STEPS"), minutes: number("MINUTES"), sharing }
+    }
+}
+
+/// Whether this is a run of `make differential`, which is worth a directory of its own.
+pub fn is_asked_for() -> bool {
+    Wishes::from_environment() != Wishes::default()
+}
+
+/// Compares for the minutes or the steps that are asked for, or runs the one seed, or else the usual scripts.
 ///
 /// Panics with the shortest script that was found to make a difference.
-pub fn compare(directory: &dyn Directory) {
-    let number = |variable| std::env::var(variable).ok().map(|text| text.parse::<u64>().expect("a number"));
-    let first = number("BINDPROXY_DIFFERENTIAL_SEED");
-    let wanted = number("BINDPROXY_DIFFERENTIAL_STEPS").unwrap_or(if first.is_some() {
-        1
-    } else {
-        directory.kind().usual_steps()
-    });
+pub fn compare(server: Server<'_>) {
+    let wishes = Wishes::from_environment();
+    let kind = server.directory().kind();
+    let mut stage = Stage::set(server);
     let watch = Stopwatch::start();
-    let (mut played, mut hits) = (0, 0.0);
-    let mut seed = first.unwrap_or(1);
-    while played < wanted {
+    let (mut tally, mut steps) = (Tally::default(), 0);
+    for (scripts, seed) in (1..).zip(wishes.seed.unwrap_or(1)..) {
         // Shown when the test fails, and all that is known when a server does not survive a script.
         println!("seed {seed}");
-        let script = script(directory.kind(), seed);
-        hits += play(directory, &script).unwrap_or_else(|failure| {
+        let script = Script::draw(kind, seed, wishes.sharing);
+        if let Err(failure) = stage.play(&script, &mut tally) {
             println!("{}", failure.difference);
-            report(directory, seed, &script, failure)
-        });
-        played += script.steps() as u64;
-        seed += 1;
+            let (shortest, Failure { difference, .. }) = shorten(&mut stage, &script, failure);
+            panic!(
+                "{kind:?} and the proxy in front of it differ in {difference}\nafter these steps {shortest}\
+                 replay: make differential DIRECTORY={} SEED={seed} SHARING={}",
+                kind.suite(),
+                script.sharing.name()
+            );
+        }
+        steps += script.steps() as u64;
+        let is_enough = match wishes {
+            Wishes { minutes: Some(minutes), .. } => watch.has_reached(Duration::from_secs(minutes * 60)),
+            Wishes { steps: Some(wanted), .. } => steps >= wanted,
+            Wishes { seed: Some(_), .. } => true,
+            Wishes { .. } => scripts == kind.usual_scripts(),
+        };
+        if is_enough {
+            break;
+        }
     }
-    watch.report(&format!("{played} steps compared, {hits} searches answered from memory"));
-    assert!(first.is_some() || hits > 0.0, "the search cache was not compared");
+    watch.report(&format!("{steps} steps compared, {tally:#?}"));
+    if !is_asked_for() {
+        assert!(tally.cached_searches > 0.0, "the search cache was not compared");
+        assert!(tally.leftovers_gone > 0 || !stage.has_log(), "no search was found in the directory's log");
+    }
 }
 
-fn script(kind: Kind, seed: u64) -> Script {
-    let config = Config { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..Config::default() };
-    let drawn = step::script(kind, ROUNDS).new_tree(&mut TestRunner::new(config));
-    let script = drawn.expect("nothing is rejected").current();
-    if seed.is_multiple_of(2) { script.with_cache() } else { script }
-}
-
-/// The first difference that is not allowed.
-struct Failure {
-    round: usize,
-    difference: String,
-}
-
-/// Fails the test with the steps that are needed for the difference.
-fn report(directory: &dyn Directory, seed: u64, script: &Script, mut failure: Failure) -> ! {
+/// Leaves out the steps that are not needed for a difference.
+fn shorten(stage: &mut Stage<'_>, script: &Script, mut failure: Failure) -> (Script, Failure) {
     let mut shortest = script.clone();
     shortest.rounds.truncate(failure.round + 1);
     let watch = Stopwatch::start();
@@ -85,8 +105,8 @@ fn report(directory: &dyn Directory, seed: u64, script: &Script, mut failure: Fa
         let mut start = 0;
         while start < shortest.steps() && watch.elapsed() < SHORTENING {
             let mut shorter = shortest.without(&(start..start + size));
-            match play(directory, &shorter) {
-                Ok(_) => start += size,
+            match stage.play(&shorter, &mut Tally::default()) {
+                Ok(()) => start += size,
                 Err(still) => {
                     shorter.rounds.truncate(still.round + 1);
                     (shortest, failure) = (shorter, still);
@@ -94,78 +114,5 @@ fn report(directory: &dyn Directory, seed: u64, script: &Script, mut failure: Fa
             }
         }
     }
-    let kind = directory.kind();
-    panic!(
-        "{kind:?} and the proxy in front of it differ in {}\nafter these steps {shortest}\
-         replay: make differential DIRECTORY={} SEED={seed}",
-        failure.difference,
-        kind.suite()
-    );
-}
-
-/// Plays a script on both sides, with accounts and a proxy of its own, up to the first difference
-/// that is not allowed. Returns the number of searches that were answered from memory.
-fn play(directory: &dyn Directory, script: &Script) -> Result<f64, Failure> {
-    static RUNS: AtomicU32 = AtomicU32::new(0);
-    let run = RUNS.fetch_add(1, Ordering::Relaxed);
-    let [direct, proxied] = ["d", "p"].map(|side| format!("{side}{run:06}"));
-    let (server, upstream) = if script.secure {
-        (directory.ldaps(), directory.upstream())
-    } else {
-        (directory.endpoint(), directory.endpoint())
-    };
-    // One worker: the clients share every connection to the directory.
-    let sharing =
-        if script.shares { "sharing: {connections: 1, afterMilliseconds: 0}" } else { "sharing: {mode: Off}" };
-    let configuration =
-        Configuration::in_front_of(&upstream).section("upstreamPolicy", sharing).argument("--workers=1");
-    let proxy = if script.caches { configuration.section("searchCache", EVERY_SEARCH) } else { configuration }.start();
-    let hits =
-        || if script.caches { proxy.metric("bindproxy_search_cache_lookups_total", &[("result", "hit")]) } else { 0.0 };
-    let front = if script.secure { proxy.ldaps() } else { proxy.endpoint() };
-    let kind = directory.kind();
-    let accounts: [Accounts; 2] =
-        [&direct, &proxied].map(|stem| std::array::from_fn(|user| directory.account(&format!("{stem}-user{user}"))));
-    let direct_client = |_| Client::new(kind, &accounts[0], &server, &directory.start_tls());
-    let proxied_client = |_| Client::new(kind, &accounts[1], &front, &proxy.start_tls());
-    let mut sides = [std::array::from_fn(direct_client), std::array::from_fn(proxied_client)];
-    // With one more client of each identity, the others share from their first request on.
-    let mut bystanders: [Client; USERS + 1] = std::array::from_fn(proxied_client);
-    for (user, bystander) in bystanders.iter_mut().enumerate().filter(|_| script.shares) {
-        let request = if user < USERS { Request::Bind(Login { user, password: 0 }) } else { Request::RootDse };
-        bystander.play(&Step::Ask(vec![request]));
-    }
-    for (number, round) in script.rounds.iter().enumerate() {
-        let [left, right] = play_round(&mut sides, round);
-        for (client, (left, right)) in left.iter().zip(right).enumerate() {
-            let step = &round[client];
-            let right = right.replacing(&proxied, &direct);
-            let found = differences(left, &right);
-            let case = Case { kind, step, direct: left, proxied: &right };
-            let allowed = |difference: &&Difference| ALLOWED.iter().any(|row| (row.explains)(case, difference));
-            if let Some(difference) = found.iter().find(|difference| !allowed(difference)) {
-                let difference = format!("round {number}, client {client}, {step:?}: {difference}");
-                return Err(Failure { round: number, difference });
-            }
-            if !found.is_empty() && step.changes_password() {
-                // The accounts of the two sides may have different passwords now.
-                return Ok(hits());
-            }
-            if !found.is_empty() {
-                sides.iter_mut().for_each(|side| side[client].start_over());
-            }
-        }
-    }
-    Ok(hits())
-}
-
-/// All clients of both sides at the same time.
-fn play_round(sides: &mut [[Client; CLIENTS]; 2], round: &Round) -> [Vec<Outcome>; 2] {
-    std::thread::scope(|scope| {
-        let playing = sides.each_mut().map(|side| {
-            let play = |(client, step): (_, _)| scope.spawn(move || Client::play(client, step));
-            side.iter_mut().zip(round).map(play).collect::<Vec<_>>()
-        });
-        playing.map(|side| side.into_iter().map(|client| client.join().expect("a client")).collect())
-    })
+    (shortest, failure)
 }

@@ -1,15 +1,15 @@
 //! What clients do, drawn from a seed. Pure: the requests become octets in [`super::wire`].
 
-use std::fmt;
-use std::ops::Range;
-
-use proptest::prelude::{Just, Strategy, any};
+use proptest::prelude::{Just, Strategy};
 use proptest::sample::{select, subsequence};
-use proptest::{array, collection, prop_oneof};
+use proptest::{collection, prop_oneof};
 
-/// Clients that are connected at the same time.
-pub const CLIENTS: usize = 4;
+use super::work::{self, Then, Work};
+
+/// Accounts whose passwords are tried and changed.
 pub const USERS: usize = 2;
+/// Those and the account of the pool.
+pub const ACCOUNTS: usize = USERS + 1;
 /// Passwords that an account may have. Each starts with the first.
 pub const PASSWORDS: [&str; 3] = ["one", "two", "three"];
 
@@ -35,12 +35,39 @@ impl Kind {
         }
     }
 
-    /// The steps that the suites compare, by how fast the directory is.
-    pub fn usual_steps(self) -> u64 {
+    /// The scripts that the suites compare, by how fast the directory is.
+    pub fn usual_scripts(self) -> u64 {
         match self {
-            Self::OpenLdap => 2000,
-            Self::ActiveDirectory => 1000,
-            Self::DirectoryServer389 | Self::Samba => 300,
+            Self::OpenLdap => 7,
+            Self::ActiveDirectory => 3,
+            Self::DirectoryServer389 | Self::Samba => 2,
+        }
+    }
+
+    /// The longest request that it takes from a client that is logged in.
+    pub fn request_bytes(self) -> usize {
+        match self {
+            Self::OpenLdap | Self::Samba => 16 << 20,
+            Self::DirectoryServer389 => 2 << 20,
+            Self::ActiveDirectory => 1 << 20,
+        }
+    }
+
+    /// The entry above those that are sorted and paged.
+    pub fn list(self) -> String {
+        format!("ou=list,{}", self.suffix())
+    }
+
+    /// The entry above those with large photos.
+    pub fn photos(self) -> String {
+        format!("ou=photos,{}", self.suffix())
+    }
+
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 => crate::slapd::SUFFIX,
+            Self::Samba => crate::samba::DOMAIN,
+            Self::ActiveDirectory => crate::active_directory::SUFFIX,
         }
     }
 }
@@ -50,6 +77,10 @@ impl Kind {
 pub struct Login {
     pub user: usize,
     pub password: usize,
+}
+
+impl Login {
+    pub const POOL: Self = Self { user: USERS, password: 0 };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,10 +181,13 @@ pub enum Step {
     SameId(Vec<Request>),
     /// A search, its abandon, and a bind with the message ID of the search, in one write.
     Abandon(Request),
+    Work(Vec<Work>, Then),
     StartTls,
     Unbind,
     /// The end of the connection without a word.
     HangUp,
+    /// Nothing, while the directory is away.
+    Outage,
 }
 
 impl Step {
@@ -163,88 +197,18 @@ impl Step {
             Self::Ask(requests) | Self::Pipeline(requests) | Self::SameId(requests) => {
                 requests.iter().any(|request| request.changes_password())
             }
-            Self::Idle | Self::Abandon(_) | Self::StartTls | Self::Unbind | Self::HangUp => false,
+            Self::Idle
+            | Self::Abandon(_)
+            | Self::Work(..)
+            | Self::StartTls
+            | Self::Unbind
+            | Self::HangUp
+            | Self::Outage => false,
         }
     }
 }
 
-/// What all clients do at the same time.
-pub type Round = [Step; CLIENTS];
-
-/// A run from the first connection to the last.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Script {
-    /// Whether everybody speaks LDAPS, the proxy with the directory too.
-    pub secure: bool,
-    /// Whether clients share connections to the directory.
-    pub shares: bool,
-    /// Whether the answers to searches are cached.
-    pub caches: bool,
-    pub rounds: Vec<Round>,
-}
-
-impl Script {
-    pub fn steps(&self) -> usize {
-        self.rounds.iter().flatten().filter(|step| **step != Step::Idle).count()
-    }
-
-    /// The script with the search cache, and with a search for an entry after the requests of each [`Step::Ask`].
-    pub fn with_cache(mut self) -> Self {
-        for step in self.rounds.iter_mut().flatten() {
-            if let Step::Ask(requests) = step
-                && !requests.iter().any(|request| request.is_sasl())
-            {
-                requests.push(Request::Entry(0));
-            }
-        }
-        Self { caches: true, ..self }
-    }
-
-    /// The script without some of its steps, counted from the first.
-    pub fn without(&self, steps: &Range<usize>) -> Self {
-        let mut number = 0;
-        let rounds = self.rounds.iter().map(|round| {
-            round.each_ref().map(|step| {
-                number += usize::from(*step != Step::Idle);
-                if (steps.start + 1..=steps.end).contains(&number) { Step::Idle } else { step.clone() }
-            })
-        });
-        let rounds = rounds.filter(|round| round.iter().any(|step| *step != Step::Idle)).collect();
-        Self { rounds, ..*self }
-    }
-}
-
-impl fmt::Display for Script {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sharing = if self.shares { ", with shared connections" } else { "" };
-        let caching = if self.caches { ", with the search cache" } else { "" };
-        writeln!(f, "{}{sharing}{caching}", if self.secure { "over LDAPS" } else { "in clear text" })?;
-        for (number, round) in self.rounds.iter().enumerate() {
-            for (client, step) in round.iter().enumerate().filter(|(_, step)| **step != Step::Idle) {
-                writeln!(f, "  round {number}, client {client}: {step:?}")?;
-            }
-        }
-        Ok(())
-    }
-}
-
-pub fn script(kind: Kind, rounds: usize) -> impl Strategy<Value = Script> {
-    let round = prop_oneof![
-        8 => array::uniform4(step(kind)),
-        // Nobody else is at work then: whether a password is right must not be a matter of time.
-        1 => (0..CLIENTS, change()).prop_map(|(client, mut change)| {
-            std::array::from_fn(|at| if at == client { Step::Ask(std::mem::take(&mut change)) } else { Step::Idle })
-        }),
-    ];
-    (any::<bool>(), collection::vec(round, rounds), any::<bool>()).prop_map(|(secure, rounds, shares)| Script {
-        secure,
-        shares,
-        caches: false,
-        rounds,
-    })
-}
-
-fn step(kind: Kind) -> impl Strategy<Value = Step> {
+pub fn of_loner(kind: Kind) -> impl Strategy<Value = Step> {
     let pipeline = (collection::vec(operation(), 1..4), collection::vec(prop_oneof![operation(), bind()], 1..3))
         .prop_map(move |(mut requests, more)| {
             requests.extend(more);
@@ -267,10 +231,26 @@ fn step(kind: Kind) -> impl Strategy<Value = Step> {
         // Of different kinds, so that each answer tells what it answers.
         1 => subsequence(vec![Request::RootDse, Request::WhoAmI, Request::Compare(0)], 2..=3).prop_map(Step::SameId),
         2 => bind().prop_map(move |bind| Step::Abandon(survivable(kind, bind))),
+        8 => work(),
         1 => Just(Step::StartTls),
         2 => Just(Step::Unbind),
         2 => Just(Step::HangUp),
     ]
+}
+
+/// A step of a client that stays, and uses its connection to check the passwords of others too.
+pub fn of_pool() -> impl Strategy<Value = Step> {
+    prop_oneof![
+        40 => Just(Step::Idle),
+        14 => work(),
+        3 => operation().prop_map(|request| Step::Ask(vec![request])),
+        1 => Just(Step::Ask(vec![Request::Bind(Login::POOL)])),
+        2 => login().prop_map(|login| Step::Ask(vec![Request::Bind(login), Request::Bind(Login::POOL)])),
+    ]
+}
+
+fn work() -> impl Strategy<Value = Step> {
+    work::any_work().prop_map(|(works, then)| Step::Work(works, then))
 }
 
 /// A bind that may come while a search is under way: 389 DS 2.3.1 does not always survive one by SASL.
@@ -314,7 +294,7 @@ fn login() -> impl Strategy<Value = Login> {
 }
 
 /// A change of a password, mostly by its owner.
-fn change() -> impl Strategy<Value = Vec<Request>> {
+pub fn change() -> impl Strategy<Value = Vec<Request>> {
     let change = (0..PASSWORDS.len(), 0..PASSWORDS.len()).prop_map(|(from, to)| Change { from, to });
     (0..USERS, change, 0..5).prop_map(|(user, change, how)| {
         let login = Login { user, password: change.from };

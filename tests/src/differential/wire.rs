@@ -2,7 +2,7 @@
 
 use bindproxy::codec::op;
 
-use super::step::{Change, Kind, Login, PASSWORDS, Request, Step, USERS};
+use super::step::{ACCOUNTS, Change, Kind, Login, PASSWORDS, Request, Step};
 use crate::ldap::Frame;
 use crate::request::{self, Scope};
 use crate::samba::unicode_password;
@@ -16,12 +16,12 @@ pub struct Account {
     pub sid: Vec<u8>,
 }
 
-pub type Accounts = [Account; USERS];
+pub type Accounts = [Account; ACCOUNTS];
 
 /// A request with its message ID.
 #[derive(Clone, Debug)]
 pub struct Sent {
-    /// Its place in the script, unless the player asks for itself.
+    /// Its place in the script, unless it is work or the player asks for itself.
     pub request: Option<Request>,
     pub tag: u8,
     pub id: u32,
@@ -32,11 +32,15 @@ pub struct Sent {
 impl Sent {
     /// A request of the player's own.
     pub fn new(id: u32, operation: &[u8]) -> Self {
+        Self::with(id, operation, &[])
+    }
+
+    pub fn with(id: u32, operation: &[u8], controls: &[Vec<u8>]) -> Self {
         Self {
             request: None,
             tag: operation[0],
             id,
-            octets: request::message(id, operation),
+            octets: request::message_with(id, operation, controls),
             answered: Answered::Always,
         }
     }
@@ -72,7 +76,7 @@ pub fn writes(step: &Step, kind: Kind, accounts: &Accounts, mut next_id: impl Fn
         Sent { request: Some(request), tag: operation[0], id, octets, answered }
     };
     match step {
-        Step::Idle | Step::StartTls | Step::Unbind | Step::HangUp => Vec::new(),
+        Step::Idle | Step::Work(..) | Step::StartTls | Step::Unbind | Step::HangUp | Step::Outage => Vec::new(),
         Step::Ask(requests) => {
             requests.iter().map(|&request| vec![sent(request, next_id(), Answered::Always)]).collect()
         }

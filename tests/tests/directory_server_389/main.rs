@@ -10,6 +10,7 @@ mod own_identity;
 mod sharing;
 mod transparent;
 
+use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD};
 use bindproxy_tests::request;
 use every_directory::Ways;
@@ -34,7 +35,10 @@ const WAYS: Ways = Ways {
 /// Odd but legal LDAP is answered through the proxy as without it.
 #[test]
 fn differential() {
-    if let Some(directory) = DirectoryServer389::shared() {
-        bindproxy_tests::differential::compare(directory);
+    if differential::is_asked_for() {
+        let Some(mut own) = DirectoryServer389::start() else { return };
+        differential::compare(Server::Own(&mut own));
+    } else if let Some(shared) = directory() {
+        differential::compare(Server::Shared(shared));
     }
 }

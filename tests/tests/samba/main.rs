@@ -11,6 +11,7 @@ mod session_identity;
 mod sharing;
 mod transparent;
 
+use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, Samba, unicode_password};
 use every_directory::Ways;
@@ -37,7 +38,10 @@ const WAYS: Ways = Ways {
 /// Odd but legal LDAP is answered through the proxy as without it.
 #[test]
 fn differential() {
-    if let Some(directory) = Samba::shared() {
-        bindproxy_tests::differential::compare(directory);
+    if differential::is_asked_for() {
+        let Some(mut own) = Samba::start() else { return };
+        differential::compare(Server::Own(&mut own));
+    } else if let Some(shared) = directory() {
+        differential::compare(Server::Shared(shared));
     }
 }

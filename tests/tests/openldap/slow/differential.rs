@@ -1,11 +1,13 @@
 //! Odd but legal LDAP is answered through the proxy as without it.
 
-use bindproxy_tests::differential::compare;
+use bindproxy_tests::differential::{Server, compare};
 use bindproxy_tests::slapd::{Settings, Slapd};
 
 #[test]
 fn differential() {
-    if let Some(directory) = Slapd::start(&Settings::default()) {
-        compare(&directory);
+    // With slapd's own limit, the views of one side would take the room of the other's.
+    let settings = Settings { sorts: true, most_views: Some(1000), ..Settings::default() };
+    if let Some(mut directory) = Slapd::start(&settings) {
+        compare(Server::Own(&mut directory));
     }
 }

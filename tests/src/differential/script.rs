@@ -1,0 +1,208 @@
+//! A run from the first connection to the last, drawn from a seed. Pure.
+
+use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
+
+use proptest::prelude::{Just, Strategy, any};
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use proptest::{collection, prop_oneof};
+
+use super::step::{self, Kind, Request, Step};
+use super::work::{self, Then, Work};
+
+/// Clients that do anything. They come first in a round.
+pub const LONERS: usize = 4;
+/// Clients that log in as [`step::Login::POOL`] whenever they connect. They are more than the default of
+/// `sharing.connections`.
+pub const POOL: usize = 10;
+const ROUNDS: usize = 30;
+/// Longer than the default of `sharing.afterMilliseconds`.
+const SHORT_REST: Duration = Duration::from_millis(600);
+/// So long that the proxy doubts its idle connections.
+const LONG_REST: Duration = Duration::from_millis(2200);
+
+/// The proxy's `upstreamPolicy.sharing`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sharing {
+    Default,
+    /// So low an `aboveConnections` that the pool shares.
+    Low,
+    SameCredentials,
+    Off,
+}
+
+impl Sharing {
+    pub const ALL: [Self; 4] = [Self::Default, Self::Low, Self::SameCredentials, Self::Off];
+
+    /// Its name in `make differential SHARING=`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Default => "default",
+            Self::Low => "low",
+            Self::SameCredentials => "same-credentials",
+            Self::Off => "off",
+        }
+    }
+
+    /// Whether clients that are logged in share connections.
+    pub fn is_on(self) -> bool {
+        matches!(self, Self::Low | Self::SameCredentials)
+    }
+
+    fn of(seed: u64) -> Self {
+        // An odd number, so that each comes with and without the search cache.
+        match seed % 9 {
+            1 | 4 | 6 | 0 => Self::Default,
+            2 | 3 | 8 => Self::Low,
+            5 => Self::SameCredentials,
+            _ => Self::Off,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Round {
+    /// What each client does, all at the same time.
+    Steps(Vec<Step>),
+    /// All clients are connected, and do nothing for so long.
+    Rest(Duration),
+    /// The directory is killed, and started again.
+    Restart,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Script {
+    /// Whether everybody speaks LDAPS, the proxy with the directory too.
+    pub secure: bool,
+    pub sharing: Sharing,
+    /// Whether clients share as few connections as possible, right after their login.
+    pub tight: bool,
+    /// Whether the answers to searches are cached.
+    pub caches: bool,
+    /// The proxy's threads.
+    pub workers: usize,
+    pub rounds: Vec<Round>,
+}
+
+impl Script {
+    pub fn draw(kind: Kind, seed: u64, sharing: Option<Sharing>) -> Self {
+        let config = Config { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..Config::default() };
+        let strategy = (any::<[bool; 3]>(), 1..=2_usize, collection::vec(round(kind), ROUNDS));
+        let drawn = strategy.new_tree(&mut TestRunner::new(config)).expect("nothing is rejected");
+        let ([secure, tight, one_pager], workers, mut rounds) = drawn.current();
+        rounds.insert(0, Round::Rest(SHORT_REST));
+        let (sharing, caches) = (sharing.unwrap_or(Sharing::of(seed)), seed.is_multiple_of(2));
+        let mut script = Self { secure, sharing, tight, caches, workers, rounds };
+        if caches {
+            script.search_after_requests();
+        }
+        if sharing.is_on() {
+            script.keep_no_pager_waiting(one_pager);
+        }
+        script
+    }
+
+    /// Adds a search for an entry to the requests of each [`Step::Ask`].
+    fn search_after_requests(&mut self) {
+        for (_, step) in self.each_step() {
+            if let Step::Ask(requests) = step
+                && !requests.iter().any(|request| request.is_sasl())
+            {
+                requests.push(Request::Entry(0));
+            }
+        }
+    }
+
+    /// On a shared connection, an unfinished paged search makes the next one wait for 30 s. So either one client
+    /// pages, or each leaves when it does not finish.
+    fn keep_no_pager_waiting(&mut self, one_pager: bool) {
+        for (client, step) in self.each_step() {
+            let Step::Work(works, then) = step else { continue };
+            if one_pager && client != LONERS && works.iter().any(|work| matches!(work, Work::FirstPage { .. })) {
+                *works = vec![Work::List];
+            } else if !one_pager && *then == Then::Stays && work::leave_pages(works) {
+                *then = Then::Unbinds;
+            }
+        }
+    }
+
+    fn each_step(&mut self) -> impl Iterator<Item = (usize, &mut Step)> {
+        self.rounds.iter_mut().flat_map(|round| match round {
+            Round::Steps(steps) => steps.iter_mut().enumerate(),
+            Round::Rest(_) | Round::Restart => [].iter_mut().enumerate(),
+        })
+    }
+
+    /// The fields of `upstreamPolicy.sharing`.
+    pub fn sharing_fields(&self) -> &'static str {
+        match (self.sharing, self.tight) {
+            (Sharing::Default, _) => "",
+            (Sharing::Low, false) => "aboveConnections: 6",
+            (Sharing::Low, true) => "aboveConnections: 2, connections: 1, afterMilliseconds: 0",
+            (Sharing::SameCredentials, false) => "mode: SameCredentials",
+            (Sharing::SameCredentials, true) => "mode: SameCredentials, connections: 1, afterMilliseconds: 0",
+            (Sharing::Off, _) => "mode: Off",
+        }
+    }
+
+    pub fn steps(&self) -> usize {
+        let steps = |round: &Round| match round {
+            Round::Steps(steps) => steps.iter().filter(|step| **step != Step::Idle).count(),
+            Round::Rest(_) | Round::Restart => 1,
+        };
+        self.rounds.iter().map(steps).sum()
+    }
+
+    /// The script without some of its steps, counted from the first.
+    pub fn without(&self, steps: &Range<usize>) -> Self {
+        let mut numbers = 0..;
+        let mut stays = || numbers.next().is_some_and(|number| !steps.contains(&number));
+        let rounds = self.rounds.iter().filter_map(|round| match round {
+            Round::Steps(steps) => {
+                let kept = |step: &Step| if *step != Step::Idle && stays() { step.clone() } else { Step::Idle };
+                let steps: Vec<Step> = steps.iter().map(kept).collect();
+                steps.iter().any(|step| *step != Step::Idle).then_some(Round::Steps(steps))
+            }
+            Round::Rest(_) | Round::Restart => stays().then(|| round.clone()),
+        });
+        Self { rounds: rounds.collect(), ..*self }
+    }
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let security = if self.secure { "over LDAPS" } else { "in clear text" };
+        let caching = if self.caches { ", the search cache" } else { "" };
+        writeln!(f, "{security}, with --workers={}{caching} and sharing: {{{}}}", self.workers, self.sharing_fields())?;
+        for (number, round) in self.rounds.iter().enumerate() {
+            let Round::Steps(steps) = round else {
+                writeln!(f, "  round {number}: {round:?}")?;
+                continue;
+            };
+            for (client, step) in steps.iter().enumerate().filter(|(_, step)| **step != Step::Idle) {
+                writeln!(f, "  round {number}, client {client}: {step:?}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn round(kind: Kind) -> impl Strategy<Value = Round> {
+    let all = (collection::vec(step::of_loner(kind), LONERS), collection::vec(step::of_pool(), POOL));
+    let only = |clients: Range<usize>, step: Step| {
+        let step = |client| if clients.contains(&client) { step.clone() } else { Step::Idle };
+        Round::Steps((0..LONERS + POOL).map(step).collect())
+    };
+    prop_oneof![
+        320 => all.prop_map(|(loners, pool)| Round::Steps([loners, pool].concat())),
+        // Nobody else is at work then: whether a password is right must not be a matter of time.
+        40 => (0..LONERS, step::change()).prop_map(move |(client, change)| only(client..client + 1, Step::Ask(change))),
+        40 => work::light().prop_map(move |works| only(LONERS..LONERS + POOL, Step::Work(works, Then::Stays))),
+        6 => Just(Round::Rest(SHORT_REST)),
+        2 => Just(Round::Rest(LONG_REST)),
+        // slapd starts in a moment, the others in seconds.
+        if kind == Kind::OpenLdap { 10 } else { 2 } => Just(Round::Restart),
+    ]
+}
