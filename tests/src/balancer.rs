@@ -1,10 +1,13 @@
 //! A TCP balancer with one server behind it, which can be another one from the next connection on.
 
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{broadcast, oneshot};
 
@@ -21,6 +24,14 @@ struct State {
     server: Mutex<SocketAddr>,
     connections: AtomicU64,
     cuts: broadcast::Sender<u16>,
+    forgets: Mutex<Option<(Duration, Forgotten)>>,
+}
+
+/// What happens to the next packet of a connection that the balancer has forgotten.
+#[derive(Clone, Copy, Debug)]
+pub enum Forgotten {
+    Dropped,
+    Reset,
 }
 
 impl Balancer {
@@ -42,6 +53,7 @@ impl Balancer {
             server: Mutex::new(server),
             connections: AtomicU64::new(0),
             cuts: broadcast::Sender::new(16),
+            forgets: Mutex::new(None),
         });
         let (running, ended) = oneshot::channel();
         let serving = state.clone();
@@ -71,6 +83,11 @@ impl Balancer {
         self.state.cuts.send(port).expect("a connection");
     }
 
+    /// Forgets each new connection once it has been idle for `limit`, and tells neither side.
+    pub fn forget_after(&self, limit: Duration, forgotten: Forgotten) {
+        *self.state.forgets.lock() = Some((limit, forgotten));
+    }
+
     pub fn connections(&self) -> u64 {
         self.state.connections.load(Ordering::Relaxed)
     }
@@ -82,15 +99,45 @@ async fn serve(listener: TcpListener, state: &State) {
         let Ok((mut client, _)) = listener.accept().await else { continue };
         state.connections.fetch_add(1, Ordering::Relaxed);
         let server = *state.server.lock();
+        let forgets = *state.forgets.lock();
         let mut cuts = state.cuts.subscribe();
         tokio::spawn(async move {
             if let Ok(mut server) = TcpStream::connect(server).await {
                 let port = server.local_addr().expect("the address of a connection").port();
                 tokio::select! {
-                    _either_side_has_gone = tokio::io::copy_bidirectional(&mut client, &mut server) => {}
+                    _either_side_has_gone = pass_on(&mut client, &mut server, forgets) => {}
                     () = async { while cuts.recv().await.is_ok_and(|cut| cut != port) {} } => {}
                 }
             }
         });
+    }
+}
+
+async fn pass_on(
+    client: &mut TcpStream,
+    server: &mut TcpStream,
+    forgets: Option<(Duration, Forgotten)>,
+) -> io::Result<()> {
+    let Some((limit, forgotten)) = forgets else {
+        return tokio::io::copy_bidirectional(client, server).await.map(drop);
+    };
+    let (mut request, mut answer) = ([0; 4096], [0; 4096]);
+    loop {
+        let (octets, receiver) = tokio::select! {
+            read = client.read(&mut request) => (&request[..read?], &mut *server),
+            read = server.read(&mut answer) => (&answer[..read?], &mut *client),
+            () = tokio::time::sleep(limit) => break,
+        };
+        if octets.is_empty() {
+            return Ok(());
+        }
+        receiver.write_all(octets).await?;
+    }
+    match forgotten {
+        Forgotten::Dropped => tokio::io::copy(client, &mut tokio::io::sink()).await.map(drop),
+        Forgotten::Reset => {
+            client.read_u8().await?;
+            socket2::SockRef::from(&*client).set_linger(Some(Duration::ZERO))
+        }
     }
 }

@@ -27,6 +27,7 @@ pub mod lab;
 pub mod odd_certificates;
 pub mod packages;
 pub mod pod_targets;
+pub mod pool;
 pub mod process;
 pub mod prometheus;
 pub mod proxy;

@@ -108,8 +108,17 @@ impl Process {
 
     /// Resident memory in bytes (`VmRSS`).
     pub fn resident_bytes(&self) -> u64 {
+        self.memory_bytes("VmRSS:")
+    }
+
+    /// The most that [`Process::resident_bytes`] ever was (`VmHWM`).
+    pub fn peak_resident_bytes(&self) -> u64 {
+        self.memory_bytes("VmHWM:")
+    }
+
+    fn memory_bytes(&self, field: &str) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).expect("read /proc");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("a VmRSS line");
+        let line = status.lines().find_map(|line| line.strip_prefix(field)).expect("a line with the field");
         let kib: u64 = line.trim().trim_end_matches(" kB").trim().parse().expect("a number of kB");
         kib * 1024
     }

@@ -200,6 +200,37 @@ impl Slapd {
     pub fn log(&self) -> String {
         self.process.log()
     }
+
+    /// Returns how many connections are open according to the log, and the most that ever were.
+    pub fn connections(&self) -> Connections {
+        let mut count = Connections { open: 0, peak: 0 };
+        for line in self.log().lines() {
+            if line.contains(" ACCEPT from ") {
+                count.open += 1;
+                count.peak = count.peak.max(count.open);
+            } else if line.contains(" fd=") && line.contains(" closed") {
+                count.open -= 1;
+            }
+        }
+        count
+    }
+}
+
+/// Signed, because slapd may log the end of a short connection before its beginning.
+#[derive(Clone, Copy, Debug)]
+pub struct Connections {
+    pub open: isize,
+    pub peak: isize,
+}
+
+/// Returns [`Settings::entries`] for `count` people with the title `listed`, whose names are not in sorted order.
+pub fn listed_people(count: usize, photo_bytes: usize) -> String {
+    let photo = if photo_bytes == 0 { String::new() } else { format!("jpegPhoto: {}\n", "x".repeat(photo_bytes)) };
+    let person = |number| {
+        let (dn, name) = (Slapd::dn(&format!("listed-{number}")), number * 7_919 % count);
+        format!("dn: {dn}\nobjectClass: inetOrgPerson\ncn: {name:06}\nsn: {number}\ntitle: listed\n{photo}\n")
+    };
+    (0..count).map(person).collect()
 }
 
 fn launch(scratch: &Scratch, address: SocketAddr, secure_address: SocketAddr, everywhere: bool) -> Process {

@@ -9,6 +9,7 @@ mod not_poisoned;
 mod own_identity;
 mod sharing;
 mod transparent;
+mod unfinished_paging;
 
 use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD};

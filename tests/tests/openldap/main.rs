@@ -18,6 +18,7 @@ mod not_poisoned;
 mod outage;
 mod password_changes;
 mod password_checker;
+mod pools;
 mod replicas;
 mod search_cache;
 mod search_cache_memory;

@@ -1,0 +1,69 @@
+//! Short-lived clients leave a view or a sorted list unfinished. slapd keeps it until the connection ends, and has room
+//! for only a few.
+
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::pool::{self, Answer};
+use bindproxy_tests::request;
+
+use super::stage::{self, as_directly, assert_all_have, list};
+
+fn fourteen_clients(policy: &str, logs_in: bool, search: fn(&mut Connection) -> Answer, leave: fn(Connection)) {
+    let answers = as_directly(&stage::settings(), policy, |slapd, front| {
+        let dn = slapd.add_user("application", "right");
+        let client = |_| {
+            let mut connection = front.connect();
+            if logs_in {
+                assert_eq!(connection.bind(&dn, "right"), 0);
+            }
+            let answer = search(&mut connection);
+            leave(connection);
+            answer
+        };
+        (0..14).map(client).collect()
+    });
+    answers.inspect(|answers| assert_all_have(answers, 5));
+}
+
+fn view(connection: &mut Connection) -> Answer {
+    pool::ask(connection, &list(), &[request::sort("cn", false), request::view(1, 5)])
+}
+
+fn first_sorted_page(connection: &mut Connection) -> Answer {
+    pool::page(connection, &list(), 5, &mut Vec::new(), &[request::sort("cn", false)])
+}
+
+#[test]
+fn a_view() {
+    fourteen_clients("", true, view, pool::unbind);
+}
+
+#[test]
+fn a_view_without_sharing() {
+    fourteen_clients("sharing: {mode: Off}", true, view, pool::unbind);
+}
+
+#[test]
+fn a_view_of_an_anonymous_client() {
+    fourteen_clients("", false, view, pool::unbind);
+}
+
+#[test]
+fn a_view_of_a_client_that_closes_without_an_unbind() {
+    fourteen_clients("", true, view, |mut connection| {
+        connection.half_close();
+        connection.frames_to_end();
+    });
+}
+
+#[test]
+fn a_view_of_a_client_that_binds_again_before_it_leaves() {
+    fourteen_clients("", true, view, |mut connection| {
+        assert_eq!(connection.bind("", ""), 0);
+        pool::unbind(connection);
+    });
+}
+
+#[test]
+fn the_first_page_of_a_sorted_list() {
+    fourteen_clients("", true, first_sorted_page, pool::unbind);
+}

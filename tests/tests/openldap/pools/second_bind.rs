@@ -1,0 +1,53 @@
+//! A connection adds an account and logs in as it. Of two equal servers, only the one that it talks to knows that yet.
+
+use bindproxy_tests::crowd;
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::pool::{self, End};
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::request;
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+
+/// `between` returns the binds between the two steps for the new account's DN, and `codes` are their results.
+fn finds_its_new_account(between: fn(&str) -> Vec<Vec<u8>>, codes: &[u32]) {
+    let [Some(alone), Some(first), Some(second)] = [(); 3].map(|()| Slapd::start(&Settings::default())) else { return };
+    let proxy = Configuration::default()
+        .upstream("first", &first.endpoint(), "")
+        .upstream("second", &second.endpoint(), "")
+        .argument("--workers=2")
+        .start();
+    let client = |front: Endpoint| {
+        let mut ends = Vec::new();
+        for (number, connection) in pool::logged_in(&front, ADMIN, ADMIN_PASSWORD, 16).iter_mut().enumerate() {
+            let dn = Slapd::dn(&format!("new-{number}"));
+            let attributes: [(&str, &[&[u8]]); 2] =
+                [("objectClass", &[b"account", b"simpleSecurityObject"]), ("userPassword", &[b"right"])];
+            let add = request::add(&dn, &attributes);
+            let requests = [vec![add], between(&dn), vec![request::bind(&dn, "right"), crowd::read(&dn, "uid")]];
+            ends.extend(requests.iter().flatten().map(|request| pool::ask(connection, request, &[]).end));
+        }
+        ends
+    };
+    let ends = pool::assert_same(|| client(alone.endpoint()), || client(proxy.endpoint()));
+    assert_eq!(ends, [&[0], codes, &[0, 0]].concat().repeat(16).into_iter().map(End::Result).collect::<Vec<_>>());
+    assert!(first.binds(ADMIN) > 0 && second.binds(ADMIN) > 0, "the pool uses both servers");
+}
+
+#[test]
+fn at_once() {
+    finds_its_new_account(|_| Vec::new(), &[]);
+}
+
+#[test]
+fn after_a_failed_bind() {
+    finds_its_new_account(|dn| vec![request::bind(dn, "wrong")], &[49]);
+}
+
+#[test]
+fn after_a_failed_bind_that_the_cache_answers() {
+    finds_its_new_account(|dn| vec![request::bind(dn, "wrong"); 2], &[49, 49]);
+}
+
+#[test]
+fn after_an_anonymous_bind() {
+    finds_its_new_account(|_| vec![request::bind("", "")], &[0]);
+}

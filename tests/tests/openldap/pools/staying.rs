@@ -1,0 +1,62 @@
+//! An idle connection ends when it would end directly: with the directory, and not before.
+
+use std::io::ErrorKind;
+use std::thread;
+use std::time::Duration;
+
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::pool;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{PATIENCE, Stopwatch};
+
+use super::stage::{as_directly, assert_all_have, pool_of};
+
+fn has_ended(connection: &mut Connection, patience: Duration) -> bool {
+    connection.set_patience(patience.max(Duration::from_millis(1)));
+    loop {
+        match connection.try_frame() {
+            Ok(Some(_notice)) => {}
+            Ok(None) => return true,
+            Err(error) => return error.kind() != ErrorKind::WouldBlock,
+        }
+    }
+}
+
+/// A proxy that spread the news over `connectTimeoutSeconds` would outlast the patience of the test.
+fn a_restart_is_told_to_all(sharing: &str) {
+    let policy = format!("connectTimeoutSeconds: 60, sharing: {{{sharing}}}");
+    let ended = as_directly(&Settings::default(), &policy, |slapd, front| {
+        let mut pool = pool_of(slapd, front, "application", 40);
+        slapd.stop();
+        slapd.start_again();
+        let watch = Stopwatch::start();
+        let ended = pool.iter_mut().map(|idle| has_ended(idle, PATIENCE.saturating_sub(watch.elapsed()))).collect();
+        assert_eq!(login(front, &Slapd::dn("application"), "right"), 0);
+        ended
+    });
+    ended.inspect(|ended| assert_eq!(*ended, [true; 40]));
+}
+
+#[test]
+fn a_restart_is_told_to_an_idle_pool() {
+    a_restart_is_told_to_all("");
+}
+
+#[test]
+fn a_restart_is_told_to_an_idle_pool_that_shares() {
+    a_restart_is_told_to_all("mode: SameCredentials");
+}
+
+/// The program is linked statically in a release, so no library can make its clock run faster.
+#[test]
+#[ignore = "waits for 15 minutes: make test ARGS='--test openldap -- --ignored idle_for_15_minutes'"]
+fn a_pool_stays_logged_in_and_idle_for_15_minutes() {
+    let answers = as_directly(&Settings::default(), "", |slapd, front| {
+        let mut connections = pool_of(slapd, front, "application", 10);
+        connections.extend(pool_of(slapd, front, "single", 1));
+        thread::sleep(Duration::from_secs(15 * 60 + 10));
+        connections.iter_mut().map(pool::who_am_i).collect()
+    });
+    answers.inspect(|answers| assert_all_have(answers, 0));
+}
