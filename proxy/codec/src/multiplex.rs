@@ -167,7 +167,7 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         out.extend_from_slice(&build::base_search(id, "", &["1.1"], 0));
     }
 
-    /// Appends a request in the name of a client that has left. It counts as an abandon until it is answered.
+    /// Appends a request whose answer no client wants. It counts as an abandon until it is answered.
     pub fn clean_up(&mut self, request: &[u8], out: &mut Vec<u8>) {
         let Ok(Some(peek)) = frame::peek(request, usize::MAX) else { return };
         let Some(rest) = request.get(peek.op_offset..peek.total) else { return };

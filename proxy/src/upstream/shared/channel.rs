@@ -110,10 +110,7 @@ impl Channel {
         });
         let limit = NEXT_PAGE + group.resources.pool.targets().policy.connect_timeout_seconds.duration();
         match tokio::time::timeout(limit, granted).await {
-            Ok(Some(shared)) => {
-                shared.expect_paging();
-                self.move_to(shared);
-            }
+            Ok(Some(shared)) => self.move_to(shared),
             Ok(None) | Err(_) => group.stop_paging(queue),
         }
         self.has_paging_place()

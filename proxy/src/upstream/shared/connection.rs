@@ -13,7 +13,7 @@ use super::pace::{Pace, Pacer};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::clock::Tick;
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
-use crate::codec::{frame, op};
+use crate::codec::{build, frame, op, paged};
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::{REST, Traces, UpstreamConnection};
@@ -42,7 +42,8 @@ pub enum PagingPlace {
     Free,
     /// With the time of the last page.
     Taken(Rc<ChannelQueue>, Tick),
-    /// Free as soon as the directory has dropped the last client's requests and searches. A late page would replace the next cookie.
+    /// Free as soon as the directory has dropped the last client's requests and searches, and answered the proxy's own. A
+    /// late page would replace the next cookie.
     Left,
 }
 
@@ -77,6 +78,7 @@ struct Open {
     idle_since: Option<Tick>,
     /// The sessions whose large requests are not written yet.
     large_senders: Vec<Rc<ChannelQueue>>,
+    expects_paging: bool,
     pacer: Pacer,
     task: Option<Waker>,
 }
@@ -102,6 +104,7 @@ impl SharedConnection {
                 turns: VecDeque::new(),
                 idle_since: None,
                 large_senders: Vec::new(),
+                expects_paging: false,
                 pacer: Pacer::default(),
                 task: None,
             }))),
@@ -165,13 +168,27 @@ impl SharedConnection {
         !self.is_used() && self.if_open(|open| open.connection.idle_for(now) >= REST) == Some(true)
     }
 
-    /// Keeps the connection from going back to the pool: a client may leave while its first page is on the way.
-    pub fn expect_paging(&self) {
-        self.if_open(|open| open.connection.traces = Traces::Lasting);
+    /// Prepares the connection for its first paged search, and returns false if that has been done before.
+    ///
+    /// 389 DS closes a connection when the time limit of its unfinished paged search is over, even after a page of size 0,
+    /// but not if it has seen two at once. It never forgets one that begins with size 0, so that is sent first.
+    pub fn prepare_for_paging(&self) -> bool {
+        let prepare = |open: &mut Open| {
+            if std::mem::replace(&mut open.expects_paging, true) {
+                return false;
+            }
+            // A client may leave while its first page is on the way.
+            open.connection.traces = Traces::Lasting;
+            let search = build::base_search(1, "", &["1.1"], 0);
+            let Ok(Some(peek)) = frame::peek(&search, usize::MAX) else { return false };
+            open.multiplexer.clean_up(&paged::ending(&search, &peek, b"").unwrap_or_default(), &mut open.requests);
+            open.wake();
+            true
+        };
+        self.if_open(prepare) == Some(true)
     }
 
-    /// Takes the paging place from its session, and ends the searches that the session has left unfinished. 389 DS would
-    /// close the connection when their time limit is over.
+    /// Takes the paging place from its session, and ends the searches that the session has left unfinished.
     pub fn vacate_paging_place(&self) {
         let PagingPlace::Taken(queue, _) = self.paging.replace(PagingPlace::Left) else { return };
         self.if_open(|open| {

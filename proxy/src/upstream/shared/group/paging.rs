@@ -42,10 +42,14 @@ impl Group {
                 self.choose(queue).is_some_and(|best| self.rank(&best, queue) == self.rank(shared, queue))
             };
             if matches!(*place, PagingPlace::Free)
-                && let Some(queue) = pagers.iter().position(suits).and_then(|first| pagers.remove(first))
+                && let Some(first) = pagers.iter().position(suits)
             {
-                queue.wake();
-                *place = PagingPlace::Taken(queue, self.resources.pool.now());
+                if shared.prepare_for_paging() {
+                    *place = PagingPlace::Left;
+                } else if let Some(queue) = pagers.remove(first) {
+                    queue.wake();
+                    *place = PagingPlace::Taken(queue, self.resources.pool.now());
+                }
             }
         }
     }
