@@ -147,6 +147,13 @@ impl Session {
     pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut ExclusiveConnection, Unanswered> {
         let worker = self.worker.clone();
         self.leave_unfit_connection(bind)?;
+        if !self.continues_login(bind)
+            && let Some(attached) = self.attached.as_mut().and_then(Attachment::own)
+            && !worker.pool.is_alive(attached).await
+        {
+            self.attached = None;
+            self.login = Login::Anonymous;
+        }
         if self.attached.is_none() {
             let need = worker.pool.need_of(bind);
             self.attached = Some(match self.take_dedicated(need).await? {
@@ -157,6 +164,11 @@ impl Session {
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
     }
 
+    /// All steps of a SASL or NTLM login must use the same connection.
+    fn continues_login(&self, bind: &Bind) -> bool {
+        !bind.is_simple() && matches!(self.login, Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped)
+    }
+
     /// Gives the attached connection up if the bind must not be sent on it.
     fn leave_unfit_connection(&mut self, bind: &Bind) -> Result<(), Unanswered> {
         self.account_for_requests();
@@ -164,9 +176,7 @@ impl Session {
             self.detach();
         }
         let Some(attached) = &self.attached else { return Ok(()) };
-        // All steps of a SASL or NTLM login must use the same connection.
-        let continues =
-            !bind.is_simple() && matches!(self.login, Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped);
+        let continues = self.continues_login(bind);
         let is_fit = continues || (attached.takes_binds() && self.worker.pool.is_right_server(attached.target(), bind));
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {

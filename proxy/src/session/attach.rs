@@ -46,6 +46,15 @@ impl Session {
         }
     }
 
+    /// Returns whether an anonymous session gives its connection back before the next request, so that the pool probes it.
+    pub(super) fn should_leave_rested_connection(&self, now: Tick) -> bool {
+        self.login == Login::Anonymous
+            && self.attached.as_ref().is_some_and(|attached| attached.has_rested(now))
+            && self.dedicated.is_none()
+            && !self.is_answering()
+            && !self.is_tied_to_connection()
+    }
+
     /// Returns whether an anonymous session sends this request of class [`Class::Shared`] on a shared connection. Large
     /// answers that meet on one come at the pace of the slowest client, so a listing goes there only in a shortage.
     fn shares_anonymously(&self, request: &[u8], peek: &Peek) -> bool {

@@ -20,6 +20,8 @@ const RECHECK: Duration = Duration::from_secs(1);
 pub(super) struct LargeRequest {
     budget: Arc<RequestBudget>,
     room: Room,
+    /// True if the request is to be sent as it lies in the session's buffer.
+    is_forwarded: bool,
 }
 
 enum Room {
@@ -44,7 +46,7 @@ impl Session {
         let budget = if self.is_stranger() { &shared.strangers_requests } else { &shared.logged_in_requests };
         let large = self.large_request.get_or_insert_with(|| {
             let room = Room::Awaited(Box::pin(budget.clone().reserve(total)));
-            Box::new(LargeRequest { budget: budget.clone(), room })
+            Box::new(LargeRequest { budget: budget.clone(), room, is_forwarded: false })
         });
         if let Room::Awaited(reservation) = &mut large.room {
             // The wait is not the client's fault.
@@ -62,6 +64,23 @@ impl Session {
         self.large_request.take_if(|large| matches!(large.room, Room::Awaited(_)));
     }
 
+    /// Returns whether the request is a large one, which [`Self::send_in_place`] then sends without a copy. The allocator
+    /// keeps what is freed for each thread, so copies would cost several times the budget.
+    pub(super) fn forward_in_place(&mut self, request: &[u8]) -> bool {
+        let Some(large) = self.large_request.as_mut().filter(|_| request.len() > READ_BYTES) else { return false };
+        large.is_forwarded = true;
+        true
+    }
+
+    /// Gives `buffer` to the connection if it holds a large request that is forwarded. It then holds nothing else.
+    pub(super) fn send_in_place(&mut self, buffer: &mut Vec<u8>) {
+        if self.large_request.as_mut().is_some_and(|large| std::mem::take(&mut large.is_forwarded))
+            && let Some(attached) = &mut self.attached
+        {
+            attached.enqueue(std::mem::take(buffer));
+        }
+    }
+
     /// Gives the room back once the request has left. Returns whether it is still on its way out, so that the next one
     /// has to wait. Nothing behind a large request is read together with it.
     pub(super) fn is_sending_large_request(&mut self) -> bool {
@@ -75,7 +94,7 @@ impl Session {
 
     /// Returns whether a large request has had its room for `limits.messageTimeoutSeconds`, and others wait for it.
     pub(super) fn is_large_request_overdue(&mut self, cx: &mut Context<'_>) -> bool {
-        let Some(LargeRequest { budget, room: Room::Reserved { overdue, .. } }) = self.large_request.as_deref_mut()
+        let Some(LargeRequest { budget, room: Room::Reserved { overdue, .. }, .. }) = self.large_request.as_deref_mut()
         else {
             return false;
         };

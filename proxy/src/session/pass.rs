@@ -238,7 +238,8 @@ impl Session {
             self.handle.stop_awaiting_rest();
         }
         let left = octets.len() - taken.octets;
-        if taken.octets > 0 {
+        self.send_in_place(&mut octets);
+        if taken.octets > 0 && left > 0 {
             octets.copy_within(taken.octets.., 0);
         }
         if taken.saw_bind {

@@ -251,7 +251,7 @@ impl Session {
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let class = Class::of(request, peek);
-        if !self.is_attached_for(request, peek, class) {
+        if self.should_leave_rested_connection(now) || !self.is_attached_for(request, peek, class) {
             // The session cannot leave a shared connection while the directory answers on it.
             self.awaits_answers = self.attached.is_some() && self.is_answering();
             return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
@@ -274,6 +274,7 @@ impl Session {
         self.watch_write(request, peek);
         match self.with_client_address(request, peek) {
             Some(extended) => to_upstream.extend_from_slice(&extended),
+            None if self.forward_in_place(request) => {}
             None => to_upstream.extend_from_slice(request),
         }
         Handled::Done

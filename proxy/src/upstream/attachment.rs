@@ -4,11 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use super::connection::Traces;
+use super::connection::{REST, Traces};
 use super::pool::exclusive::ExclusiveConnection;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
 use super::target::Target;
+use crate::clock::Tick;
 use crate::codec::build;
 use crate::net::stream::Liveness;
 
@@ -59,6 +60,12 @@ impl Attachment {
     #[must_use]
     pub fn has_lasting_traces(&self) -> bool {
         matches!(self, Self::Own(own, _) if own.connection.traces == Traces::Lasting)
+    }
+
+    /// Returns whether the session's own connection would have to prove that it still works.
+    #[must_use]
+    pub fn has_rested(&self, now: Tick) -> bool {
+        matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= REST)
     }
 
     /// Makes the session one of the last to share.
@@ -188,6 +195,21 @@ impl Attachment {
                 channel.send(octets);
                 Ok(())
             }
+        }
+    }
+
+    /// Leaves requests to the next [`Self::poll_flush`], without a copy if the connection is the session's own.
+    pub fn enqueue(&mut self, octets: Vec<u8>) {
+        match self {
+            Self::Own(own, _) => {
+                own.connection.traces = own.connection.traces.max(Traces::Unchecked);
+                if own.outbox.waiting.is_empty() {
+                    own.outbox.waiting = octets;
+                } else {
+                    own.outbox.waiting.extend_from_slice(&octets);
+                }
+            }
+            Self::Shared(channel) => channel.send(&octets),
         }
     }
 

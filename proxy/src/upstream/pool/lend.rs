@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::exclusive::ExclusiveConnection;
 use super::{Failure, Need, Plea, Pool, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError};
@@ -33,8 +34,8 @@ impl Pool {
         let left = || self.now().until(deadline);
         let mut silent = Vec::new();
         // If the directory refuses anonymous binds, a new connection still works.
-        if let Some(idle) = self.take_idle(target, need, self.now())
-            && let Some(idle) = self.alive(idle, left(), &mut silent).await
+        if let Some(mut idle) = self.take_idle(target, need, self.now())
+            && self.answers(&mut idle, left(), &mut silent).await
             && let Some(mut connection) = self.prepared(idle, need, left()).await
         {
             connection.slot = slot;
@@ -51,8 +52,8 @@ impl Pool {
                 Granted::Permit(permit) => break self.open(target, permit, !silent.is_empty(), left()).await?,
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if is_dedicated => {}
-                Granted::Connection(connection) => {
-                    if let Some(connection) = self.alive(connection, left(), &mut silent).await {
+                Granted::Connection(mut connection) => {
+                    if self.answers(&mut connection, left(), &mut silent).await {
                         break connection;
                     }
                 }
@@ -66,21 +67,22 @@ impl Pool {
         Ok(connection)
     }
 
-    /// Returns the connection if it has answered lately, or does now: a bind that is lost on it cannot be sent again.
-    /// If it is silent, all that have rested as long are closed, and their times are added to `silent`.
-    async fn alive(
-        &self,
-        mut connection: UpstreamConnection,
-        left: Duration,
-        silent: &mut Vec<Duration>,
-    ) -> Option<UpstreamConnection> {
+    /// Returns whether a connection that a session has kept still works.
+    pub async fn is_alive(&self, own: &mut ExclusiveConnection) -> bool {
+        let limit = self.targets().policy.connect_timeout_seconds.duration();
+        self.answers(&mut own.connection, limit, &mut Vec::new()).await
+    }
+
+    /// Returns whether the connection has answered lately, or does now: a bind that is lost on it cannot be sent again.
+    /// If it is silent, all idle ones that have rested as long are closed, and their times are added to `silent`.
+    async fn answers(&self, connection: &mut UpstreamConnection, left: Duration, silent: &mut Vec<Duration>) -> bool {
         let rested = connection.idle_for(self.now());
         if rested < REST {
-            return Some(connection);
+            return true;
         }
         let began = self.now();
         match connection.probe(LONGEST_PROBE.min(left / 2)).await {
-            Ok(()) => return Some(connection).filter(UpstreamConnection::is_reusable),
+            Ok(()) => return connection.is_in_step(),
             Err(ExchangeError::Timeout(_)) => {
                 let waited = self.now().since(began);
                 let others = self.close_rested(&connection.target, rested);
@@ -92,7 +94,7 @@ impl Pool {
             }
         }
         tracing::debug!(upstream = %connection.target.name, ?rested, "a connection that had rested does not answer");
-        None
+        false
     }
 
     async fn open(
