@@ -42,7 +42,7 @@ impl Limit {
             }
             Self::RelayIdle => "it was idle for the idleTimeoutSeconds of its relay",
             Self::Age => "its connection was older than limits.maxConnectionAgeSeconds",
-            Self::SaslStep => "the next step of its SASL bind did not arrive within 10 s",
+            Self::SaslStep => "the next step of its SASL bind did not arrive within 10 s while connections were short",
             Self::MessageTime => "a request took longer to arrive than limits.messageTimeoutSeconds allows",
             Self::MessageBytes => "a request was too long; raise limits.maxMessageBytes",
             Self::MessageBytesBeforeBind => "it sent a request of more than 256 KiB before it had logged in",

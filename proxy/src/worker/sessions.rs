@@ -17,7 +17,7 @@ const ANONYMOUS_ATTACHMENT_IDLE: Duration = Duration::from_secs(30);
 const CONTINUING_PRESSED: Duration = Duration::from_secs(1);
 /// Without `limits.idleTimeoutSeconds`, a client is closed after this time only if others need what it holds.
 const IDLE_PRESSED: Duration = Duration::from_secs(900);
-/// Time limit for the client's next step in a SASL exchange. Starting an exchange needs no account.
+/// While connections are short, the time for the next step of a SASL exchange. Starting one needs no account.
 const SASL_STEP: Duration = Duration::from_secs(10);
 
 /// Time limits that the active configuration and the state of the process set for a session.
@@ -202,7 +202,7 @@ impl SessionTable {
                 Some(Command::CloseIdle)
             } else if resting && !max_age.is_zero() && now.since(session.opened) >= max_age {
                 Some(Command::CloseAged)
-            } else if phase == Phase::Exchanging && idle >= SASL_STEP {
+            } else if phase == Phase::Exchanging && upstream_is_short && idle >= SASL_STEP {
                 Some(Command::CloseExchange)
             } else if phase == Phase::IdleAttached && idle >= ANONYMOUS_ATTACHMENT_IDLE
                 || phase == Phase::Continuing && upstream_is_short && idle >= CONTINUING_PRESSED
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn by_default_a_client_may_be_idle_for_a_year() {
-        for phase in [Phase::Idle, Phase::Continuing, Phase::Stalled] {
+        for phase in [Phase::Idle, Phase::Continuing, Phase::Exchanging, Phase::Stalled] {
             assert_eq!(command_after(365 * 86_400, phase, true, CALM), None, "{phase:?}");
         }
     }

@@ -15,9 +15,6 @@ use crate::wait::{PATIENCE, Stopwatch};
 /// How long clients and the proxy wait for an answer. It may stand behind large ones, on a machine that is starved.
 pub const ANSWER_PATIENCE: Duration = PATIENCE.saturating_mul(3);
 
-/// How long the proxy waits for the next step of a SASL bind.
-const SASL_STEP: Duration = Duration::from_secs(10);
-
 /// What the clients of one side have in common.
 #[derive(Clone, Debug)]
 pub struct Side {
@@ -38,7 +35,6 @@ pub struct Client {
     connection: Option<Connection>,
     past: Past,
     searches: Searches,
-    since_last_step: Stopwatch,
 }
 
 /// What has happened on a connection.
@@ -55,14 +51,7 @@ impl Client {
     /// A client that connects with its first step. `name` begins the marks of its searches.
     pub fn new(side: &Side, login: Option<Login>, name: String) -> Self {
         let searches = Searches::new(side.kind, name);
-        Self {
-            side: side.clone(),
-            login,
-            connection: None,
-            past: Past::default(),
-            searches,
-            since_last_step: Stopwatch::start(),
-        }
+        Self { side: side.clone(), login, connection: None, past: Past::default(), searches }
     }
 
     /// Ends the connection; the next step makes a new one.
@@ -93,7 +82,6 @@ impl Client {
 
     pub fn play(&mut self, step: &Step) -> Outcome {
         let kept = self.connection.take();
-        let pause = std::mem::replace(&mut self.since_last_step, Stopwatch::start());
         if *step == Step::Outage {
             return kept.map_or_else(Outcome::closed, |connection| self.sit_out(connection));
         }
@@ -120,7 +108,6 @@ impl Client {
         if outcome.state == State::Open {
             self.end_step(then, connection, &mut outcome);
         }
-        outcome.is_overdue = self.past.odd_bind && outcome.state == State::Closed && pause.has_reached(SASL_STEP);
         outcome
     }
 

@@ -20,8 +20,6 @@ pub struct Outcome {
     pub state: State,
     /// The identity that the directory gives for the client; none when the connection has ended.
     pub identity: Option<String>,
-    /// Whether the client may have paused so long in a SASL bind that the proxy ends the connection.
-    pub is_overdue: bool,
     /// The step's first message ID. What comes for an earlier one is the late answer to an abandoned operation.
     first_id: u32,
 }
@@ -76,7 +74,6 @@ impl Outcome {
             answers: answers.collect(),
             others: replaced(self.others),
             state: self.state,
-            is_overdue: self.is_overdue,
             identity: self.identity.map(|identity| identity.replace(from, to)),
             first_id: self.first_id,
         }

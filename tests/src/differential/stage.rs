@@ -21,9 +21,6 @@ const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=
 /// How the names of accounts begin: directly, and through the proxy.
 const STEMS: [&str; 2] = ["side-d", "side-p"];
 
-/// Counted with the allowed differences. No script pauses in a SASL bind, but a starved machine does.
-const TOO_SLOW: &str = "(not compared: the machine was too slow)";
-
 /// A directory with the accounts and entries of all scripts.
 pub struct Stage<'a> {
     server: Server<'a>,
@@ -145,7 +142,7 @@ impl<'a> Stage<'a> {
             let case = Case { kind, shares, own_identity, step, direct, proxied };
             let mut reason = None;
             for difference in differences(direct, proxied) {
-                let allowed = case.allowed_by(ALLOWED, &difference).or(proxied.is_overdue.then_some(TOO_SLOW));
+                let allowed = case.allowed_by(ALLOWED, &difference);
                 reason = Some(allowed.ok_or_else(|| format!("client {client}, {step:?}: {difference}"))?);
             }
             let Some(reason) = reason else { continue };

@@ -161,7 +161,8 @@ fn a_second_server_takes_logins_while_binds_fill_the_first() {
 mod slow {
     use super::*;
 
-    /// Half a login needs no account, so it must not stop those who have one.
+    /// Half a login needs no account, so it must not stop those who have one. With one worker, the oldest is
+    /// among those that are ended.
     fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
         let watch = Stopwatch::start();
         let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();
@@ -178,7 +179,9 @@ mod slow {
         assert_eq!(frames.len(), 1, "{frames:?}");
         assert_notice(&frames[0], 52);
         assert!(watch.has_reached(Duration::from_secs(10)), "{:?}", watch.elapsed());
-        proxy.wait_for_gauge("bindproxy_upstream_connections", &BUSY, 0.0);
+        wait::until_true("a tenth of the connections to be free", PATIENCE, || {
+            proxy.metric("bindproxy_upstream_connections", &BUSY) < (HELD - HELD / 10) as f64
+        });
         let mut client = proxy.endpoint().connect();
         assert_eq!(client.bind(user, password), 0);
         assert_ne!(client.who_am_i(), "");
@@ -186,7 +189,7 @@ mod slow {
 
     #[test]
     fn logins_work_while_others_leave_their_sasl_exchange_half_done() {
-        let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
+        let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL).argument("--workers=1"));
         half_done_logins(&proxy, &request::bind_sasl("X-TWO-STEP", None), 14, BOB, BOB_PASSWORD);
     }
 
@@ -195,7 +198,10 @@ mod slow {
     fn logins_work_while_others_leave_their_ntlm_login_half_done() {
         let user = "CORP\\administrator";
         let directory = ActiveDirectory::start(&[Account::new("administrator", "right")]);
-        let proxy = Configuration::in_front_of(&directory.endpoint()).section("upstreamPolicy", SMALL).start();
+        let proxy = Configuration::in_front_of(&directory.endpoint())
+            .section("upstreamPolicy", SMALL)
+            .argument("--workers=1")
+            .start();
         let negotiate =
             ber::constructed(0x60, &[&ber::integer(2, 3), &ber::octets("NTLM"), &ber::element(0x8A, b"NTLMSSP\0")]);
         half_done_logins(&proxy, &negotiate, 0, user, "right");
