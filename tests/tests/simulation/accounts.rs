@@ -35,6 +35,11 @@ fn faults_in_the_rules_for_accounts_are_found() {
 }
 
 #[test]
+fn an_attempt_during_a_lock_leaves_the_earlier_failure_in_place() {
+    run(20_261_225_904_315, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

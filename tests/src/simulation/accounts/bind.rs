@@ -175,7 +175,17 @@ impl World {
             let failures = tried.get(&(name, password)).map_or(0, |tried| tried.failures) + 1;
             let number = self.failures_of(name) + 1;
             self.failures.borrow_mut().insert(name, number);
-            tried.insert((name, password), Tried { server, at: self.now(), failures, number, lesson });
+            // Unless something else is known, the next read shows a change.
+            let lasts = match lesson {
+                Lesson::UntilChange(_) if failures == 1 => Duration::ZERO,
+                Lesson::Nothing => Duration::ZERO,
+                Lesson::Briefly => LIVES.first_ttl,
+                Lesson::UntilChange(_) | Lesson::AsWithoutState => LIVES.max_ttl,
+            };
+            // An attempt that teaches nothing leaves the earlier failure in place.
+            let earlier = tried.get(&(name, password)).filter(|_| lesson == Lesson::Nothing);
+            let refused_until = earlier.map_or(self.now().after(lasts), |tried| tried.refused_until.max(self.now()));
+            tried.insert((name, password), Tried { server, at: self.now(), failures, number, lesson, refused_until });
         }
         self.publish(member, settled.effects).await;
         self.release(member, settled.released);
@@ -270,14 +280,7 @@ impl World {
             _ => match self.tried.borrow().get(&(name, password)) {
                 None => true,
                 Some(tried) => {
-                    // Unless something else is known, the next read shows the change.
-                    let lasts = match tried.lesson {
-                        Lesson::UntilChange(_) if tried.failures == 1 => Duration::ZERO,
-                        Lesson::Nothing => Duration::ZERO,
-                        Lesson::Briefly => LIVES.first_ttl,
-                        Lesson::UntilChange(_) | Lesson::AsWithoutState => LIVES.max_ttl,
-                    };
-                    let ends = known.after(CHECK).max(tried.at.after(lasts));
+                    let ends = known.after(CHECK).max(tried.refused_until);
                     began > ends.after(Duration::from_millis(50)) && !self.was_parted_since(tried.at)
                 }
             },

@@ -60,6 +60,8 @@ pub(super) struct Tried {
     /// Its number among the failures of the name.
     pub(super) number: u32,
     pub(super) lesson: Lesson,
+    /// The members may refuse the password until then, although it has become right.
+    pub(super) refused_until: Tick,
 }
 
 /// What the checks need to know about an account at one server.
