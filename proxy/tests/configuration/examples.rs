@@ -190,6 +190,20 @@ fn unit_setting(name: &str) -> u32 {
 }
 
 #[test]
+fn the_systemd_unit_allows_what_the_manual_configures() {
+    let unit = fs::read_to_string(deploy().join("bindproxy.service")).unwrap();
+    let has = |line: &str| unit.lines().any(|written| written == line);
+    for (page, path, folder) in [
+        ("operations.md", "stateFile: /var/lib/bindproxy/", "StateDirectory=bindproxy"),
+        ("audit.md", "file: /var/log/bindproxy/", "LogsDirectory=bindproxy"),
+    ] {
+        assert!(fs::read_to_string(deploy().join("../docs").join(page)).unwrap().contains(path), "{path}");
+        assert!(has(folder), "{folder}");
+    }
+    assert!(has("Restart=always") && has("RestartPreventExitStatus=2") && !has("ProcSubset=pid"));
+}
+
+#[test]
 fn the_systemd_unit_leaves_room_for_the_defaults() {
     assert!(unit_setting("TimeoutStopSec") > Drain::default().timeout_seconds.0);
     assert!(unit_setting("LimitNOFILE") > 2 * Limits::default().max_connections);
