@@ -15,10 +15,10 @@ fn the_password_policy_control_is_guarded_critical_or_not() {
     let dn = slapd.add_user("critical-policy", "right");
     let policy = |critical| [request::control(PASSWORD_POLICY, critical, None)];
     for critical in [true; 8].into_iter().chain([false]) {
-        assert_eq!(bind(&proxy, &dn, "old", &policy(critical)), 49);
+        assert_eq!(bind(proxy, &dn, "old", &policy(critical)), 49);
     }
     assert_eq!(slapd.failures(&dn), 1);
-    assert_eq!(bind(&proxy, &dn, "right", &policy(true)), 0);
+    assert_eq!(bind(proxy, &dn, "right", &policy(true)), 0);
 }
 
 #[test]
@@ -30,6 +30,6 @@ fn a_refusal_with_an_unknown_control_is_repeated_only_to_the_same_control() {
     for (controls, binds) in
         [(unknown(b"a"), 1), (unknown(b"a"), 1), (Vec::new(), 2), (asks_for_identity, 2), (unknown(b"b"), 3)]
     {
-        assert_eq!((bind(&proxy, &dn, "old", &controls), slapd.binds(&dn)), (49, binds));
+        assert_eq!((bind(proxy, &dn, "old", &controls), slapd.binds(&dn)), (49, binds));
     }
 }
