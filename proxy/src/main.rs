@@ -61,14 +61,14 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
         }
         Command::Report(ReportArgs { days, admin }) => ask::run_verb(&Verb::Report { days: *days }, admin, &mut out),
         Command::Explain(ExplainArgs { name, admin }) => {
-            ask::run_verb(&Verb::Explain { name: name.clone() }, admin, &mut out)
+            ask::run_verb(&Verb::Explain { name: name.join(" ") }, admin, &mut out)
         }
         Command::ExplainSearch(arguments) => {
             let ExplainSearchArgs { base, identity, filter, attributes, admin } = arguments.clone();
             ask::run_verb(&Verb::ExplainSearch { base, filter, attributes, identity }, &admin, &mut out)
         }
-        Command::Flush(FlushArgs { name, all: _, admin }) => {
-            let verb = name.clone().map_or(Verb::FlushAll, |name| Verb::Flush { name });
+        Command::Flush(FlushArgs { name, all, admin }) => {
+            let verb = if *all { Verb::FlushAll } else { Verb::Flush { name: name.join(" ") } };
             ask::run_verb(&verb, admin, &mut out)
         }
         Command::Probe(arguments) => {

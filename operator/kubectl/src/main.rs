@@ -37,7 +37,8 @@ enum Command {
     /// Explain why a person cannot log in, and which devices send old passwords.
     Explain {
         /// Login, mail address, part of the name, bind name, or a short hash from the log.
-        who: String,
+        #[arg(required = true)]
+        who: Vec<String>,
         #[command(flatten)]
         of: Of,
     },
@@ -70,8 +71,8 @@ enum Command {
     /// Forget the failed logins of a person, or of everybody, in all pods.
     #[command(group = clap::ArgGroup::new("what").required(true).args(["who", "all"]))]
     Flush {
-        /// As for explain.
-        who: Option<String>,
+        /// As for explain, but not a part of the name.
+        who: Vec<String>,
         /// Forget the failed logins of everybody.
         #[arg(long)]
         all: bool,
@@ -157,12 +158,12 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
         }
         Command::Offenders { name, limit: _, locked: true } => (name, Verb::Locked, Form::Text),
         Command::Offenders { name, limit, locked: false } => (name, Verb::Offenders { limit }, Form::Text),
-        Command::Explain { who, of } => (of.proxy, Verb::Explain { name: who }, Form::Text),
+        Command::Explain { who, of } => (of.proxy, Verb::Explain { name: who.join(" ") }, Form::Text),
         Command::ExplainSearch { base, identity, filter, attributes, of } => {
             (of.proxy, Verb::ExplainSearch { base, filter, attributes, identity }, Form::Text)
         }
-        Command::Flush { who, all: _, of } => {
-            (of.proxy, who.map_or(Verb::FlushAll, |name| Verb::Flush { name }), Form::Text)
+        Command::Flush { who, all, of } => {
+            (of.proxy, if all { Verb::FlushAll } else { Verb::Flush { name: who.join(" ") } }, Form::Text)
         }
     };
     let pods = cluster.pods(proxy.as_deref()).await?;

@@ -17,6 +17,14 @@ pub struct FilterError {
     message: &'static str,
 }
 
+impl std::ops::Not for Filter {
+    type Output = Self;
+
+    fn not(self) -> Self {
+        Self(rasn_ldap::Filter::Not(Box::new(self.0)))
+    }
+}
+
 impl Filter {
     #[must_use]
     pub fn present(attribute: &str) -> Self {

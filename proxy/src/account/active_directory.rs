@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
-use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::state::{Change, Facts, Lock, Standing, Unreadable, Unsure};
 use super::time::DirectoryTime;
 use crate::codec::search::Entry;
 
@@ -17,6 +17,9 @@ pub(super) const STATE: &[&str] = &[
     "lockoutTime",
     "msDS-User-Account-Control-Computed",
     "userAccountControl",
+    "accountExpires",
+    "logonHours",
+    "userWorkstations",
     "userPrincipalName",
     "sAMAccountName",
 ];
@@ -28,6 +31,8 @@ const LOCKED: u32 = 0x10;
 const PASSWORD_EXPIRED: u32 = 0x80_0000;
 /// ADS_UF_ACCOUNTDISABLE of `userAccountControl` ([MS-ADTS] 2.2.16).
 const DISABLED: u32 = 0x2;
+/// ADS_UF_SMARTCARD_REQUIRED, in the same attribute.
+const SMART_CARD: u32 = 0x4_0000;
 
 pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryTime) -> Result<Facts<'e>, Unreadable> {
     let id = entry.values("objectGUID").first().ok_or(Unreadable::Hidden("objectGUID"))?;
@@ -49,15 +54,48 @@ pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryT
         (Some(since), Some(lockout)) => Lock::Until(since.after(lockout)),
         (None, _) | (_, None) => Lock::ForGood,
     };
-    let control: u32 = entry.text("userAccountControl").and_then(|text| text.parse().ok()).unwrap_or(0);
-    let standing = if control & DISABLED != 0 {
+    Ok(Facts {
+        id,
+        change,
+        failures: if counting { failures } else { 0 },
+        last_failure,
+        failures_began: policy.zip(last_failure).and_then(|(policy, last)| policy.earliest_start(failures, last)),
+        lock,
+        standing: standing(entry, flags, change, now),
+    })
+}
+
+fn standing(entry: &Entry, flags: u32, change: Change, now: DirectoryTime) -> Standing {
+    let control: Option<u32> = entry.text("userAccountControl").and_then(|text| text.parse().ok());
+    let has = |flag: u32| control.is_some_and(|control| control & flag != 0);
+    let expires = entry.text("accountExpires");
+    if has(DISABLED) {
         Standing::Disabled
+    } else if expires.and_then(DirectoryTime::from_file_time).is_some_and(|end| end <= now) {
+        Standing::Expired
     } else if flags & PASSWORD_EXPIRED != 0 {
-        Standing::MustChangePassword
+        if change == Change::Never { Standing::MustChangePassword } else { Standing::PasswordExpired }
+    } else if entry.values("logonHours").first().is_some_and(|hours| !allows(hours, now)) {
+        Standing::NotNow
+    } else if control.is_none() {
+        Standing::Unsure(Unsure::Hidden("userAccountControl"))
+    } else if expires.is_none() {
+        Standing::Unsure(Unsure::Hidden("accountExpires"))
+    } else if has(SMART_CARD) {
+        Standing::Unsure(Unsure::SmartCard)
+    } else if entry.text("userWorkstations").is_some() {
+        Standing::Unsure(Unsure::Workstations)
     } else {
         Standing::Usable
-    };
-    Ok(Facts { id, change, failures: if counting { failures } else { 0 }, last_failure, lock, standing })
+    }
+}
+
+/// `logonHours` has a bit for each hour of the week in UTC, from Sunday on, the lowest bit of a byte first.
+fn allows(logon_hours: &[u8], now: DirectoryTime) -> bool {
+    /// 1970 began on a Thursday.
+    const FIRST_HOUR: i64 = 4 * 24;
+    let hour = (now.unix_seconds().div_euclid(3600) + FIRST_HOUR).rem_euclid(7 * 24) as usize;
+    logon_hours.get(hour / 8).is_none_or(|byte| byte & (1 << (hour % 8)) != 0)
 }
 
 /// Reads the policy of the domain's head.

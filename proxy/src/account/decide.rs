@@ -50,6 +50,15 @@ pub struct Budget {
     pub reserve: u32,
 }
 
+impl Budget {
+    /// Returns the budget of the first password after a flush. It may use the reserve, so that an administrator can let
+    /// the owner in.
+    #[must_use]
+    pub fn after_flush(self) -> Self {
+        Self { reserve: 1, ..self }
+    }
+}
+
 /// Decides about a password that was not right before, so that it cannot lock the account. `is_known`: this
 /// password failed or was held back before.
 #[must_use]
@@ -133,6 +142,7 @@ mod tests {
             changed: change,
             failures,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
+            failures_began: None,
             lock,
             standing: Standing::Usable,
             directory,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::expiry::ExpiryPolicy;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 use super::state::Unreadable;
@@ -16,6 +17,8 @@ pub struct Directory {
     pub domain: Domain,
     /// `None` if the policy is neither configured nor readable.
     pub lockout: Option<Lockout>,
+    /// The password policies of OpenLDAP whose ages can be read. The other directories work out expiry themselves.
+    pub expiry: Vec<ExpiryPolicy>,
     /// The reason if the reading account may not read the state of accounts. OpenLDAP shows no change both without the
     /// right to read it and for a password that was never changed, so another entry has to show one first.
     pub readable: Result<(), Unreadable>,
@@ -31,6 +34,12 @@ pub struct Domain {
     pub dns: String,
     /// As in `CORP`; empty until it was read.
     pub netbios: String,
+}
+
+impl Domain {
+    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+        [&self.netbios, &self.dns].into_iter().filter(|name| !name.is_empty())
+    }
 }
 
 impl Directory {

@@ -36,7 +36,7 @@ pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryT
         (None, Some(modified)) => Change::Entry(modified),
         (None, None) => return Err(Unreadable::Hidden("modifyTimestamp")),
     };
-    let failures = entry.text("passwordRetryCount").and_then(|text| text.parse().ok()).unwrap_or(0);
+    let failures: u32 = entry.text("passwordRetryCount").and_then(|text| text.parse().ok()).unwrap_or(0);
     let counting = time("retryCountResetTime").is_none_or(|reset| now <= reset.after(ROUNDING));
     let lock = match time("accountUnlockTime") {
         None => Lock::Open,
@@ -44,15 +44,18 @@ pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryT
         Some(end) if end <= now => Lock::Open,
         Some(end) => Lock::Until(end),
     };
-    let standing = if entry.has_value("nsAccountLock", "true") {
-        Standing::Disabled
-    } else if time("passwordExpirationTime").is_some_and(|end| end <= now) {
+    let standing = match time("passwordExpirationTime") {
+        _ if entry.has_value("nsAccountLock", "true") => Standing::Disabled,
         // With `passwordMustChange`, an administrator's reset sets it to 1970.
-        Standing::MustChangePassword
-    } else {
-        Standing::Usable
+        Some(DirectoryTime(0)) => Standing::MustChangePassword,
+        Some(end) if end <= now => Standing::PasswordExpired,
+        Some(_) | None => Standing::Usable,
     };
-    Ok(Facts { id, change, failures: if counting { failures } else { 0 }, last_failure: None, lock, standing })
+    // The counter is reset one window after a failure, so the run of failures ends like one with a further failure then.
+    let reset = directory.policy().zip(time("retryCountResetTime"));
+    let failures_began = reset.and_then(|(policy, reset)| policy.earliest_start(failures.saturating_add(1), reset));
+    let failures = if counting { failures } else { 0 };
+    Ok(Facts { id, change, failures, last_failure: None, failures_began, lock, standing })
 }
 
 /// Reads the policy of `cn=config`.

@@ -28,7 +28,8 @@ pub fn rule(kind: Kind, reader: &str) -> String {
             let who = if reader.is_empty() { "anonymous".to_owned() } else { format!("dn.exact=\"{reader}\"") };
             format!(
                 "to attrs=entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
-                 pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration by {who} read by * break"
+                 pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,\
+                 pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd by {who} read by * break"
             )
         }
         Kind::DirectoryServer389 => {

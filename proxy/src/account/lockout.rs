@@ -54,6 +54,12 @@ impl LockoutPolicy {
     pub(super) fn counts(&self, failed: DirectoryTime, now: DirectoryTime) -> bool {
         self.window.is_none_or(|window| now.since(failed) <= window + ROUNDING)
     }
+
+    /// Returns the earliest time at which a run of `failures` that ended at `last` can have begun, at a directory that
+    /// starts over after a window without a failure.
+    pub(super) fn earliest_start(&self, failures: u32, last: DirectoryTime) -> Option<DirectoryTime> {
+        Some(last.before(self.window?.saturating_mul(failures.saturating_sub(1))))
+    }
 }
 
 impl From<&config::LockoutPolicy> for Lockout {

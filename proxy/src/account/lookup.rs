@@ -68,6 +68,16 @@ impl LoginName {
         Some(Self { whole: name.to_owned(), user: user.to_owned(), domain: domain.to_owned() })
     }
 
+    /// Returns every name for which [`Self::owner`] finds this entry.
+    pub(super) fn all_of(entry: &Entry, directory: &Directory) -> Vec<String> {
+        let mut names: Vec<String> = entry.text("userPrincipalName").map(str::to_owned).into_iter().collect();
+        if let Some(user) = entry.text("sAMAccountName") {
+            let domains = directory.domain.names();
+            names.extend(domains.flat_map(|domain| [format!("{domain}\\{user}"), format!("{user}@{domain}")]));
+        }
+        names
+    }
+
     fn filter(&self) -> Filter {
         Filter::any([Filter::equals("userPrincipalName", &self.whole), Filter::equals("sAMAccountName", &self.user)])
     }
@@ -78,15 +88,14 @@ impl LoginName {
     pub fn owner<'e>(&self, found: &'e [Entry], directory: &Directory) -> Option<&'e Entry> {
         let by_principal = found.iter().find(|entry| entry.has_value("userPrincipalName", &self.whole));
         by_principal.or_else(|| {
-            let domain = &directory.domain;
-            let is_own = [&domain.dns, &domain.netbios].iter().any(|own| own.eq_ignore_ascii_case(&self.domain));
+            let is_own = directory.domain.names().any(|own| own.eq_ignore_ascii_case(&self.domain));
             found.iter().find(|entry| is_own && entry.has_value("sAMAccountName", &self.user))
         })
     }
 }
 
 /// Returns whether the name starts like a DN, with an attribute type and `=`.
-fn is_dn(name: &str) -> bool {
+pub(super) fn is_dn(name: &str) -> bool {
     let Some((attribute, _)) = name.split_once('=') else { return false };
     let attribute = attribute.trim();
     !attribute.is_empty()
@@ -110,6 +119,7 @@ mod tests {
             base_dns: vec!["DC=corp,DC=example".to_owned()],
             domain: Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned() },
             lockout: None,
+            expiry: Vec::new(),
             readable: Ok(()),
             tracks_passwords: true,
             clock_ahead: 0,

@@ -3,13 +3,24 @@
 use std::time::Duration;
 
 use super::directory::Directory;
+use super::expiry;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::state::{Change, Facts, Lock, Standing, Unreadable};
 use super::time::DirectoryTime;
 use crate::codec::search::Entry;
 
-pub(super) const STATE: &[&str] =
-    &["entryUUID", "pwdChangedTime", "pwdFailureTime", "pwdAccountLockedTime", "pwdReset"];
+pub(super) const STATE: &[&str] = &[
+    "entryUUID",
+    "pwdChangedTime",
+    "pwdFailureTime",
+    "pwdAccountLockedTime",
+    "pwdReset",
+    "pwdPolicySubentry",
+    "pwdStartTime",
+    "pwdEndTime",
+    "pwdLastSuccess",
+    "pwdAccountTmpLockoutEnd",
+];
 pub(super) const POLICY: &[&str] = &["pwdLockout", "pwdMaxFailure", "pwdFailureCountInterval", "pwdLockoutDuration"];
 
 /// The lock of an administrator.
@@ -44,10 +55,29 @@ pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryT
         id,
         change,
         failures: u32::try_from(counting.count()).unwrap_or(u32::MAX),
-        last_failure: failures.max(),
+        last_failure: failures.clone().max(),
+        failures_began: failures.min(),
         lock,
-        standing: if entry.has_value("pwdReset", "TRUE") { Standing::MustChangePassword } else { Standing::Usable },
+        standing: standing(entry, directory, now),
     })
+}
+
+fn standing(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Standing {
+    // A time that cannot be parsed, such as that of `LOCKED_FOR_GOOD`, counts against the account.
+    let is = |name: &str, holds: fn(&DirectoryTime, &DirectoryTime) -> bool| {
+        entry.text(name).is_some_and(|text| DirectoryTime::from_generalized(text).is_none_or(|time| holds(&time, &now)))
+    };
+    if entry.has_value("pwdAccountLockedTime", LOCKED_FOR_GOOD) {
+        Standing::Disabled
+    } else if is("pwdEndTime", DirectoryTime::le) {
+        Standing::Expired
+    } else if is("pwdStartTime", DirectoryTime::gt) || is("pwdAccountTmpLockoutEnd", DirectoryTime::gt) {
+        Standing::NotNow
+    } else if entry.has_value("pwdReset", "TRUE") {
+        Standing::MustChangePassword
+    } else {
+        expiry::standing(entry, &directory.expiry, now)
+    }
 }
 
 /// Returns the strictest policy, because the one that applies to an account by default stands in `cn=config` only.

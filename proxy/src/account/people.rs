@@ -1,10 +1,12 @@
 //! Finds the owners of accounts: by a login, a mail address, a part of a name or a bind name.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use super::directory::Directory;
 use super::kind::Kind;
-use super::lookup::{LoginName, Lookup};
+use super::lookup::{LoginName, Lookup, is_dn};
 use super::read;
 use crate::codec::search::{Entry, Filter, Scope, Search, names};
 use crate::config;
@@ -13,6 +15,8 @@ use crate::config;
 const MOST_PEOPLE: u32 = 50;
 /// The most locked accounts that are listed.
 const MOST_LOCKED: u32 = 200;
+/// Active Directory also takes these as a bind name ([MS-ADTS] 5.1.1.1.1), without a domain.
+const OTHER_NAMES: &[&str] = &["sAMAccountName", "displayName", "canonicalName"];
 
 /// An account's owner, as the directory describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,16 +60,20 @@ impl From<&config::People> for People {
 }
 
 impl People {
-    /// Returns the searches for people who have exactly this login, mail address or name.
+    /// Returns the searches for people whose login, mail address or name is one of `spellings`.
     #[must_use]
-    pub fn called(&self, who: &str, directory: &Directory) -> Vec<Search> {
-        self.named(directory, |attribute| Filter::equals(attribute, who))
+    pub fn called(&self, spellings: &[String], directory: &Directory) -> Vec<Search> {
+        let named = self.in_any_name(spellings, Filter::equals);
+        if spellings.iter().any(|name| is_computer(name)) {
+            return self.below(directory, Filter::all([self.filter.clone(), named]), MOST_PEOPLE);
+        }
+        self.persons(directory, [named])
     }
 
-    /// Returns the searches for people with a name that contains `part`.
+    /// Returns the searches for people whose names contain all of `words`, each in one of its spellings.
     #[must_use]
-    pub fn with_part(&self, part: &str, directory: &Directory) -> Vec<Search> {
-        self.named(directory, |attribute| Filter::contains(attribute, part))
+    pub fn with_parts(&self, words: &[Vec<String>], directory: &Directory) -> Vec<Search> {
+        self.persons(directory, words.iter().map(|spellings| self.in_any_name(spellings, Filter::contains)))
     }
 
     /// Returns the searches for the accounts that may be locked. Some directories keep the mark of a lock that is over.
@@ -97,16 +105,22 @@ impl People {
     pub fn person(&self, entry: &Entry) -> Person {
         let text = |attribute: &String| entry.text(attribute).map(str::to_owned);
         Person {
-            login: self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).to_owned()),
+            login: self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).into_owned()),
             display_name: text(&self.display_name_attribute),
             mail: entry.text("mail").map(str::to_owned),
             dn: entry.dn.clone(),
         }
     }
 
-    fn named(&self, directory: &Directory, matches: impl Fn(&str) -> Filter) -> Vec<Search> {
-        let named = Filter::any(self.searched().map(|attribute| matches(attribute)));
-        self.below(directory, Filter::all([self.filter.clone(), named]), MOST_PEOPLE)
+    fn in_any_name(&self, spellings: &[String], matches: fn(&str, &str) -> Filter) -> Filter {
+        Filter::any(spellings.iter().flat_map(|text| self.searched().map(move |attribute| matches(attribute, text))))
+    }
+
+    /// In Active Directory, the class `computer` is derived from `person`.
+    fn persons(&self, directory: &Directory, filters: impl IntoIterator<Item = Filter>) -> Vec<Search> {
+        let no_computer = (directory.kind == Kind::ActiveDirectory).then(|| !Filter::equals("objectClass", "computer"));
+        let filters = [self.filter.clone()].into_iter().chain(no_computer).chain(filters);
+        self.below(directory, Filter::all(filters), MOST_PEOPLE)
     }
 
     fn searched(&self) -> impl Iterator<Item = &String> {
@@ -116,6 +130,9 @@ impl People {
     fn attributes(&self, directory: &Directory) -> Vec<String> {
         let mut attributes = names(read::attributes(directory.kind));
         attributes.push("mail".to_owned());
+        if directory.kind == Kind::ActiveDirectory {
+            attributes.extend(names(OTHER_NAMES));
+        }
         attributes.extend(self.searched().cloned());
         attributes
     }
@@ -154,24 +171,49 @@ impl OwnerSearch {
 pub fn bind_names(entry: &Entry, directory: &Directory) -> Vec<String> {
     let mut names = vec![entry.dn.clone()];
     if directory.kind == Kind::ActiveDirectory {
-        names.extend(entry.text("userPrincipalName").map(str::to_owned));
-        if let Some(user) = entry.text("sAMAccountName") {
-            let domain = &directory.domain;
-            names.extend([format!("{}\\{user}", domain.netbios), format!("{user}@{}", domain.dns)]);
-        }
+        names.extend(LoginName::all_of(entry, directory));
+        names.extend(OTHER_NAMES.iter().filter_map(|attribute| entry.text(attribute)).map(str::to_owned));
     }
     names
+}
+
+/// Returns true for the login of a computer, as in `ALICE-PC$`.
+#[must_use]
+pub fn is_computer(login: &str) -> bool {
+    login.ends_with('$')
 }
 
 /// Returns the part of a bind name that is most likely the login, as in `alice` for `uid=alice,dc=corp`,
 /// `CORP\alice` and `alice@corp.example`.
 #[must_use]
-pub fn login_of(name: &str) -> &str {
-    if let Some((_, rest)) = name.split_once('=') {
-        return rest.split([',', '+']).next().unwrap_or(rest).trim();
+pub fn login_of(name: &str) -> Cow<'_, str> {
+    if let Some((_, rest)) = name.split_once('=').filter(|_| is_dn(name)) {
+        return first_value(rest.trim_start()).into();
     }
     let user = name.rsplit_once('\\').map_or(name, |(_, user)| user);
-    user.split_once('@').map_or(user, |(user, _)| user)
+    user.rsplit_once('@').map_or(user, |(user, _)| user).into()
+}
+
+/// Returns the value with which `text` begins, without the escapes of RFC 4514 section 2.4 or the quotes of RFC 1779.
+fn first_value(text: &str) -> String {
+    let (mut rest, ends) = match text.strip_prefix('"') {
+        Some(quoted) => (quoted.as_bytes(), &b"\""[..]),
+        None => (text.as_bytes(), &b",+;"[..]),
+    };
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let mut value = Vec::new();
+    loop {
+        let (byte, length) = match rest {
+            [b'\\', escaped, after @ ..] => match digit(escaped).zip(after.first().and_then(digit)) {
+                Some((high, low)) => ((high * 16 + low) as u8, 3),
+                None => (*escaped, 2),
+            },
+            [byte, ..] if !ends.contains(byte) => (*byte, 1),
+            _ => return String::from_utf8_lossy(&value).trim_end().to_owned(),
+        };
+        value.push(byte);
+        rest = &rest[length..];
+    }
 }
 
 #[cfg(test)]
@@ -185,6 +227,7 @@ mod tests {
             base_dns: vec!["dc=corp".to_owned()],
             domain: Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned() },
             lockout: None,
+            expiry: Vec::new(),
             readable: Ok(()),
             tracks_passwords: true,
             clock_ahead: 0,
@@ -209,7 +252,9 @@ mod tests {
     #[test]
     fn special_characters_stay_in_the_value() {
         let people = People::from(&config::People::default());
-        let [search] = &people.called("*)(uid=*", &directory(Kind::OpenLdap))[..] else { panic!("one base DN") };
+        let [search] = &people.called(&["*)(uid=*".to_owned()], &directory(Kind::OpenLdap))[..] else {
+            panic!("one base DN")
+        };
         let expected = Filter::parse(
             "(&(objectClass=person)(|(uid=\\2a\\29\\28uid=\\2a)(sAMAccountName=\\2a\\29\\28uid=\\2a)\
              (mail=\\2a\\29\\28uid=\\2a)(cn=\\2a\\29\\28uid=\\2a)(displayName=\\2a\\29\\28uid=\\2a)))",
@@ -218,14 +263,37 @@ mod tests {
     }
 
     #[test]
-    fn active_directory_takes_four_names() {
+    fn every_name_with_a_domain_leads_back_to_its_account() {
         let entry = entry(&[("userPrincipalName", "alice@mail.example"), ("sAMAccountName", "amoreau")]);
-        let names = |kind| bind_names(&entry, &directory(kind));
-        assert_eq!(names(Kind::OpenLdap), ["uid=amoreau,dc=corp"]);
-        let all = ["uid=amoreau,dc=corp", "alice@mail.example", "CORP\\amoreau", "amoreau@corp.example"];
-        assert_eq!(names(Kind::ActiveDirectory), all);
-        for name in ["uid=alice,dc=corp", "CN = alice , dc=corp", "CORP\\alice", "alice@corp.example", "alice"] {
-            assert_eq!(login_of(name), "alice", "{name}");
+        assert_eq!(bind_names(&entry, &directory(Kind::OpenLdap)), ["uid=amoreau,dc=corp"]);
+        let directory = directory(Kind::ActiveDirectory);
+        let names = bind_names(&entry, &directory);
+        let with_domain =
+            ["alice@mail.example", "CORP\\amoreau", "amoreau@CORP", "corp.example\\amoreau", "amoreau@corp.example"];
+        assert_eq!(names, [&["uid=amoreau,dc=corp"][..], &with_domain, &["amoreau"]].concat());
+        let (people, found) = (People::from(&config::People::default()), [entry]);
+        for name in with_domain {
+            assert!(people.owner_of(name, &directory).unwrap().owner(&found, &directory).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_login_of_a_bind_name() {
+        for (name, login) in [
+            ("uid=alice,dc=corp", "alice"),
+            ("CN = alice , dc=corp", "alice"),
+            ("uid=alice+cn=a,dc=corp", "alice"),
+            ("CORP\\alice", "alice"),
+            ("CORP\\a=b", "a=b"),
+            ("alice@corp.example", "alice"),
+            ("alice", "alice"),
+            ("CN=Weber\\, Jonas,OU=Staff", "Weber, Jonas"),
+            ("CN=Weber\\2C Jonas,OU=Staff", "Weber, Jonas"),
+            ("CN=\"Weber, Jonas\",OU=Staff", "Weber, Jonas"),
+            ("cn=M\\C3\\BCller \\+ S\\\\,dc=corp", "Müller + S\\"),
+            ("cn=a\\", "a\\"),
+        ] {
+            assert_eq!(login_of(name), login, "{name}");
         }
     }
 }

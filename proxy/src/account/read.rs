@@ -19,7 +19,7 @@ pub fn attributes(kind: Kind) -> &'static [&'static str] {
 
 /// Reads the state of an account from its entry. `now` is the directory's time.
 pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
-    let Facts { id, change, failures, last_failure, lock, standing } = match directory.kind {
+    let Facts { id, change, failures, last_failure, failures_began, lock, standing } = match directory.kind {
         Kind::OpenLdap => openldap::facts(entry, directory, now),
         Kind::DirectoryServer389 => directory_server_389::facts(entry, directory, now),
         Kind::ActiveDirectory => active_directory::facts(entry, directory, now),
@@ -31,6 +31,7 @@ pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result
         changed: change,
         failures,
         last_failure,
+        failures_began,
         lock,
         standing,
         directory: directory.kind,
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
     use crate::account::directory::Domain;
     use crate::account::lockout::{Lockout, LockoutPolicy};
-    use crate::account::state::{Change, Lock};
+    use crate::account::state::{Change, Lock, Standing, Unsure};
 
     /// 2026-12-17T19:00:00Z.
     const NOW: i64 = 1_797_534_000;
@@ -63,6 +64,7 @@ mod tests {
                 window: half_an_hour,
                 lockout: half_an_hour,
             })),
+            expiry: Vec::new(),
             readable: Ok(()),
             tracks_passwords: true,
             clock_ahead: 0,
@@ -154,6 +156,26 @@ mod tests {
         assert_eq!(state(&lately, &lately, "0"), Ok((change, 2, Lock::Open)));
         let alone = read(Kind::ActiveDirectory, &[("objectGUID", &["0123456789abcdef"])]);
         assert_eq!(alone, Err(Unreadable::Hidden("pwdLastSet")));
+    }
+
+    #[test]
+    fn active_directory_is_usable_only_if_it_shows_that() {
+        let standing = |more: &[(&str, &[&str])]| {
+            let always: [(&str, &[&str]); 3] =
+                [("objectGUID", &["a"]), ("pwdLastSet", &["1"]), ("msDS-User-Account-Control-Computed", &["0"])];
+            state(&entry(&[more, &always].concat()), &directory(Kind::ActiveDirectory), at(NOW)).unwrap().standing
+        };
+        let normal: (&str, &[&str]) = ("userAccountControl", &["512"]);
+        let never: (&str, &[&str]) = ("accountExpires", &["9223372036854775807"]);
+        assert_eq!(standing(&[normal, never]), Standing::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["0"])]), Standing::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["134420075494971210"])]), Standing::Expired);
+        assert_eq!(standing(&[normal]), Standing::Unsure(Unsure::Hidden("accountExpires")));
+        assert_eq!(standing(&[never]), Standing::Unsure(Unsure::Hidden("userAccountControl")));
+        // Thursday at 19:00 is hour 115 of the week: bit 3 of byte 14.
+        let hours = |byte: char| format!("{}{byte}{}", "\0".repeat(14), "\0".repeat(6));
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x08')])]), Standing::Usable);
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x77')])]), Standing::NotNow);
     }
 
     #[test]

@@ -94,10 +94,15 @@ impl fmt::Display for Safety {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::NoLockout => f.write_str("the directory never locks an account"),
-            Self::Safe { failures, max_failures, old_passwords } => write!(
-                f,
-                "one old password makes {failures} of {max_failures} failures; a person may have {old_passwords}"
-            ),
+            Self::Safe { failures, max_failures, old_passwords } => {
+                let cost = if failures == 1 { "1 failure".to_owned() } else { format!("{failures} failures") };
+                let old = if old_passwords == 1 { "old password" } else { "old passwords" };
+                write!(
+                    f,
+                    "an old password costs {cost}, and {max_failures} lock the account, so it stays open with up to \
+                     {old_passwords} {old}"
+                )
+            }
             Self::ThresholdTooLow { failures: Some(failures), max_failures } => write!(
                 f,
                 "one old password makes {failures} failures, and {max_failures} lock the account; raise the directory's \
@@ -136,11 +141,26 @@ mod tests {
         };
         let default = Lives { ttl: Duration::from_secs(900), max_ttl: Duration::from_secs(86_400) };
         for (lockout, lives, reason, text) in [
-            (policy(5, 1800), None, "Safe", "one old password makes 1 of 5 failures; a person may have 4"),
-            (policy(3, 0), None, "Safe", "one old password makes 1 of 3 failures; a person may have 2"),
+            (
+                policy(5, 1800),
+                None,
+                "Safe",
+                "an old password costs 1 failure, and 5 lock the account, so it stays open with up to 4 old passwords",
+            ),
+            (
+                policy(3, 0),
+                None,
+                "Safe",
+                "an old password costs 1 failure, and 3 lock the account, so it stays open with up to 2 old passwords",
+            ),
             (policy(1, 0), None, "ThresholdTooLow", "one old password makes 1 failures, and 1 lock"),
             // After 0, 15 and 45 minutes. The next one comes an hour later.
-            (policy(5, 1800), Some(default), "Safe", "one old password makes 3 of 5 failures; a person may have 1"),
+            (
+                policy(5, 1800),
+                Some(default),
+                "Safe",
+                "an old password costs 3 failures, and 5 lock the account, so it stays open with up to 1 old password",
+            ),
             (policy(3, 1800), Some(default), "ThresholdTooLow", "one old password makes 3 failures, and 3 lock"),
             (policy(5, 0), Some(default), "ThresholdTooLow", "the failures of one old password add up, and 5 lock"),
             (policy(9, 86_400), Some(default), "ThresholdTooLow", "the failures of one old password add up"),

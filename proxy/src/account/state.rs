@@ -26,6 +26,7 @@ pub(super) struct Facts<'e> {
     pub(super) change: Change,
     pub(super) failures: u32,
     pub(super) last_failure: Option<DirectoryTime>,
+    pub(super) failures_began: Option<DirectoryTime>,
     pub(super) lock: Lock,
     pub(super) standing: Standing,
 }
@@ -41,6 +42,8 @@ pub struct AccountState {
     pub failures: u32,
     /// `None` if there is none, or the directory does not tell (389 DS).
     pub last_failure: Option<DirectoryTime>,
+    /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
+    pub failures_began: Option<DirectoryTime>,
     pub lock: Lock,
     pub standing: Standing,
     pub directory: Kind,
@@ -66,14 +69,34 @@ pub enum Change {
     Entry(DirectoryTime),
 }
 
-/// The decision of an administrator about an account.
+/// What keeps the right password out, besides a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Also if the directory does not show it.
     Usable,
     /// The directory refuses everything until the user has changed the password.
     MustChangePassword,
+    PasswordExpired,
     Disabled,
+    /// The account's last day has passed.
+    Expired,
+    /// The account is not valid yet, or not at this hour.
+    NotNow,
+    Unsure(Unsure),
+}
+
+/// The reason why an entry does not tell if the right password is accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum Unsure {
+    #[error("the directory does not show {0}")]
+    Hidden(&'static str),
+    #[error("the password has expired under one of the directory's policies, and it does not show which one applies")]
+    WhichPolicy,
+    #[error("the password policy shuts accounts that were not used for as long as this one")]
+    Idle,
+    #[error("the account is limited to certain computers")]
+    Workstations,
+    #[error("the account requires a smart card")]
+    SmartCard,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

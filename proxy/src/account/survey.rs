@@ -1,6 +1,7 @@
 //! Finds out what kind of directory a server is, and how it locks accounts.
 
 use super::directory::{Directory, Domain};
+use super::expiry::{self, ExpiryPolicy};
 use super::kind::Kind;
 use super::lockout::Lockout;
 use super::state::Unreadable;
@@ -41,6 +42,8 @@ pub struct Configured {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     Policy,
+    /// The ages at which passwords expire.
+    Expiry,
     /// The short name of the domain.
     Domain,
     /// The entry of any account, to find out whether accounts can be read.
@@ -61,18 +64,17 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
         return None;
     };
     let default = root.text("defaultNamingContext").map(str::to_owned);
-    let all =
-        || root.values("namingContexts").iter().map(|value| String::from_utf8_lossy(value).into_owned()).collect();
     let domain = Domain { dns: default.as_deref().map(dns_name).unwrap_or_default(), netbios: String::new() };
     let mut directory = Directory {
         kind,
         base_dns: match (configured.base_dns.is_empty(), default) {
             (false, _) => configured.base_dns.clone(),
             (true, Some(default)) => vec![default],
-            (true, None) => all(),
+            (true, None) => naming_contexts(root).collect(),
         },
         domain,
         lockout: configured.lockout,
+        expiry: Vec::new(),
         readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
         tracks_passwords: kind != Kind::DirectoryServer389,
         clock_ahead: 0,
@@ -112,6 +114,14 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)>
         Kind::OpenLdap => {
             let policies = below(Filter::equals("objectClass", "pwdPolicy"), openldap::POLICY, MOST_POLICIES);
             questions.extend(policies.map(|search| (Question::Policy, search)));
+            // Policies often stand beside the accounts, outside of the configured bases.
+            questions.extend(naming_contexts(root).map(|base| {
+                let (filter, attributes) = (expiry::filter(), names(expiry::ATTRIBUTES));
+                (
+                    Question::Expiry,
+                    Search { base, scope: Scope::Subtree, filter, attributes, size_limit: MOST_POLICIES },
+                )
+            }));
             let time = Search::of_entry("cn=Current,cn=Time,cn=Monitor", &["monitorTimestamp"]);
             questions.push((Question::Time, time));
         }
@@ -156,6 +166,7 @@ pub fn learn(directory: &mut Directory, question: Question, entries: &[Entry], a
                 (known, read) => known.or(read),
             };
         }
+        Question::Expiry => directory.expiry.extend(entries.iter().map(ExpiryPolicy::of)),
         Question::Domain => directory.domain.netbios = first.text("nETBIOSName").unwrap_or_default().to_owned(),
         Question::Sample => {
             directory.tracks_passwords |= first.text("pwdUpdateTime").is_some();
@@ -175,6 +186,10 @@ fn set_clock(directory: &mut Directory, told: Option<&str>, asked_at: DirectoryT
     if let Some(told) = told.and_then(DirectoryTime::from_generalized) {
         directory.clock_ahead = told.0.saturating_sub(asked_at.0);
     }
+}
+
+fn naming_contexts(root: &Entry) -> impl Iterator<Item = String> {
+    root.values("namingContexts").iter().map(|value| String::from_utf8_lossy(value).into_owned())
 }
 
 /// Returns `corp.example` for `DC=corp,DC=example`.
@@ -240,6 +255,7 @@ mod tests {
             base_dns: vec!["DC=corp,DC=example".to_owned()],
             domain: Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned() },
             lockout: policy(5, 1800, None),
+            expiry: Vec::new(),
             readable: Err(Unreadable::NoEntry),
             tracks_passwords: true,
             clock_ahead: 4_500_000,

@@ -36,6 +36,11 @@ impl DirectoryTime {
         Self(self.0.saturating_add(i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)))
     }
 
+    #[must_use]
+    pub fn before(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)))
+    }
+
     /// Parses a GeneralizedTime in UTC with seconds (RFC 4517 section 3.3.13), as in `20261217185925.123456Z`.
     #[must_use]
     pub fn from_generalized(text: &str) -> Option<Self> {

@@ -25,8 +25,8 @@ pub trait AdminApi: Send + Sync {
     fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
     /// Returns the accounts that the directories have locked.
     fn locked(&self) -> Awaited<'_, LockedAccounts>;
-    /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`]. `by` is the
-    /// person who asked, if they logged in.
+    /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
+    /// in part. `by` is the person who asked, if they logged in.
     fn flush(&self, request: FlushRequest, by: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>>;
     /// Connects to each upstream and relay target.
     fn check(&self) -> Awaited<'_, CheckReport>;
@@ -223,6 +223,34 @@ pub struct Offender {
     pub nodes: Vec<String>,
 }
 
+impl Offender {
+    /// Returns the failed binds that certainly did not reach the directory.
+    #[must_use]
+    pub fn certainly_suppressed(&self) -> u64 {
+        self.suppressed.saturating_sub(self.overcount)
+    }
+
+    /// Returns the failed binds that certainly came from this device.
+    #[must_use]
+    pub fn certain_failures(&self) -> u64 {
+        self.certainly_suppressed().saturating_add(self.forwarded)
+    }
+
+    #[must_use]
+    pub fn guesses(&self) -> bool {
+        self.passwords > FEW_PASSWORDS
+    }
+
+    /// Returns true if it has sent the same wrong password again. A typing error comes once.
+    #[must_use]
+    pub fn has_old_password(&self) -> bool {
+        !self.guesses() && self.certain_failures() > u64::from(self.passwords.max(1))
+    }
+}
+
+/// One person's devices may have two old passwords. More than this are guesses.
+pub(super) const FEW_PASSWORDS: u32 = 2;
+
 /// The answer to `/api/v1/offenders`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -281,9 +309,18 @@ pub struct Explanation {
     /// The reason why this person can or cannot log in.
     #[serde(default)]
     pub finding: Finding,
+    /// Whether the right password is accepted now. Missing if that is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub can_log_in: Option<bool>,
     /// The finding as a sentence.
     #[serde(default)]
     pub sentence: String,
+    /// The bind names that were looked up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bind_names: Vec<String>,
+    /// No failure of this last stretch of time is missing in `devices`. Missing if that cannot be said of any time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_for_seconds: Option<u64>,
     /// What to do now.
     #[serde(default)]
     pub next_steps: Vec<String>,
@@ -338,6 +375,9 @@ pub struct LockedAccount {
     pub finding: Finding,
     /// The finding as a sentence.
     pub sentence: String,
+    /// The part of the sentence that tells the cause of the lock. Missing if the account is disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// The devices that sent wrong passwords, those with the most failed binds first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
@@ -347,18 +387,24 @@ pub struct LockedAccount {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Finding {
-    /// The account is open, and no failure passed here lately.
+    /// The account is open, and nothing keeps sending wrong passwords.
     NothingWrong,
-    /// The account is open, and some devices still send an old password.
+    /// No lock is known, and some devices still send an old password.
     OldPassword,
-    /// The account is open, and somebody tries different passwords.
+    /// No lock is known, and somebody tries different passwords.
     Guesses,
     LockedByOldPassword,
     LockedByGuesses,
-    /// No failure passed here.
+    /// The failures that are known here do not explain the lock.
     LockedElsewhere,
+    /// The soft lockout holds back passwords that may be right.
+    HeldBack,
+    /// Also if the password has expired.
     MustChangePassword,
     Disabled,
+    AccountExpired,
+    /// The account is not valid yet, or not at this hour.
+    NotNow,
     DirectoryDown,
     NoAccount,
     /// The directory does not say if the account is open.
@@ -391,6 +437,18 @@ pub struct AccountReport {
     /// True if an administrator has disabled the account.
     #[serde(default)]
     pub disabled: bool,
+    /// True if the password is too old. `must_change_password` is then true as well.
+    #[serde(default)]
+    pub password_expired: bool,
+    /// True if the account's last day has passed.
+    #[serde(default)]
+    pub account_expired: bool,
+    /// True if the account is not valid yet, or not at this hour.
+    #[serde(default)]
+    pub not_now: bool,
+    /// The reason why the entry does not tell if the right password is accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsure: Option<String>,
     /// Missing if an administrator has to unlock the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_until: Option<String>,
@@ -408,6 +466,27 @@ pub struct AccountReport {
     /// With so many failures, the soft lockout holds back passwords that were not right before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back_from: Option<u32>,
+    /// The passwords that the soft lockout holds back now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back: Option<HeldBack>,
+    /// The failure that locks the account, if the policy is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u32>,
+    /// No failure that the directory keeps is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures_within_seconds: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure_seconds_ago: Option<u64>,
+}
+
+/// The passwords that the soft lockout does not try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum HeldBack {
+    /// All but that of the last login.
+    Unproven,
+    /// Those that it held back before. One of them may be right.
+    Repeated,
 }
 
 /// The view of one member on a name.
@@ -494,6 +573,9 @@ pub struct FlushReport {
     /// that answered knows.
     #[serde(default)]
     pub lasting: bool,
+    /// A sentence that says so, if neither an account nor a failure has exactly this name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_match: Option<String>,
 }
 
 /// The body of every error response.

@@ -16,6 +16,7 @@ pub mod report;
 mod routes;
 mod search_explanation;
 pub mod text;
+pub(crate) mod words;
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;

@@ -125,3 +125,11 @@ fn ecs_knows_every_field() {
     lines(ecs::line).iter().for_each(|line| fields("", line, &mut found));
     assert_eq!(found, known.into_iter().map(str::to_owned).collect());
 }
+
+#[test]
+fn a_comma_in_a_dn_stays_in_the_user() {
+    let flush = Flush { name: Some("CN=Weber\\, Jonas,OU=Staff,DC=corp".to_owned()), by: None };
+    let (event, reporter) = (Event::Flushed { flush, at: NOW }, Reporter { node: "a", cluster: None, sources: &[] });
+    assert_eq!(ocsf::line(&event, &reporter)["user"]["name"], "Weber, Jonas");
+    assert_eq!(ecs::line(&event, &reporter)["user"]["name"], "Weber, Jonas");
+}

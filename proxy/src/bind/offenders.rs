@@ -78,6 +78,8 @@ pub struct Offenders {
     hand: usize,
     /// No count is lower than this. A pair that is not in the table was counted at most this many times.
     lowest: u64,
+    /// The latest bind of a pair that was displaced. The table has every bind after it.
+    forgotten_until: Option<Tick>,
 }
 
 /// An [`Offender`] without its count.
@@ -115,7 +117,14 @@ impl Offenders {
             capacity: capacity.max(1),
             hand: 0,
             lowest: 0,
+            forgotten_until: None,
         }
+    }
+
+    /// Returns the time of the latest bind that is no longer in the table.
+    #[must_use]
+    pub fn forgotten_until(&self) -> Option<Tick> {
+        self.forgotten_until
     }
 
     /// Counts a failed bind. Allocates only for a new pair.
@@ -178,7 +187,8 @@ impl Offenders {
             if let Some(ahead) = self.counts[self.hand..].iter().position(|&count| count == self.lowest) {
                 let at = self.hand + ahead;
                 self.hand = at + 1;
-                let Pair { key, source, .. } = &self.pairs[at];
+                let Pair { key, source, last_seen, .. } = &self.pairs[at];
+                self.forgotten_until = self.forgotten_until.max(Some(*last_seen));
                 if let Ok(entry) = self.index.find_entry(hash(key, *source), |&known| known as usize == at) {
                     entry.remove();
                 }
@@ -335,6 +345,16 @@ mod tests {
         let top = top(&sketch, 1);
         assert_eq!((top[0].key, top[0].source), (key(7), source(9)));
         assert!(top[0].failures >= 2000 && top[0].failures - top[0].overcount <= 2000, "{top:?}");
+    }
+
+    #[test]
+    fn the_table_knows_up_to_when_it_has_lost_binds() {
+        let mut sketch = Offenders::new(2);
+        record(&mut sketch, 1, 1, 5);
+        record(&mut sketch, 2, 1, 6);
+        assert_eq!(sketch.forgotten_until(), None);
+        record(&mut sketch, 3, 1, 9);
+        assert_eq!(sketch.forgotten_until(), Some(Tick(5)));
     }
 
     #[test]

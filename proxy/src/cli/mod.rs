@@ -188,8 +188,8 @@ pub struct ReportArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ExplainArgs {
     /// Login, mail address, part of a name, bind name, or its short hash from the log.
-    #[arg(value_name = "WHO")]
-    pub name: String,
+    #[arg(value_name = "WHO", required = true)]
+    pub name: Vec<String>,
     /// The proxy to ask.
     #[command(flatten)]
     pub admin: AdminArgs,
@@ -217,9 +217,9 @@ pub struct ExplainSearchArgs {
 #[derive(Clone, Debug, Args)]
 #[command(group = clap::ArgGroup::new("what").required(true).args(["name", "all"]))]
 pub struct FlushArgs {
-    /// Login, mail address, part of a name, bind name, or its short hash from the log.
+    /// Login, mail address, whole name, bind name, or its short hash from the log.
     #[arg(value_name = "WHO")]
-    pub name: Option<String>,
+    pub name: Vec<String>,
     /// Remove the failed binds of all names.
     #[arg(long)]
     pub all: bool,

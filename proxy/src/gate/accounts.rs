@@ -13,6 +13,8 @@ use crate::clock::Tick;
 
 /// Names whose last state is kept. Two that share a slot replace each other, which costs one more read.
 const SLOTS: usize = 4096;
+/// Time for which a flush lets the next password through.
+const FLUSH_COUNTS: Duration = Duration::from_secs(600);
 
 /// The states that were read lately.
 pub struct Accounts {
@@ -83,6 +85,22 @@ impl Accounts {
         seen.as_ref().is_some_and(|seen| seen.name == *name && seen.held_back.contains(&digest.short()))
     }
 
+    /// Returns true if a password of this name was held back before.
+    #[must_use]
+    pub fn has_held_back_any(&self, name: &NameKey) -> bool {
+        self.slot(name).lock().as_ref().is_some_and(|seen| seen.name == *name && seen.held_back[0] != 0)
+    }
+
+    /// Returns the names under which clients have lately tried these accounts.
+    #[must_use]
+    pub fn names_of(&self, accounts: &[AccountId]) -> Vec<(AccountId, NameKey)> {
+        if accounts.is_empty() {
+            return Vec::new();
+        }
+        let all = self.seen.iter().filter_map(|slot| slot.lock().as_ref().map(|seen| (seen.state.account, seen.name)));
+        all.filter(|(account, _)| accounts.contains(account)).collect()
+    }
+
     fn slot(&self, name: &NameKey) -> &Mutex<Option<Seen>> {
         &self.seen[name.short() as usize % SLOTS]
     }
@@ -118,6 +136,12 @@ impl Doubt {
 }
 
 impl Gate {
+    /// Returns true if no password of the name has failed since a recent flush or change of its password.
+    #[must_use]
+    pub fn is_after_flush(&self, name: &NameKey) -> bool {
+        self.guard.is_fresh(name, FLUSH_COUNTS, self.time.now())
+    }
+
     /// Decides about a password that failed before by the state of its account, and notes what that shows.
     pub(super) fn is_still_wrong(
         &self,

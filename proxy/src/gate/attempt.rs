@@ -1,7 +1,6 @@
 //! A bind that may go to a directory.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::Gate;
 use super::comparison::Comparison;
@@ -11,9 +10,6 @@ use crate::bind::{Class, Conclusion, Credential, Lease, Outcome, Passwords, Reme
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::Would;
-
-/// Time for which a flush lets the next password through.
-const FLUSH_COUNTS: Duration = Duration::from_secs(600);
 
 /// Permission to forward one bind, with the duty to report its outcome.
 ///
@@ -78,8 +74,7 @@ impl Attempt {
     /// of the soft lockout, so that an administrator can let the owner in.
     #[must_use]
     pub fn is_first_after_flush(&self) -> bool {
-        self.credential()
-            .is_some_and(|credential| self.gate.guard.is_fresh(&credential.name, FLUSH_COUNTS, self.gate.time.now()))
+        self.credential().is_some_and(|credential| self.gate.is_after_flush(&credential.name))
     }
 
     /// Ends an attempt that is not forwarded. Returns the answer, which cannot be told from that to a wrong password, and

@@ -139,10 +139,14 @@ impl Session {
     /// Returns true if a failure of this password could bring the account too close to a lockout.
     fn is_held_back(&self, settings: &SoftLockout, state: &AccountState, attempt: &Attempt) -> bool {
         let &SoftLockout { reserve } = settings;
-        let (reserve, is_known) =
-            if attempt.is_first_after_flush() { (1, false) } else { (reserve, attempt.is_known()) };
         self.failures_that_lock().is_some_and(|max_failures| {
-            decide::unproven(state, Budget { max_failures, reserve }, is_known) == Decision::Refuse
+            let budget = Budget { max_failures, reserve };
+            let (budget, is_known) = if attempt.is_first_after_flush() {
+                (budget.after_flush(), false)
+            } else {
+                (budget, attempt.is_known())
+            };
+            decide::unproven(state, budget, is_known) == Decision::Refuse
         })
     }
 

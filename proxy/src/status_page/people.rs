@@ -33,7 +33,7 @@ pub(super) struct People {
 impl People {
     /// Returns the person with this login, mail address, name or bind name, or `None` if there is none or more than one.
     pub(super) async fn named(&self, name: &str) -> Result<Option<Person>, PeopleError> {
-        let found = self.inquirer().exactly(name).await.map_err(PeopleError::Directory)?;
+        let found = self.inquirer().exactly(&[name.to_owned()]).await.map_err(PeopleError::Directory)?;
         let mut people: Vec<Person> = found.people.into_iter().map(|(_, person)| person).collect();
         // A login wins over a full name, which people may choose themselves.
         if people.len() > 1 {
@@ -59,6 +59,6 @@ impl People {
 
     fn inquirer(&self) -> Inquirer {
         let targets = self.settings.load().targets.clone();
-        Inquirer { dialer: self.dialer.clone(), targets, soft_lockout: None, limit: LIMIT }
+        Inquirer { dialer: self.dialer.clone(), targets, limit: LIMIT }
     }
 }

@@ -147,7 +147,8 @@ async fn report(State(page): ThisPage, Query(Days { days }): Query<Days>) -> Res
         (header::CONTENT_TYPE, "text/csv; charset=utf-8; header=present"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"bindproxy-report.csv\""),
     ];
-    (headers, text::csv(&report)).into_response()
+    // Without a byte order mark, Excel reads the file in the code page of Windows.
+    (headers, format!("\u{feff}{}", text::csv(&report))).into_response()
 }
 
 async fn safety(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
@@ -186,6 +187,9 @@ async fn forget(State(page): ThisPage, Extension(visitor): Extension<Visitor>, F
             return page.found(&title, &visitor, &contents);
         }
     };
+    if let Some(sentence) = &report.no_match {
+        return page.found("Nothing to forget", &visitor, &forms::message("Nothing to forget", sentence));
+    }
     page.log(&form.name, |name| {
         tracing::info!(%name, by = visitor.login.as_deref(), "failed binds forgotten on the status page");
     });

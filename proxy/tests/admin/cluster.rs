@@ -96,6 +96,8 @@ enum Manner {
     Same,
     /// With fields that this version does not know, wherever there can be any.
     Later,
+    /// As release a7f345f, which sends its busiest devices whichever are wanted.
+    Unselective,
     /// It knows no kind of query yet.
     Earlier,
     /// Not at all.
@@ -125,6 +127,11 @@ impl Peers for Others {
                 let answer = |query: &Vec<u8>| match manner {
                     Manner::Earlier => br#"{"error":"unknown query"}"#.to_vec(),
                     Manner::Later => with_more(&answer_member(&member.shared, &with_more(query))),
+                    Manner::Unselective => {
+                        let mut query: Value = serde_json::from_slice(query).expect("JSON");
+                        query.as_object_mut().expect("an object").remove("wanted");
+                        answer_member(&member.shared, query.to_string().as_bytes())
+                    }
                     Manner::Same | Manner::Gone => answer_member(&member.shared, query),
                 };
                 if *manner == Manner::Gone {
@@ -267,10 +274,7 @@ fn an_explanation_is_merged_and_shows_what_differs() {
         value.as_array().expect("entries").iter().map(|entry| entry["hits"].as_u64().expect("hits")).collect()
     };
     assert_eq!(hits(&explained["entries"]), [12, 0]);
-    assert_eq!(
-        explained["next"],
-        "the 2 wrong passwords above are refused from the cache; the directory decides about every other one"
-    );
+    assert_eq!(explained["next"], "the cache refuses 2 wrong passwords; the directory decides about every other one");
     let nodes = explained["nodes"].as_array().expect("nodes");
     let shown: Vec<_> = nodes.iter().map(|node| (node["node"].as_str(), hits(&node["entries"]))).collect();
     assert_eq!(shown[0], (Some("corp-0"), vec![3]));
@@ -280,8 +284,38 @@ fn an_explanation_is_merged_and_shows_what_differs() {
     assert_eq!(explained["missing"], json!(["corp-2"]));
 
     let (_, text) = run(Verb::Explain { name: ALICE.to_owned() }, &cluster.server.options()).expect("answered");
-    assert!(text.contains("MEMBER  KNOWN GOOD  IN FLIGHT  #"), "{text}");
+    assert!(text.contains("MEMBER  KNOWS A LOGIN  BIND WAITING  WRONG PASSWORD"), "{text}");
     assert!(text.ends_with("\nDid not answer: corp-2.\n"), "{text}");
+}
+
+#[test]
+fn only_members_that_tell_their_record_prove_that_nothing_passed() {
+    let path = format!("/api/v1/explain?name={ENCODED_ALICE}");
+    for (manner, step) in [
+        (Manner::Same, "no failure of this name passed here in the last"),
+        (Manner::Unselective, "but the record of corp-1 is missing"),
+        (Manner::Gone, "but the record of corp-1 is missing"),
+    ] {
+        let cluster = Cluster::new(&[("corp-1", manner)]);
+        cluster.member("corp-1").refused("cn=bob", "one", 4);
+        let explained = cluster.get(&path);
+        assert!(explained["nextSteps"].to_string().contains(step), "{explained}");
+        assert_eq!(explained["recordedForSeconds"].is_u64(), manner == Manner::Same);
+        cluster.member("corp-1").refused(ALICE, "one", 4);
+        let devices = cluster.get(&path)["devices"].as_array().map(Vec::len);
+        assert_eq!(devices, (manner != Manner::Gone).then_some(1));
+    }
+}
+
+#[test]
+fn a_member_finds_a_name_behind_a_thousand_busier_ones() {
+    let cluster = Cluster::new(&[("corp-1", Manner::Same)]);
+    (0..1_100).for_each(|number| cluster.member("corp-1").refused(&format!("cn=busy-{number}"), "one", 3));
+    cluster.member("corp-1").refused(ALICE, "one", 2);
+    let short = cluster.own.short(ALICE);
+    for who in [ENCODED_ALICE, "secretname", &short] {
+        assert_eq!(cluster.get(&format!("/api/v1/explain?name={who}"))["devices"][0]["name"], ALICE, "{who}");
+    }
 }
 
 #[test]

@@ -153,7 +153,13 @@ impl AdminApi for Guard {
         self.flushed.lock().push(request);
         let unreachable = self.unreachable.lock().clone();
         let acknowledged = vec!["corp-0".to_owned()];
-        Box::pin(ready(Ok(FlushReport { acknowledged, unreachable, removed: 5, lasting: true, names: Vec::new() })))
+        Box::pin(ready(Ok(FlushReport {
+            acknowledged,
+            unreachable,
+            removed: 5,
+            lasting: true,
+            ..FlushReport::default()
+        })))
     }
 
     fn check(&self) -> Awaited<'_, CheckReport> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bindproxy::account::survey::{self, Question};
 use bindproxy::account::{self, AccountState, DirectoryTime, Lockout, LockoutPolicy};
 use bindproxy::clock::Tick;
 use bindproxy::codec::search::Entry;
@@ -99,6 +100,18 @@ impl Directory {
         self.accounts[name].locked_at.is_some_and(lasts)
     }
 
+    /// Returns what a bind with the right password would come to, without sending one.
+    pub(super) fn try_right_password(&self, name: usize, now: Tick) -> Check {
+        let account = self.accounts[name].clone();
+        let password = account.password;
+        Self { settings: self.settings, accounts: vec![account], locks: 0 }.bind(0, password, now)
+    }
+
+    /// Returns true if the account still has a failure of this time.
+    pub(super) fn has_failure(&self, name: usize, at: Tick) -> bool {
+        self.accounts[name].failures.contains(&at)
+    }
+
     /// The result code and diagnostic message that tell a client.
     pub(super) fn words(&self, check: Check) -> (u32, &'static str) {
         match (check, self.settings.kind) {
@@ -144,15 +157,19 @@ impl Directory {
             Kind::DirectoryServer389 { window } => (account::Kind::DirectoryServer389, Some(window)),
         };
         let policy = LockoutPolicy { max_failures: threshold as u32, window, lockout: lock };
-        account::Directory {
+        let mut directory = account::Directory {
             kind,
             base_dns: Vec::new(),
             domain: account::directory::Domain::default(),
             lockout: Some(Lockout::After(policy)),
+            expiry: Vec::new(),
             readable: Ok(()),
             tracks_passwords: true,
             clock_ahead: 0,
-        }
+        };
+        let without_expiry = Entry { dn: "cn=default".to_owned(), attributes: Vec::new() };
+        survey::learn(&mut directory, Question::Expiry, &[without_expiry], DirectoryTime(0));
+        directory
     }
 
     fn attributes(&self, name: usize, now: Tick) -> Vec<(String, Vec<Vec<u8>>)> {
@@ -186,6 +203,8 @@ impl Directory {
             Kind::ActiveDirectory { .. } => vec![
                 one("objectGUID", Some(id)),
                 one("pwdLastSet", Some(changed.map_or("0".to_owned(), file_time))),
+                one("userAccountControl", Some("512".to_owned())),
+                one("accountExpires", Some("0".to_owned())),
                 one("badPwdCount", Some(count)),
                 one("badPasswordTime", last.map(file_time)),
                 one("lockoutTime", locked_at.map(file_time)),

@@ -44,6 +44,9 @@ pub struct Report {
     pub locks: u64,
     /// Passwords that the soft lockout did not try.
     pub held_back: u64,
+    /// First sentences of `explain` that say "can log in", and that say "locked out".
+    pub said_open: u64,
+    pub said_locked: u64,
     /// Right passwords that were refused from a store, all within the bounds.
     pub right_refused: u64,
     pub acknowledged: u64,
@@ -81,6 +84,8 @@ impl Report {
             faults: self.faults + other.faults,
             locks: self.locks + other.locks,
             held_back: self.held_back + other.held_back,
+            said_open: self.said_open + other.said_open,
+            said_locked: self.said_locked + other.said_locked,
             right_refused: self.right_refused + other.right_refused,
             acknowledged: self.acknowledged + other.acknowledged,
             repaired: self.repaired + other.repaired,

@@ -5,12 +5,17 @@ use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::request::Change;
 
 use crate::every_directory::accounts::{Reading, check};
+use crate::every_directory::first_sentence::tells_obstacle;
+use crate::every_directory::settled::start;
 
-/// Adds the advised rule above the accounts.
+/// Adds the advised rule above the accounts, and the right to their names.
 pub(crate) fn let_read(reader: &str) {
     let Some(directory) = DirectoryServer389::shared() else { return };
     let rule = grant::rule(Kind::DirectoryServer389, reader);
-    directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
+    let names = format!(
+        "(targetattr=\"mail || displayName\")(version 3.0; acl \"names\"; allow (read,search) userdn=\"ldap:///{reader}\";)"
+    );
+    directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes(), names.as_bytes()])]);
 }
 
 #[test]
@@ -27,4 +32,16 @@ fn the_advised_rule_is_needed_and_enough() {
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["account"].is_object(), "{said}");
     assert_eq!(status, Some(0), "{output}");
+}
+
+#[test]
+fn the_first_sentence_names_what_keeps_the_right_password_out() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    for (user, attribute, value, sentence) in [
+        ("told-old", "passwordExpirationTime", "20200101000000Z", "The password of {} has expired."),
+        ("told-disabled", "nsAccountLock", "true", "The account of {} is disabled."),
+    ] {
+        let obstacle = |dn: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
+        tells_obstacle(&reading.proxy, user, obstacle, sentence);
+    }
 }

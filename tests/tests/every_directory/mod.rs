@@ -10,8 +10,10 @@ use bindproxy_tests::test_directory::{Served, TestDirectory};
 
 pub(crate) mod accounts;
 pub(crate) mod first_contact;
+pub(crate) mod first_sentence;
 pub(crate) mod no_account;
 pub(crate) mod not_poisoned;
+pub(crate) mod pasted_names;
 pub(crate) mod people;
 pub(crate) mod settled;
 pub(crate) mod sharing;

@@ -35,7 +35,10 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_told() {
         proxies.ready();
         proxies.reason("AccountStateReadable", "True", "Readable");
         let safe = proxies.reason("LockoutSafe", "True", "Safe");
-        assert_eq!(safe.message, "dc1: one old password makes 1 of 3 failures; a person may have 2");
+        assert_eq!(
+            safe.message,
+            "dc1: an old password costs 1 failure, and 3 lock the account, so it stays open with up to 2 old passwords"
+        );
 
         let service = proxies.service_that_answers(389);
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0));

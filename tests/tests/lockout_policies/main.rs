@@ -18,8 +18,8 @@ use bindproxy_tests::test_directory::TestDirectory;
 const UNREADABLE: &str = "the directory does not show its lockout policy";
 /// Failures that lock an account (0: none do), the seconds for which they count (0: until a success), and the result.
 const POLICIES: [(u32, u32, &str); 3] = [
-    (5, 1800, "one old password makes 1 of 5 failures; a person may have 4"),
-    (3, 0, "one old password makes 1 of 3 failures; a person may have 2"),
+    (5, 1800, "an old password costs 1 failure, and 5 lock the account, so it stays open with up to 4 old passwords"),
+    (3, 0, "an old password costs 1 failure, and 3 lock the account, so it stays open with up to 2 old passwords"),
     (0, 0, "the directory never locks an account"),
 ];
 

@@ -23,10 +23,15 @@ fn the_advised_rule_is_enough() {
         assert_eq!(said["account"].is_object(), readable, "{said}");
         assert_eq!(status, Some(i32::from(!readable)), "{output}");
         if readable {
-            assert!(output.contains("ok    lockout at directory: one old password makes 1 of 3 failures"), "{output}");
+            assert!(
+                output.contains("ok    lockout at directory: an old password costs 1 failure, and 3 lock the account"),
+                "{output}"
+            );
         } else {
             assert!(said["error"].as_str().expect("an error").contains(&rule), "{said}");
             assert!(output.contains(&rule), "{output}");
+            let (_, locked) = reading.proxy.get("/api/v1/locked").expect("an answer");
+            assert!(locked.contains("which right is missing"), "{locked}");
             assert!(reading.proxy.metric("bindproxy_account_reads_total", &[("result", "hidden")]) >= 1.0);
         }
     }

@@ -12,6 +12,7 @@ mod crowd;
 mod devices;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod first_sentence;
 mod hanging;
 mod mistakes;
 mod not_poisoned;

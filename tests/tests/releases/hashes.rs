@@ -102,6 +102,7 @@ fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
         base_dns: Vec::new(),
         domain: Domain::default(),
         lockout: None,
+        expiry: Vec::new(),
         readable: Ok(()),
         tracks_passwords: kind != Kind::DirectoryServer389,
         clock_ahead: 0,

@@ -1,10 +1,11 @@
 //! The JSON of each route still has all that a release answered in the same situation.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::group::{GROUPS, rules};
-use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -18,7 +19,8 @@ use crate::fixtures;
 /// Names a file for the answers, to record those of a new release: see CONTRIBUTING.md.
 const RECORD_VARIABLE: &str = "BINDPROXY_RECORD_ROUTES";
 
-fn two_members(slapd: &Slapd, files: &Scratch) -> [Proxy; 2] {
+pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path) -> [Proxy; 2] {
+    let own = binary();
     let authority = Authority::new(files.path());
     let key = files.write("hash.key", (1..=32).collect::<Vec<u8>>());
     let [first, second] = [(); 2].map(|()| ports::free_address());
@@ -45,6 +47,7 @@ fn two_members(slapd: &Slapd, files: &Scratch) -> [Proxy; 2] {
             .section("softLockout", "reserve: 1")
             .section("searchCache", &rules(""))
             .section("sources", "[{cidr: 127.0.0.0/8, name: Mail, hint: 'grep {login} mail.log'}]")
+            .program(if name == "second" { second_program } else { &own })
             .start()
     })
 }
@@ -57,7 +60,7 @@ fn answers() -> Option<Map<String, Value>> {
     for guess in ["one", "two", "three"] {
         assert_eq!(login(&slapd.endpoint(), &locked, guess), 49);
     }
-    let members = two_members(&slapd, &files);
+    let members = two_members(&slapd, &files, &binary());
     let ask = |method: &str, path: &str, body: &Value| {
         let (status, text) = scrape::ask(members[0].admin_address(), method, path, body).unwrap();
         json!({ "status": status.to_string(), "body": serde_json::from_str(&text).unwrap_or(Value::String(text)) })

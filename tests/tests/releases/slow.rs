@@ -5,12 +5,17 @@ use std::process::Command;
 use bindproxy::admin::PodStatus;
 use bindproxy::config::{self, ConfigHash};
 use bindproxy_tests::process::Process;
+use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, releases, scrape};
+use serde_json::Value;
 
 use crate::files::{check, furnish};
 use crate::pinned::expressible;
+use crate::routes::two_members;
 
 /// Returns the hashes by which the operator recognises a pod that runs this configuration.
 fn expected_hashes(text: &str) -> Vec<String> {
@@ -68,5 +73,25 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
         assert!(expected_hashes(&text).contains(&status.config_hash), "{release}: {status:?}");
         assert_eq!(status.upstreams[0].name, "dc1");
         assert!(!status.certificates.is_empty(), "{release}: {status:?}");
+    }
+}
+
+#[test]
+fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
+    let (Some(release), Some(slapd)) = (releases::previous(), Slapd::start(&Settings::default())) else { return };
+    let [old_here, old_there] = ["here", "there"].map(|user| slapd.add_user(user, "right"));
+    let files = Scratch::new("mixed");
+    let members = two_members(&slapd, &files, &release.binary());
+    let explain = |member: &Proxy, who: &str| -> Value {
+        serde_json::from_str(&member.get(&format!("/api/v1/explain?name={who}")).unwrap().1).unwrap()
+    };
+    let both_answer = |member| explain(member, "here")["answered"].as_array().map(Vec::len) == Some(2);
+    wait::until_true("the members to know each other", PATIENCE, || members.iter().all(both_answer));
+    for (member, dn) in members.iter().zip([&old_here, &old_there]) {
+        assert_eq!([(); 3].map(|()| login(&member.endpoint(), dn, "stale")), [49; 3]);
+    }
+    for (member, who) in members.iter().zip(["there", "here"]) {
+        let explained = explain(member, who);
+        assert_eq!(explained["sentence"], format!("{who} can log in. One device still sends an old password."));
     }
 }

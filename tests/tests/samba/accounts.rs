@@ -3,14 +3,15 @@
 use std::thread;
 
 use bindproxy_tests::proxy::Configuration;
-use bindproxy_tests::request::Change;
+use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::Samba;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::accounts::{Reading, ask, check, explain};
 use crate::every_directory::first_contact::Contact;
-use crate::every_directory::settled::SETTLED;
+use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
+use crate::every_directory::settled::{SETTLED, start};
 
 #[test]
 fn anonymous_clients_see_nothing() {
@@ -81,4 +82,42 @@ fn the_sub_code_of_a_refused_reading_account_is_put_into_words() {
         samba.modify(&dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
         Contact::new(&samba.ldaps(), &dn, "right").is_refused(reason);
     }
+}
+
+#[test]
+fn the_first_sentence_names_what_keeps_the_right_password_out() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    for (user, attribute, value, sentence) in [
+        ("told-expired", "accountExpires", "132223104000000000", "The account of {} has expired."),
+        ("told-disabled", "userAccountControl", "514", "The account of {} is disabled."),
+        ("told-reset", "pwdLastSet", "0", "{} must change the password."),
+        ("told-hours", "logonHours", &"\0".repeat(21), "The directory does not let {} in at this time."),
+    ] {
+        let obstacle = |dn: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
+        tells_obstacle(&reading.proxy, user, obstacle, sentence);
+    }
+    let age = |dn: &str| Samba::shared().unwrap().write_past_the_rules(dn, "pwdLastSet", "132223104000000000");
+    tells_obstacle(&reading.proxy, "told-old", age, "The password of {} has expired.");
+}
+
+#[test]
+fn guesses_are_found_under_whatever_name_they_came() {
+    let Some((samba, reading)) = start(&[]) else { return };
+    for (user, name) in [("told-at", "told-at@EXAMPLE"), ("told-path", "example.test/Users/told-path")] {
+        let dn = samba.add_user(user, "right");
+        lock_by_guesses(samba, &reading.proxy, name, &dn);
+        let said = about_refused(samba, &reading.proxy, &dn);
+        assert!(said.ends_with(", by different passwords."), "{name}: {said}");
+        assert_eq!(ask(&reading.proxy, user).1["devices"][0]["name"], name);
+    }
+}
+
+#[test]
+fn a_computer_is_no_person() {
+    let Some((samba, reading)) = start(&[]) else { return };
+    samba.add_user("ottilie.k", "right");
+    let attributes: [(&str, &[&[u8]]); 2] = [("objectClass", &[b"computer"]), ("sAMAccountName", &[b"OTTILIE-PC$"])];
+    assert_eq!(samba.admin().ask(&request::add(&Samba::dn("OTTILIE-PC"), &attributes)).code(), 0);
+    assert!(sentence(&reading.proxy, "ottilie").starts_with("ottilie.k can log in."));
+    assert_eq!(ask(&reading.proxy, "OTTILIE-PC$").1["person"]["login"], "OTTILIE-PC$");
 }

@@ -16,6 +16,8 @@ fn is_eventful(sum: &Report) {
     each(sum.held_back, 1);
     each(sum.right_refused, 5);
     each(sum.locks, 5);
+    each(sum.said_open, 1);
+    each(sum.said_locked, 1);
 }
 
 #[test]
@@ -25,9 +27,15 @@ fn promises_hold_with_account_state_for_every_seed() {
 
 #[test]
 fn faults_in_the_rules_for_accounts_are_found() {
-    for fault in
-        [Fault::NoTurns, Fault::NotReadBefore, Fault::ChangesAreIgnored, Fault::NoSlices, Fault::LastGoodIsHeldBack]
-    {
+    for fault in [
+        Fault::NoTurns,
+        Fault::NotReadBefore,
+        Fault::ChangesAreIgnored,
+        Fault::NoSlices,
+        Fault::LastGoodIsHeldBack,
+        Fault::SoftLockoutIsNotAsked,
+        Fault::RestartIsNotTold,
+    ] {
         let found = (0..400).find_map(|seed| run(seed, Some(fault)).err());
         let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
         println!("{fault:?}: {}", violation.what.lines().next().unwrap_or_default());

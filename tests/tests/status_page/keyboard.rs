@@ -9,6 +9,8 @@ use crate::{Desk, OLD_PASSWORD};
 fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
     let Some(desk) = Desk::open("keyboard") else { return };
     let Some(browser) = Browser::start() else { return };
+    let long_name = format!("uid={}", "W".repeat(496));
+    (0..3).for_each(|_| assert_eq!(login(&desk.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
 
     // A link in a ticket leads to the answer by way of the login.
     browser.open(&format!("data:text/html,<a autofocus href='{}'>ticket</a>", desk.url("/status?name=alice-keyboard")));
@@ -21,9 +23,11 @@ fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
 
     browser.open(&desk.url("/status"));
     browser.wait_for_autofocus();
-    browser.press(&format!("alice-keyboard{ENTER}"));
+    // A part of the name, from which the button below must still lead to the account.
+    browser.press(&format!(" lice-keyboard{ENTER}"));
     browser.wait_for_title("alice-keyboard can log in. One device still sends an old password.");
     assert!(!browser.source().contains(OLD_PASSWORD));
+    assert!(browser.source().contains("WW…</a>") && !browser.source().contains(&"W".repeat(100)));
 
     let mut colours = Vec::new();
     for (width, scheme) in [(1200, "light"), (1200, "dark"), (390, "light"), (390, "dark")] {

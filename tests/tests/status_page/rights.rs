@@ -79,6 +79,7 @@ fn only_some_may_read_and_only_some_may_forget() {
     assert!(answer.contains("cache-control: no-store"), "{answer}");
     let (status, answer) = viewer.ask("/status/report.csv?days=1", &[], &[]);
     assert!(status == 200 && answer.contains("content-type: text/csv") && answer.contains(&desk.alice), "{answer}");
+    assert!(answer.contains("\u{feff}person,login,"), "Excel needs the byte order mark: {answer}");
     let token = viewer.token("/status");
     assert_eq!(viewer.ask("/status/forget", &[alice, ("token", &token)], &[]).0, 403);
 

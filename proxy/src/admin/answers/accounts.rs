@@ -1,13 +1,10 @@
 //! What the directories say about an account.
 
-use std::time::Duration;
-
 use super::inquirer::Inquirer;
 use crate::account::people::{People, Person, bind_names};
-use crate::account::{AccountState, Change, DirectoryTime, Lock, Standing, read};
+use crate::account::{AccountId, AccountState, read};
 use crate::admin::api::{AccountReport, DirectoryReport};
-use crate::admin::finding::Account;
-use crate::status::rfc3339;
+use crate::admin::finding::{Account, Protection};
 use crate::upstream::reader::ReadError;
 use crate::upstream::reader::search::Found;
 use crate::upstream::target::permits::Permits;
@@ -16,7 +13,8 @@ use crate::upstream::unpooled_reads::{self, InquiryError};
 /// The answer of one upstream about an account.
 pub(super) struct Asked {
     upstream: String,
-    state: Result<AccountReport, InquiryError>,
+    max_failures: Option<u32>,
+    state: Result<AccountState, InquiryError>,
 }
 
 /// Asks every upstream, because each server may count failures by itself. Returns nothing if `directory` is not
@@ -37,79 +35,66 @@ pub(super) async fn ask(inquirer: &Inquirer, name: &str) -> Vec<Asked> {
     for (upstream, asking) in asked {
         // A task that panicked has no answer.
         let Ok(state) = asking.await else { continue };
-        let state = state.map(|state| report(&state, inquirer.held_back_from(&upstream)));
-        answers.push(Asked { upstream, state });
+        answers.push(Asked { max_failures: inquirer.max_failures(&upstream), upstream, state });
     }
     answers
 }
 
-/// Returns the state that decides if the person can log in: a lock at one server is enough to keep them out.
-pub(super) fn decisive(asked: &[Asked]) -> Account {
-    let known = || asked.iter().filter_map(|asked| asked.state.as_ref().ok());
-    if let Some(account) = known().find(|account| account.locked).or_else(|| known().next()) {
-        return Account::Known(account.clone());
-    }
-    let failed = || asked.iter().filter_map(|asked| asked.state.as_ref().err());
-    if failed().any(|error| matches!(error, InquiryError::Read(ReadError::NotFound))) {
-        Account::Missing
-    } else if !asked.is_empty() && failed().all(|error| matches!(error, InquiryError::Connect(_))) {
-        Account::Down
-    } else {
-        Account::Hidden
-    }
+pub(super) fn id(asked: &[Asked]) -> Option<AccountId> {
+    asked.iter().find_map(|asked| Some(asked.state.as_ref().ok()?.account))
 }
 
-pub(super) fn reports(asked: Vec<Asked>) -> Vec<DirectoryReport> {
-    let report = |Asked { upstream, state }| match state {
-        Ok(account) => DirectoryReport { upstream, account: Some(account), error: None },
-        Err(error) => DirectoryReport { upstream, account: None, error: Some(error.to_string()) },
+/// Returns the evidence about the account, and each server's part of it. `was_searched`: "not found" means that there
+/// is no such account, and not that it was asked for by a name that only a search could have resolved.
+pub(super) fn evidence(asked: &[Asked], protection: Protection, was_searched: bool) -> (Account, Vec<DirectoryReport>) {
+    let report = |Asked { upstream, max_failures, state }: &Asked| DirectoryReport {
+        upstream: upstream.clone(),
+        account: state
+            .as_ref()
+            .ok()
+            .map(|state| AccountReport::of(state, Protection { max_failures: *max_failures, ..protection })),
+        error: state.as_ref().err().map(InquiryError::to_string),
     };
-    asked.into_iter().map(report).collect()
+    let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
+    let reports: Vec<AccountReport> = directories.iter().filter_map(|directory| directory.account.clone()).collect();
+    let unread: Vec<&Asked> = asked.iter().filter(|asked| matches!(asked.state, Err(InquiryError::Read(_)))).collect();
+    let is_missing = |asked: &&Asked| matches!(asked.state, Err(InquiryError::Read(ReadError::NotFound)));
+    let account = if !reports.is_empty() {
+        Account::Read { reports, unread: unread.iter().map(|asked| asked.upstream.clone()).collect() }
+    } else if !asked.is_empty() && unread.is_empty() {
+        Account::Down
+    } else if was_searched && !unread.is_empty() && unread.iter().all(is_missing) {
+        Account::Missing
+    } else {
+        Account::Hidden
+    };
+    (account, directories)
 }
 
 /// The locked accounts of a directory.
 pub(super) struct Locked {
     pub(super) accounts: Vec<LockedEntry>,
+    pub(super) max_failures: Option<u32>,
     pub(super) truncated: bool,
 }
 
 pub(super) struct LockedEntry {
     pub(super) person: Person,
     pub(super) names: Vec<String>,
-    pub(super) account: AccountReport,
+    pub(super) state: AccountState,
 }
 
 /// Returns the accounts that the first directory that answers has locked.
 pub(super) async fn locked(inquirer: &Inquirer) -> Result<Locked, String> {
     let (upstream, Found { directory, now, entries, truncated }) = inquirer.ask(People::locked).await?;
+    if let Err(cause) = directory.readable
+        && entries.is_empty()
+    {
+        return Err(format!("{cause}; `bindproxy check --connect` says which right is missing"));
+    }
     let accounts = inquirer.with_persons(entries).into_iter().filter_map(|(entry, person)| {
         let state = read::state(&entry, &directory, now).ok().filter(|state| state.lock.is_in_force())?;
-        let account = report(&state, inquirer.held_back_from(&upstream));
-        Some(LockedEntry { person, names: bind_names(&entry, &directory), account })
+        Some(LockedEntry { person, names: bind_names(&entry, &directory), state })
     });
-    Ok(Locked { accounts: accounts.collect(), truncated })
-}
-
-fn report(state: &AccountState, held_back_from: Option<u32>) -> AccountReport {
-    let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
-    let (password_changed, entry_changed) = match state.changed {
-        Change::Never => (None, None),
-        Change::Password(time) => (Some(text(time)), None),
-        Change::Entry(time) => (None, Some(text(time))),
-    };
-    let until = match state.lock {
-        Lock::Until(time) => Some(time),
-        Lock::Open | Lock::Over | Lock::ForGood => None,
-    };
-    AccountReport {
-        locked: state.lock.is_in_force(),
-        must_change_password: state.standing == Standing::MustChangePassword,
-        disabled: state.standing == Standing::Disabled,
-        locked_until: until.map(text),
-        locked_for_seconds: until.map(|until| until.since(state.read_at)).as_ref().map(Duration::as_secs),
-        password_changed,
-        entry_changed,
-        failures: state.failures,
-        held_back_from,
-    }
+    Ok(Locked { accounts: accounts.collect(), max_failures: inquirer.max_failures(&upstream), truncated })
 }

@@ -2,104 +2,173 @@
 
 use std::collections::HashSet;
 
-use super::accounts::{self, LockedEntry};
-use super::query::{Hex, Query};
-use super::subject::Subject;
-use super::{Answers, Api, explained, offending};
-use crate::admin::api::{Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
-use crate::admin::finding::Account;
-use crate::bind::{NameKey, NameKeys, NameQuery, ShortHash};
+use super::accounts::{self, Locked, LockedEntry};
+use super::pasted::Pasted;
+use super::query::{Hex, Query, Wanted};
+use super::records::{Recorded, Sought};
+use super::subject::{Fit, Subject};
+use super::{Answers, Api, explained};
+use crate::account::AccountId;
+use crate::admin::api::{AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
+use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
+use crate::bind::{self, NameKey, NameKeys, NameQuery, ShortHash};
+use crate::config::CacheMode;
 
 impl Api {
-    pub(super) async fn explain_all(&self, who: String) -> Result<Explanation, Unresolved> {
-        let inquirer = self.inquirer();
-        let seen = self.offenders_of_all(offending::MAX_PAIRS).await.offenders;
-        let subject = match Subject::find(&inquirer, &who, &seen).await {
-            Ok(subject) => subject,
-            Err(Unresolved::UnknownShortHash { .. }) => return self.explain_short(who).await,
-            Err(unresolved) => return Err(unresolved),
+    pub(super) async fn explain_all(&self, raw: String) -> Result<Explanation, Unresolved> {
+        let who = Pasted::new(&raw);
+        let explanation = match who.name.parse::<ShortHash>() {
+            Ok(short) => self.explain_short(short).await?,
+            Err(_) => self.explain_subject(self.subject(&who).await?).await?,
         };
-        let keys = self.keys_of(&subject.names);
-        let known = self.shared.gate.guard.explain(NameQuery::Keys(&keys), self.shared.gate.time.now());
+        Ok(Explanation { name: raw, ..explanation })
+    }
+
+    async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
+        let Subject { names, person, fit: _, was_searched } = subject;
+        let first = names.first().map_or("", String::as_str);
+        let asked = accounts::ask(&self.inquirer(), first).await;
+        let sought = [self.sought(&names, accounts::id(&asked))];
+        let keys = &sought[0].keys;
+        let cached = self.cached(NameQuery::Keys(keys));
         let query = Query::Explain { keys: keys.iter().map(|key| Hex(key.0)).collect() };
-        let Answers { views, missing } = self.ask_all(&query, explained::View::of(known.as_ref())).await;
-        let mut devices = devices_of(&keys, &seen);
+        let (Answers { views, missing }, mut records) =
+            tokio::join!(self.ask_all(&query, explained::View::of(cached.as_ref())), self.records(&sought));
+        let Recorded { mut devices, record, has_held_back } = records.pop().ok_or(Unresolved::Nobody)?;
         self.describe(&mut devices).await;
-        let asked = match subject.names.first() {
-            Some(name) => accounts::ask(&inquirer, name).await,
-            None => Vec::new(),
-        };
-        let account = accounts::decisive(&asked);
+
+        let last_login = cached.and_then(|cached| cached.last_good);
+        let is_after_flush =
+            names.iter().all(|name| self.shared.gate.is_after_flush(&self.shared.gate.guard.name_key(name.as_bytes())));
+        let may_have_held_back_right_one = has_held_back && last_login.is_none();
+        let protection = Protection { is_after_flush, may_have_held_back_right_one, ..self.protection() };
+        let (account, directories) = accounts::evidence(&asked, protection, was_searched);
         if account == Account::Missing && devices.is_empty() && missing.is_empty() && !explained::is_known(&views) {
             return Err(Unresolved::Nobody);
         }
-        let finding = Finding::of(&account, &devices);
-        let name = subject.person.as_ref().map_or(who.as_str(), |person| person.name());
-        let explained = explained::merged(&who, keys.first().map_or(0, NameKey::short), &views, missing);
-        Ok(Explanation {
-            finding,
-            sentence: finding.sentence(name, &account, &devices),
-            next_steps: finding.next_steps(name, &devices),
-            // Of the names of an account, the log shows the one that clients send.
-            short_hash: devices.first().map_or(explained.short_hash, |device| device.short_hash.clone()),
-            person: subject.person,
-            directories: accounts::reports(asked),
-            devices,
-            ..explained
-        })
+        let merged = explained::merged(first, keys.first().map_or(0, NameKey::short), &views, missing);
+        let failures = Failures { devices, remembered: remembered(&merged), last_login, record };
+        let name = person.as_ref().map_or(first, |person| person.name());
+        let explanation = concluded(merged, name, &account, failures);
+        Ok(Explanation { person, bind_names: names, directories, ..explanation })
     }
 
-    /// Explains a short hash whose name no member knows.
-    async fn explain_short(&self, who: String) -> Result<Explanation, Unresolved> {
-        let Ok(ShortHash(short)) = who.parse::<ShortHash>() else { return Err(Unresolved::Nobody) };
-        let known = self.shared.gate.guard.explain(NameQuery::Short(short), self.shared.gate.time.now());
-        let query = match &known {
+    async fn explain_short(&self, short: ShortHash) -> Result<Explanation, Unresolved> {
+        let found = self.look_up(Wanted { names: vec![short.0], ..Wanted::default() }).await;
+        let hash = short.to_string();
+        let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
+        // The name of a device may be cut or escaped, and is then another one.
+        let is_whole = |name: &&String| self.shared.gate.guard.name_key(name.as_bytes()).short() == short.0;
+        if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
+            let subject = match self.subject(&Pasted::new(name)).await {
+                Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, was_searched }) => {
+                    names.extend((!names.contains(name)).then(|| name.clone()));
+                    Subject { names, person, fit: Fit::Exact, was_searched }
+                }
+                other => {
+                    let was_searched = other.is_ok_and(|subject| subject.was_searched);
+                    Subject { names: vec![name.clone()], person: None, fit: Fit::Exact, was_searched }
+                }
+            };
+            return self.explain_subject(subject).await;
+        }
+        let cached = self.cached(NameQuery::Short(short.0));
+        let query = match &cached {
             // Ask for the full key: a short hash does not find everything that the other members know about the name.
-            Some(known) => Query::Explain { keys: vec![Hex(known.name.0)] },
-            None => Query::ExplainShort { short: ShortHash(short).to_string() },
+            Some(cached) => Query::Explain { keys: vec![Hex(cached.name.0)] },
+            None => Query::ExplainShort { short: hash.clone() },
         };
-        let Answers { views, missing } = self.ask_all(&query, explained::View::of(known.as_ref())).await;
-        if !explained::is_known(&views) {
+        let Answers { views, missing } = self.ask_all(&query, explained::View::of(cached.as_ref())).await;
+        if devices.is_empty() && !explained::is_known(&views) {
             return Err(Unresolved::UnknownShortHash { missing });
         }
-        let finding = Finding::of(&Account::Hidden, &[]);
-        Ok(Explanation {
-            finding,
-            sentence: finding.sentence(&who, &Account::Hidden, &[]),
-            next_steps: finding.next_steps(&who, &[]),
-            ..explained::merged(&who, short, &views, missing)
-        })
+        self.describe(&mut devices).await;
+        let name = devices.first().map_or(&hash, |device| &device.name).clone();
+        let merged = explained::merged(&hash, short.0, &views, missing);
+        let failures = Failures { devices, remembered: remembered(&merged), last_login: None, record: found.record };
+        Ok(concluded(merged, &name, &Account::Hidden, failures))
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
-        let found = match accounts::locked(&self.inquirer()).await {
+        let Locked { accounts: found, max_failures, truncated } = match accounts::locked(&self.inquirer()).await {
             Ok(found) => found,
             Err(problem) => return LockedAccounts { error: Some(problem), ..LockedAccounts::default() },
         };
-        let seen = self.offenders_of_all(offending::MAX_PAIRS).await.offenders;
-        let mut accounts = Vec::with_capacity(found.accounts.len());
-        for LockedEntry { person, names, account } in found.accounts {
-            let mut devices = devices_of(&self.keys_of(&names), &seen);
+        let sought: Vec<Sought> =
+            found.iter().map(|entry| self.sought(&entry.names, Some(entry.state.account))).collect();
+        let records = self.records(&sought).await;
+        let others: Vec<String> =
+            self.inquirer().targets.iter().skip(1).map(|target| target.name.to_string()).collect();
+        let mut accounts = Vec::with_capacity(found.len());
+        for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
+        {
+            let Recorded { mut devices, record, has_held_back: _ } = recorded;
             self.describe(&mut devices).await;
-            let known = Account::Known(account.clone());
-            let finding = Finding::of(&known, &devices);
-            let sentence = finding.sentence(person.name(), &known, &devices);
-            accounts.push(LockedAccount { person, account, finding, sentence, devices });
+            // Every member has all wrong passwords, so the others are not asked for them.
+            let cached = self.cached(NameQuery::Keys(&sought.keys));
+            let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
+            let failures = Failures { devices, remembered, last_login: cached.and_then(|it| it.last_good), record };
+            let account = AccountReport::of(&state, Protection { max_failures, ..self.protection() });
+            let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
+            let diagnosis = Diagnosis::of(&evidence, &failures);
+            let (finding, sentence, cause) =
+                (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
+            accounts.push(LockedAccount { person, account, finding, sentence, cause, devices: failures.devices });
         }
-        LockedAccounts { accounts, truncated: found.truncated, error: None }
+        LockedAccounts { accounts, truncated, error: None }
     }
 
-    /// Returns the keys of some names, those under the present hashing key first.
-    fn keys_of(&self, names: &[String]) -> Vec<NameKey> {
-        let keys = names.iter().map(|name| self.shared.gate.guard.name_keys(name.as_bytes()));
+    fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
+        self.shared.gate.guard.explain(query, self.shared.gate.time.now())
+    }
+
+    /// Returns the soft lockout as the configuration has it. Listeners in shadow mode hold nothing back.
+    fn protection(&self) -> Protection {
+        let config = &self.settings.load().config;
+        let enforces = config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce));
+        let reserve = config.soft_lockout.as_ref().filter(|_| enforces).map(|soft_lockout| soft_lockout.reserve);
+        Protection { reserve, ..Protection::default() }
+    }
+
+    /// Collects the keys of an account's names: those under the present hashing key first, because members with an
+    /// earlier version read only a few.
+    fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
+        let gate = &self.shared.gate;
+        let keys = names.iter().map(|name| gate.guard.name_keys(name.as_bytes()));
         let (current, previous): (Vec<_>, Vec<_>) =
             keys.map(|NameKeys { current, previous }| (current, previous)).unzip();
+        let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key);
         let mut known = HashSet::new();
-        current.into_iter().chain(previous.into_iter().flatten()).filter(|key| known.insert(*key)).collect()
+        let all = current.into_iter().chain(previous.into_iter().flatten()).chain(aliases);
+        Sought { keys: all.filter(|key| known.insert(*key)).take(MOST_KEYS).collect(), id }
     }
 }
 
-fn devices_of(keys: &[NameKey], seen: &[Offender]) -> Vec<Offender> {
-    let hashes: Vec<String> = keys.iter().map(|key| ShortHash(key.short()).to_string()).collect();
-    seen.iter().filter(|device| hashes.contains(&device.short_hash)).cloned().collect()
+/// The most keys of one account that are looked up.
+const MOST_KEYS: usize = 32;
+
+fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
+    let entries = explanation.entries.iter();
+    entries.map(|entry| WrongPassword { age_seconds: entry.age_seconds, failures: entry.failures }).collect()
+}
+
+/// Adds the conclusion to what the members remember.
+fn concluded(merged: Explanation, who: &str, account: &Account, failures: Failures) -> Explanation {
+    let diagnosis = Diagnosis::of(account, &failures);
+    let finding = diagnosis.finding();
+    Explanation {
+        finding,
+        can_log_in: diagnosis.can_log_in(),
+        sentence: diagnosis.sentence(who),
+        next_steps: diagnosis.next_steps(who),
+        next: if finding == Finding::HeldBack { explained::HELD_BACK.to_owned() } else { merged.next },
+        recorded_for_seconds: match failures.record {
+            Record::Exact(time) => Some(time.as_secs()),
+            Record::Untold(_) | Record::Nameless => None,
+        },
+        // Of the names of an account, the log shows the one that clients send.
+        short_hash: failures.devices.first().map_or(merged.short_hash, |device| device.short_hash.clone()),
+        devices: failures.devices,
+        ..merged
+    }
 }

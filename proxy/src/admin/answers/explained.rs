@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::admin::api::{ExplainedEntry, Explanation, Finding, NodeEntry, NodeExplanation};
+use crate::admin::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation};
+use crate::admin::words::counted;
 use crate::bind::{self, ShortHash};
 
 use super::query::{self, Hex};
@@ -124,21 +125,16 @@ pub(super) fn merged(name: &str, short: u32, views: &[(String, View)], missing: 
     };
     Explanation {
         name: name.to_owned(),
-        person: None,
-        finding: Finding::Unknown,
-        sentence: String::new(),
-        next_steps: Vec::new(),
         short_hash: ShortHash(short).to_string(),
         known_good: views.iter().any(|(_, view)| view.known_good),
         in_flight: views.iter().any(|(_, view)| view.in_flight),
         next,
-        devices: Vec::new(),
-        directories: Vec::new(),
         entries,
         truncated,
         nodes,
         answered: views.iter().map(|(node, _)| node.clone()).collect(),
         missing,
+        ..Explanation::default()
     }
 }
 
@@ -169,17 +165,16 @@ fn merge_entry(known: &mut ExplainedEntry, entry: &ViewEntry) {
     known.would_answer |= entry.remaining_milliseconds > 0;
 }
 
+/// What happens to the next bind while the soft lockout is at work.
+pub(super) const HELD_BACK: &str = "the soft lockout answers a password that it holds back as if it were wrong";
+
 fn next(living: usize) -> String {
     match living {
         0 => "the directory decides about every password".to_owned(),
-        1 => {
-            "the wrong password above is refused from the cache; the directory decides about every other one".to_owned()
-        }
-        many => {
-            format!(
-                "the {many} wrong passwords above are refused from the cache; the directory decides about every other one"
-            )
-        }
+        _ => format!(
+            "the cache refuses {}; the directory decides about every other one",
+            counted(living as u64, "wrong password")
+        ),
     }
 }
 
@@ -229,7 +224,7 @@ mod tests {
         assert_eq!(of(1), [(2, 0, 1, 1), (0, 40, 1, 5)]);
         assert_eq!(of(2), []);
         assert!(explained.known_good && !explained.in_flight && !explained.truncated);
-        assert!(explained.next.starts_with("the 2 wrong passwords"), "{}", explained.next);
+        assert!(explained.next.starts_with("the cache refuses 2 wrong passwords"), "{}", explained.next);
         assert_eq!(explained.answered, ["corp-0", "corp-1", "corp-2"]);
         assert_eq!(explained.missing, ["corp-9"]);
     }

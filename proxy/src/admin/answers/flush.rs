@@ -4,10 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
-use super::subject::{Subject, is_bind_name};
-use super::{Answers, Api, offending};
+use super::subject::{Fit, Subject};
+use super::{Answers, Api};
 use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
+use crate::admin::words::shortened;
 use crate::bind::{FlushScope, Flushed, ShortHash};
 use crate::worker::Shared;
 use crate::worker::settings::CLOCKS_APART;
@@ -41,16 +43,19 @@ impl Api {
     }
 
     pub(super) async fn flush_all(&self, request: FlushRequest, by: Option<String>) -> Result<FlushReport, Unresolved> {
-        let mut names = Vec::new();
-        let (query, flushed) = match &request {
-            FlushRequest::All => (None, here(&self.shared, FlushScope::All)),
-            FlushRequest::Name(who) => match who.parse::<ShortHash>() {
+        let who = match &request {
+            FlushRequest::All => None,
+            FlushRequest::Name(raw) => Some(Pasted::new(raw)),
+        };
+        let (mut names, mut no_match) = (Vec::new(), None);
+        let (query, flushed) = match &who {
+            None => (None, here(&self.shared, FlushScope::All)),
+            Some(who) => match who.name.parse::<ShortHash>() {
                 Err(_) => {
-                    let seen = match is_bind_name(who) {
-                        true => Vec::new(),
-                        false => self.offenders_of_all(offending::MAX_PAIRS).await.offenders,
-                    };
-                    names = Subject::find(&self.inquirer(), who, &seen).await?.names;
+                    let subject = self.subject(who).await?;
+                    no_match = without_match(who, &subject);
+                    // The name itself is flushed all the same: a member that did not answer may know it.
+                    names = if no_match.is_some() { self.literal_names(who) } else { subject.names };
                     let mut flushed = Flushed { removed: 0, effects: Vec::new() };
                     for name in &names {
                         let Flushed { removed, effects } = here(&self.shared, FlushScope::Name(name.as_bytes()));
@@ -68,11 +73,7 @@ impl Api {
                 }
             },
         };
-        let name = match request {
-            FlushRequest::All => None,
-            FlushRequest::Name(who) => Some(names.first().cloned().unwrap_or(who)),
-        };
-        self.note_flush(name, by);
+        self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
         let Answers { views, missing } = match query {
             None => {
@@ -93,11 +94,29 @@ impl Api {
         tokio::time::sleep(CLOCKS_APART + Duration::from_millis(1)).await;
         Ok(FlushReport {
             names,
+            no_match,
             removed: views.iter().map(|(_, reply)| reply.removed).max().unwrap_or_default(),
             lasting: views.iter().any(|(_, reply)| reply.known),
             acknowledged: views.into_iter().map(|(node, _)| node).collect(),
             unreachable: missing,
         })
+    }
+}
+
+/// Returns what to say if nothing has exactly the name that was asked for.
+fn without_match(who: &Pasted, subject: &Subject) -> Option<String> {
+    let name = shortened(&who.name);
+    let said = match subject.was_searched {
+        true => format!("No account has the name {name}, and no failure of it is remembered."),
+        false => format!("No failure of the name {name} is remembered."),
+    };
+    match subject.fit {
+        Fit::Exact => None,
+        Fit::Literal => Some(said),
+        Fit::Partial => {
+            let other = subject.person.as_ref().map(|person| &person.login).or(subject.names.first())?;
+            Some(format!("{said} A part of a name is not enough: if you mean {}, write that.", shortened(other)))
+        }
     }
 }
 

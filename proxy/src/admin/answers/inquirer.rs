@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::account::Directory;
-use crate::account::people::{People, Person, bind_names};
+use crate::account::people::{People, Person, bind_names, is_computer};
 use crate::codec::search::{Entry, Search};
-use crate::config::SoftLockout;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::search::Found;
 use crate::upstream::target::permits::Permits;
@@ -16,7 +15,6 @@ use crate::upstream::unpooled_reads;
 pub(crate) struct Inquirer {
     pub(crate) dialer: Arc<Dialer>,
     pub(crate) targets: Arc<Targets>,
-    pub(crate) soft_lockout: Option<SoftLockout>,
     pub(crate) limit: Duration,
 }
 
@@ -52,31 +50,30 @@ impl Inquirer {
         Err(problem)
     }
 
-    /// Finds people by a bind name, else by their exact login, mail address or name, else by a part of it.
-    pub(crate) async fn people(&self, who: &str) -> Result<Matches, String> {
-        let found = self.exactly(who).await?;
-        if !found.people.is_empty() {
-            return Ok(found);
+    /// Finds people by a bind name, else by their exact login, mail address or name. `spellings` are those of one name.
+    pub(crate) async fn exactly(&self, spellings: &[String]) -> Result<Matches, String> {
+        let by_bind_name = |people: &People, directory: &Directory| {
+            let owners = spellings.iter().filter_map(|name| people.owner_of(name, directory));
+            owners.flat_map(|owner| owner.searches).collect()
+        };
+        let (_, mut found) = self.ask(by_bind_name).await?;
+        if let Some(reader) = &self.targets.reader {
+            let mut owners = spellings.iter().filter_map(|name| reader.people.owner_of(name, &found.directory));
+            let owner = owners.find_map(|owner| owner.owner(&found.entries, &found.directory).cloned());
+            found.entries = owner.into_iter().collect();
         }
-        let (_, found) = self.ask(|people, directory| people.with_part(who, directory)).await?;
+        if found.entries.is_empty() {
+            (_, found) = self.ask(|people, directory| people.called(spellings, directory)).await?;
+        }
         Ok(self.matches(found))
     }
 
-    /// Finds people by a bind name, else by their exact login, mail address or name.
-    pub(crate) async fn exactly(&self, who: &str) -> Result<Matches, String> {
-        let by_bind_name = |people: &People, directory: &Directory| {
-            people.owner_of(who, directory).map(|owner| owner.searches).unwrap_or_default()
-        };
-        let (_, mut found) = self.ask(by_bind_name).await?;
-        if let Some(people) = self.targets.reader.as_ref().map(|reader| &reader.people)
-            && let Some(owner) = people.owner_of(who, &found.directory)
-        {
-            found.entries = owner.owner(&found.entries, &found.directory).cloned().into_iter().collect();
-        }
-        if found.entries.is_empty() {
-            (_, found) = self.ask(|people, directory| people.called(who, directory)).await?;
-        }
-        Ok(self.matches(found))
+    /// Finds people by the parts of their names.
+    pub(crate) async fn with_parts(&self, words: &[Vec<String>]) -> Result<Matches, String> {
+        let (_, found) = self.ask(|people, directory| people.with_parts(words, directory)).await?;
+        let mut found = self.matches(found);
+        found.people.retain(|(_, person)| !is_computer(&person.login));
+        Ok(found)
     }
 
     fn matches(&self, found: Found) -> Matches {
@@ -104,9 +101,8 @@ impl Inquirer {
         entries.into_iter().map(with_person).collect()
     }
 
-    /// Returns the number of failures from which on the soft lockout holds back passwords.
-    pub(crate) fn held_back_from(&self, upstream: &str) -> Option<u32> {
-        let policy = self.targets.reader.as_ref()?.directory(upstream)?.policy()?;
-        Some(policy.max_failures.saturating_sub(self.soft_lockout.as_ref()?.reserve))
+    /// Returns the failure with which an upstream locks an account, if it is known.
+    pub(crate) fn max_failures(&self, upstream: &str) -> Option<u32> {
+        Some(self.targets.reader.as_ref()?.directory(upstream)?.policy()?.max_failures)
     }
 }

@@ -29,7 +29,9 @@ mod flush;
 pub(crate) mod inquirer;
 mod offending;
 mod owners;
+mod pasted;
 mod query;
+mod records;
 mod report;
 mod reporting;
 mod sources;
@@ -101,18 +103,16 @@ impl Api {
     }
 
     fn inquirer(&self) -> Inquirer {
-        let settings = self.settings.load();
         Inquirer {
             dialer: self.shared.dialer.clone(),
-            targets: settings.targets.clone(),
-            soft_lockout: settings.config.soft_lockout.clone(),
+            targets: self.settings.load().targets.clone(),
             limit: LOOK_LIMIT,
         }
     }
 
     async fn offenders_of_all(&self, limit: usize) -> Offenders {
         let own = offending_view(&self.shared, offending::MAX_PAIRS);
-        let query = Query::Offenders { limit: offending::MAX_PAIRS };
+        let query = Query::Offenders { limit: offending::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
         offending::merged(&views, missing, |name| self.shared.gate.guard.name_key(name), limit)
     }
@@ -184,7 +184,10 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             explained(NameQuery::Keys(&keys))
         }
         Query::ExplainShort { short: text } => explained(NameQuery::Short(short(text)?.0)),
-        Query::Offenders { limit } => {
+        Query::Offenders { limit: _, wanted: Some(wanted) } => {
+            query::encoded(&records::view(shared, &wanted).bounded())
+        }
+        Query::Offenders { limit, wanted: None } => {
             query::encoded(&offending_view(shared, limit.min(offending::MAX_PAIRS)).bounded())
         }
         Query::Report { first } => query::encoded(&reporting::View::of(&shared.gate, first).bounded()),
@@ -201,7 +204,7 @@ fn offending_view(shared: &Shared, limit: usize) -> offending::View {
 }
 
 /// An account of Active Directory has several names, and each name has two keys while the hashing key is rotated.
-const MAX_KEYS: usize = 16;
+const MAX_KEYS: usize = 64;
 
 impl AdminApi for Api {
     fn status(&self) -> StatusReport {

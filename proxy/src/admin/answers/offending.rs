@@ -11,6 +11,7 @@ use crate::admin::api::{Offender, Offenders};
 use crate::bind::offenders::{MAX_NAME, Ranking};
 use crate::bind::{NameKey, Passwords, ShortHash};
 use crate::clock::Tick;
+use crate::cluster::wire::MAX_QUERY_OCTETS;
 use crate::logging::Escaped;
 
 use super::query::{self, Hex, milliseconds};
@@ -19,12 +20,31 @@ use super::query::{self, Hex, milliseconds};
 pub(super) const MAX_PAIRS: usize = 1000;
 
 /// One member's ranking.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct View {
     pairs: Vec<Pair>,
     unlisted: u64,
     truncated: bool,
+    /// Set if `pairs` has all that were wanted. Earlier versions do not send this and the next two fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) complete: Option<Complete>,
+    /// The wanted accounts, with the short hash of each name under which a client has tried them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) aliases: Vec<(Hex, u32)>,
+    /// Those of these names of which the soft lockout has held back a password.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) held_back: Vec<u32>,
+}
+
+/// The extent of a member's record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Complete {
+    /// The time since the start, or since the latest bind that was displaced.
+    pub(super) for_milliseconds: u64,
+    /// True if a SASL login has failed.
+    pub(super) has_nameless: bool,
 }
 
 /// A pair of name and source.
@@ -63,7 +83,7 @@ impl View {
             first_seen_milliseconds_ago: milliseconds(now.since(offender.first_seen)),
             last_seen_milliseconds_ago: milliseconds(now.since(offender.last_seen)),
         });
-        Self { pairs: pairs.collect(), unlisted: *unlisted, truncated: *truncated }
+        Self { pairs: pairs.collect(), unlisted: *unlisted, truncated: *truncated, ..Self::default() }
     }
 
     /// Shortens the ranking to fit into a reply to another member.
@@ -72,8 +92,13 @@ impl View {
         if let Some(cut) = self.pairs.get(fitting) {
             self.unlisted = self.unlisted.max(cut.suppressed);
             self.truncated = true;
+            self.complete = None;
         }
         self.pairs.truncate(fitting);
+        // These lists share the room that the pairs leave.
+        if query::encoded(&self).len() > MAX_QUERY_OCTETS {
+            (self.complete, self.aliases, self.held_back) = (None, Vec::new(), Vec::new());
+        }
         self
     }
 }

@@ -28,7 +28,11 @@ pub(super) enum Query {
     /// Explain the name with this short hash.
     ExplainShort { short: String },
     /// List the devices that keep sending wrong passwords.
-    Offenders { limit: usize },
+    Offenders {
+        limit: usize,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        wanted: Option<Wanted>,
+    },
     /// Return the counts from this day on.
     Report { first: Day },
     /// Flush the failed binds of the name with this short hash, at every member.
@@ -36,6 +40,18 @@ pub(super) enum Query {
     /// A query of a later version.
     #[serde(other)]
     Unknown,
+}
+
+/// The devices that a query is about: those that match any of these.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Wanted {
+    /// Short hashes.
+    pub(super) names: Vec<u32>,
+    /// The IDs of accounts, whatever name was sent for them.
+    pub(super) accounts: Vec<Hex>,
+    /// A folded part of a name.
+    pub(super) containing: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -144,7 +160,7 @@ mod tests {
             ),
             (Query::ExplainShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"explainShort","short":"~1a2b3c4d"}"#),
             (Query::Report { first: Day(20_809) }, r#"{"kind":"report","first":20809}"#),
-            (Query::Offenders { limit: 1000 }, r#"{"kind":"offenders","limit":1000}"#),
+            (Query::Offenders { limit: 1000, wanted: None }, r#"{"kind":"offenders","limit":1000}"#),
             (Query::FlushShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"flushShort","short":"~1a2b3c4d"}"#),
         ];
         for (query, text) in known {
@@ -156,7 +172,7 @@ mod tests {
     #[test]
     fn later_versions_may_say_more_and_ask_what_is_not_known() {
         let more = br#"{"kind":"offenders","limit":5,"since":{"hours":[1,2]}}"#;
-        assert_eq!(Query::parse(more), Ok(Query::Offenders { limit: 5 }));
+        assert_eq!(Query::parse(more), Ok(Query::Offenders { limit: 5, wanted: None }));
         let other = br#"{"kind":"audit","limit":"all"}"#;
         assert_eq!(Query::parse(other), Err(QueryError::Unknown));
     }

@@ -8,14 +8,14 @@ use crate::config::Source;
 pub(super) fn describe(device: &mut Offender, sources: &[Source]) {
     let Some(source) = Source::of_address(sources, &device.source) else { return };
     device.source_name = Some(source.name.clone());
-    let login = device.person.as_ref().map_or_else(|| login_of(&device.name), |person| &person.login);
-    // People paste the hint into a shell.
+    let login = device.person.as_ref().map_or_else(|| login_of(&device.name), |person| person.login.as_str().into());
+    // People paste the hint into a shell, where a first `-` makes an option and a first `@` or `.` a file.
     let is_harmless = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-' | '@');
-    let login = Some(login).filter(|login| !login.is_empty() && login.chars().all(is_harmless));
-    device.hint = source.hint.as_ref().map(|hint| match login {
-        Some(login) => hint.replace("{login}", login),
-        None => hint.clone(),
-    });
+    let is_word = |login: &&str| login.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    let login = Some(&*login).filter(is_word).filter(|login| login.chars().all(is_harmless));
+    let hint =
+        source.hint.as_ref().map(|hint| login.map_or_else(|| hint.clone(), |login| hint.replace("{login}", login)));
+    device.hint = hint;
 }
 
 #[cfg(test)]
@@ -35,6 +35,8 @@ mod tests {
         for (address, name, expected) in [
             ("10.20.4.17", "uid=alice,dc=corp", (Some("Mail server"), hint("alice"))),
             ("10.20.4.18", "uid=a';reboot;',dc=corp", (Some("Site"), hint("{login}"))),
+            ("10.20.4.18", "uid=-fx,dc=corp", (Some("Site"), hint("{login}"))),
+            ("10.20.4.18", "uid=..,dc=corp", (Some("Site"), hint("{login}"))),
             ("2001:db8::/64", "CORP\\alice", (Some("VPN"), hint("alice"))),
             ("192.0.2.1", "uid=alice", (None, None)),
             ("local", "uid=alice", (None, None)),

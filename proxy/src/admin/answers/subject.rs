@@ -1,11 +1,14 @@
 //! Finds the account that somebody asks about.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
-use super::inquirer::Inquirer;
+use super::Api;
+use super::inquirer::{Inquirer, Matches};
+use super::pasted::{Pasted, folded};
+use super::query::Wanted;
 use crate::account::people::{bind_names, login_of};
-use crate::admin::api::{Offender, People, Person, Unresolved};
-use crate::bind::ShortHash;
+use crate::admin::api::{People, Person, Unresolved};
+use crate::bind::NameQuery;
 
 /// The most people that are offered to choose from.
 const MOST_CHOICES: usize = 20;
@@ -16,76 +19,121 @@ pub(super) struct Subject {
     pub(super) names: Vec<String>,
     /// `None` if no directory knows one.
     pub(super) person: Option<Person>,
+    pub(super) fit: Fit,
+    /// True if a directory that shows its accounts was searched.
+    pub(super) was_searched: bool,
 }
 
-impl Subject {
-    /// Finds an account by a bind name, a login, a mail address, a part of a name or a short hash. `seen` are the
-    /// devices that sent wrong passwords: they tell names if no directory does.
+/// How the subject relates to what was asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fit {
+    /// An account, or a name that has failed, is called exactly so.
+    Exact,
+    /// It is the only one that contains it.
+    Partial,
+    /// Nothing matches, so it is taken for a bind name.
+    Literal,
+}
+
+impl Api {
+    /// Finds an account by a bind name, a login, a mail address or a part of a name. If no directory knows it, the names
+    /// that have failed are searched.
     ///
     /// # Errors
-    /// [`Unresolved::Several`], and [`Unresolved::UnknownShortHash`] if none of `seen` has the short hash.
-    pub(super) async fn find(inquirer: &Inquirer, who: &str, seen: &[Offender]) -> Result<Self, Unresolved> {
-        let who = if who.parse::<ShortHash>().is_ok() {
-            let device = seen.iter().find(|device| device.short_hash == who && device.name != who);
-            &device.ok_or(Unresolved::UnknownShortHash { missing: Vec::new() })?.name
-        } else {
-            who
-        };
-        let found = match inquirer.people(who).await {
-            Ok(found) => found,
-            Err(problem) => {
-                tracing::debug!(%problem, "cannot ask a directory for people");
-                return Self::among(who, seen);
+    /// [`Unresolved::Several`].
+    pub(super) async fn subject(&self, who: &Pasted) -> Result<Subject, Unresolved> {
+        let inquirer = self.inquirer();
+        let exact = exactly(&inquirer, who).await.inspect_err(|problem| {
+            tracing::debug!(%problem, "cannot ask a directory for people");
+        });
+        let was_searched = exact.as_ref().is_ok_and(|found| found.directory.readable.is_ok());
+        let is_up = exact.is_ok();
+        if let Some(found) = exact.ok().filter(|found| !found.people.is_empty()) {
+            return self.one_of(found, who, Fit::Exact);
+        }
+        let named = |names, fit| Ok(Subject { names, person: None, fit, was_searched });
+        let literal = self.literal_names(who);
+        let is_cached = literal.iter().any(|name| self.is_cached(name));
+        if is_cached && who.is_bind_name() {
+            return named(literal, Fit::Exact);
+        }
+        let words = who.words();
+        let partial = if is_up && !words.is_empty() { inquirer.with_parts(&words).await.ok() } else { None };
+        if let Some(found) = partial.filter(|found| !found.people.is_empty() && !is_cached) {
+            return self.one_of(found, who, Fit::Partial);
+        }
+        if who.is_bind_name() {
+            return named(literal, Fit::Literal);
+        }
+        let part = folded(&who.name);
+        let failed = self.failed_names(&part).await;
+        let with_login: Vec<&String> = failed.iter().filter(|name| folded(&login_of(name)) == part).collect();
+        match (&with_login[..], &failed[..]) {
+            _ if is_cached || failed.iter().any(|name| folded(name) == part) => named(literal, Fit::Exact),
+            ([name], _) => named(vec![(*name).clone()], Fit::Exact),
+            ([], []) => named(literal, Fit::Literal),
+            ([], [name]) => named(vec![name.clone()], Fit::Partial),
+            _ => {
+                let person = |dn: String| Person { login: login_of(&dn).into_owned(), dn, ..Person::default() };
+                Err(several(failed.into_iter().map(person).collect(), false))
             }
-        };
-        match &found.people[..] {
-            [] => Self::among(who, seen),
-            [(entry, person)] => {
-                let mut names = bind_names(entry, &found.directory);
-                // The directory may take more names than those, as in a DN with an alias.
-                if is_bind_name(who) {
-                    names.push(who.to_owned());
-                }
-                Ok(Self { names, person: Some(person.clone()) })
-            }
-            people => Err(several(people.iter().map(|(_, person)| person.clone()).collect(), found.truncated)),
         }
     }
 
-    fn named(name: &str) -> Self {
-        Self { names: vec![name.to_owned()], person: None }
+    /// Returns the pasted name as a bind name, with its other spellings if clients have sent them.
+    pub(super) fn literal_names(&self, who: &Pasted) -> Vec<String> {
+        let others = who.spellings().into_iter().chain([who.raw.clone()]).filter(|name| self.is_cached(name));
+        self.distinct([who.name.clone()].into_iter().chain(others))
     }
 
-    /// Takes `who` for a part of a name that a device has sent, or else for a bind name.
-    fn among(who: &str, seen: &[Offender]) -> Result<Self, Unresolved> {
-        let part = who.to_lowercase();
-        let matching = seen
-            .iter()
-            .filter(|device| device.name != device.short_hash && device.name.to_lowercase().contains(&part))
-            .map(|device| (device.short_hash.as_str(), device.name.as_str()));
-        let names: BTreeMap<&str, &str> = matching.collect();
-        let is_whole = is_bind_name(who) || names.values().any(|name| name.to_lowercase() == part);
-        let names: Vec<&str> = names.into_values().collect();
-        match &names[..] {
-            _ if is_whole => Ok(Self::named(who)),
-            [] => Ok(Self::named(who)),
-            [name] => Ok(Self::named(name)),
-            names => {
-                let person = |name: &&str| Person {
-                    login: login_of(name).to_owned(),
-                    display_name: None,
-                    mail: None,
-                    dn: (*name).to_owned(),
-                };
-                Err(several(names.iter().map(person).collect(), false))
-            }
+    fn one_of(&self, found: Matches, who: &Pasted, fit: Fit) -> Result<Subject, Unresolved> {
+        let Matches { mut people, directory, truncated } = found;
+        // A login wins over a full name, which people may choose themselves.
+        let has_login = |person: &Person| folded(&person.login) == folded(&who.name);
+        if people.iter().any(|(_, person)| has_login(person)) {
+            people.retain(|(_, person)| has_login(person));
         }
+        let [(entry, person)] = &people[..] else {
+            return Err(several(people.into_iter().map(|(_, person)| person).collect(), truncated));
+        };
+        let mut names = bind_names(entry, &directory);
+        // The directory may take more names than those, as in a DN with an alias.
+        if fit == Fit::Exact {
+            names.extend(self.literal_names(who).into_iter().filter(|name| who.is_bind_name() || self.is_cached(name)));
+        }
+        Ok(Subject { names: self.distinct(names), person: Some(person.clone()), fit, was_searched: true })
+    }
+
+    /// Returns the names that devices have sent and that contain `part`.
+    async fn failed_names(&self, part: &str) -> Vec<String> {
+        let found = self.look_up(Wanted { containing: Some(part.to_owned()), ..Wanted::default() }).await;
+        let matching =
+            found.devices.into_iter().filter(|it| it.name != it.short_hash && folded(&it.name).contains(part));
+        let names: BTreeMap<String, String> = matching.map(|device| (device.short_hash, device.name)).collect();
+        names.into_values().collect()
+    }
+
+    fn is_cached(&self, name: &str) -> bool {
+        let gate = &self.shared.gate;
+        gate.guard.explain(NameQuery::Name(name.as_bytes()), gate.time.now()).is_some()
+    }
+
+    fn distinct(&self, names: impl IntoIterator<Item = String>) -> Vec<String> {
+        let mut keys = HashSet::new();
+        names.into_iter().filter(|name| keys.insert(self.shared.gate.guard.name_key(name.as_bytes()))).collect()
     }
 }
 
-/// Returns true if `who` is a DN, or a name of Active Directory with its domain. A mail address may be one too.
-pub(super) fn is_bind_name(who: &str) -> bool {
-    who.contains(['=', '\\', '@'])
+async fn exactly(inquirer: &Inquirer, who: &Pasted) -> Result<Matches, String> {
+    let (found, rewritten) = (inquirer.exactly(&who.spellings()).await?, who.rewritten());
+    if !found.people.is_empty() || rewritten.is_empty() {
+        return Ok(found);
+    }
+    let mut found = inquirer.exactly(&rewritten).await?;
+    // `Alice Moreau (Admin)` is not the account `admin`.
+    let is_printed_so = |person: &Person| folded(&format!("{} ({})", person.name(), person.login)) == folded(&who.name);
+    found.people.retain(|(_, person)| !who.name.ends_with(')') || is_printed_so(person));
+    Ok(found)
 }
 
 fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {

@@ -2,16 +2,16 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{age, facts, safe, table, without, yes};
+use super::layout::{age, facts, safe, table, whole, without, yes};
 use super::offenders::devices;
 use super::people::person;
-use crate::admin::api::{AccountReport, Explanation};
+use crate::admin::api::{AccountReport, Explanation, HeldBack};
 
 pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
     let directories = explanation.directories.iter().map(|report| {
         let said = match (&report.account, &report.error) {
             (Some(account), _) => account_state(account),
-            (None, error) => safe(error.as_deref().unwrap_or("unknown")),
+            (None, error) => whole(error.as_deref().unwrap_or("unknown")),
         };
         (format!("at {}", safe(&report.upstream)), said)
     });
@@ -21,14 +21,17 @@ pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
     all.extend([
         ("name", person.map_or_else(|| safe(&explanation.name), |person| safe(&person.dn))),
         ("in the log", safe(&explanation.short_hash)),
-        ("known good", yes(explanation.known_good)),
-        ("in flight", yes(explanation.in_flight)),
+        (
+            "last login",
+            if explanation.known_good { "its password is known as right" } else { "none is known" }.to_owned(),
+        ),
         ("next bind", safe(&explanation.next)),
     ]);
+    all.extend(explanation.in_flight.then(|| ("right now", "a bind waits for the directory's answer".to_owned())));
     all.extend(directories.iter().map(|(upstream, said)| (upstream.as_str(), said.clone())));
-    let mut text = format!("{}\n", safe(&explanation.sentence));
+    let mut text = format!("{}\n", whole(&explanation.sentence));
     for (number, step) in (1..).zip(&explanation.next_steps) {
-        let _ = writeln!(text, "  {number}. {}", safe(step));
+        let _ = writeln!(text, "  {number}. {}", whole(step));
     }
     text.push('\n');
     text += &facts(&all);
@@ -54,27 +57,41 @@ fn account_state(account: &AccountReport) -> String {
         locked,
         must_change_password,
         disabled,
+        password_expired,
+        account_expired,
+        not_now,
+        unsure,
         locked_until,
         locked_for_seconds: _,
         password_changed,
         entry_changed,
         failures,
         held_back_from,
+        held_back,
+        max_failures,
+        failures_within_seconds: _,
+        last_failure_seconds_ago: _,
     } = account;
     let mut parts = vec![match (locked, locked_until) {
-        (false, _) => "open".to_owned(),
+        (false, _) => "no lock".to_owned(),
         (true, Some(until)) => format!("locked until {}", safe(until)),
-        (true, None) => "locked until an administrator unlocks it".to_owned(),
+        (true, None) if max_failures.is_some() => "locked until an administrator unlocks it".to_owned(),
+        (true, None) => "locked".to_owned(),
     }];
     parts.extend(disabled.then(|| "disabled".to_owned()));
+    parts.extend(account_expired.then(|| "expired".to_owned()));
+    parts.extend(not_now.then(|| "not valid at this time".to_owned()));
+    parts.extend(password_expired.then(|| "password expired".to_owned()));
+    parts.extend(unsure.as_deref().map(whole));
     parts.extend(must_change_password.then(|| "must change the password".to_owned()));
     parts.push(match failures {
         1 => "1 failure counts".to_owned(),
         failures => format!("{failures} failures count"),
     });
-    parts.extend(held_back_from.map(|limit| match failures >= &limit {
-        true => "unknown passwords are held back".to_owned(),
-        false => format!("unknown passwords are held back from {limit} on"),
+    parts.extend(held_back_from.map(|limit| match held_back {
+        Some(HeldBack::Unproven) => "unknown passwords are held back".to_owned(),
+        Some(HeldBack::Repeated) => "passwords that were held back still are".to_owned(),
+        None => format!("unknown passwords are held back from {limit} on"),
     }));
     parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));
     parts.extend(entry_changed.as_ref().map(|time| format!("entry changed {}", safe(time))));
@@ -97,7 +114,17 @@ fn explained_entries(explanation: &Explanation) -> String {
             ]
         })
         .collect();
-    let mut text = table([">#", ">AGE", ">REMAINING", ">FAILURES", ">HITS", ">CODE", "ANSWERS", "DIAGNOSTIC"], &rows);
+    let headings = [
+        ">WRONG PASSWORD",
+        ">AGE",
+        ">REMAINING",
+        ">FORWARDED",
+        ">REFUSED HERE",
+        ">CODE",
+        "STILL REFUSED",
+        "DIAGNOSTIC",
+    ];
+    let mut text = table(headings, &rows);
     if explanation.truncated {
         text.push_str("There are more.\n");
     }
@@ -120,5 +147,8 @@ fn explained_members(explanation: &Explanation) -> String {
             row([number, age(entry.remaining_seconds), entry.failures.to_string(), entry.hits.to_string()])
         }));
     }
-    table(["MEMBER", "KNOWN GOOD", "IN FLIGHT", ">#", ">REMAINING", ">FAILURES", ">HITS"], &rows)
+    table(
+        ["MEMBER", "KNOWS A LOGIN", "BIND WAITING", ">WRONG PASSWORD", ">REMAINING", ">FORWARDED", ">REFUSED HERE"],
+        &rows,
+    )
 }

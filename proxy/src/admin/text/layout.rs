@@ -18,6 +18,11 @@ pub(super) fn safe(text: &str) -> String {
     Escaped(text.as_bytes()).to_string()
 }
 
+/// Escapes like [`safe`], but does not cut. For texts of our own, such as a hint that is to be pasted.
+pub(super) fn whole(text: &str) -> String {
+    text.chars().map(|character| safe(character.encode_utf8(&mut [0; 4]))).collect()
+}
+
 pub(super) fn yes(is: bool) -> String {
     if is { "yes" } else { "no" }.to_owned()
 }
@@ -62,17 +67,4 @@ pub(super) fn list(names: &[String]) -> String {
 /// Names the members that did not answer, so that an incomplete answer is not taken for a complete one.
 pub(super) fn without(missing: &[String]) -> String {
     if missing.is_empty() { String::new() } else { format!("\nDid not answer: {}.\n", list(missing)) }
-}
-
-/// Formats a number as in `12,480`.
-pub(crate) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }

@@ -5,6 +5,7 @@
 use std::fmt::Write as _;
 
 use crate::admin::api::FlushReport;
+use crate::admin::words::counted;
 
 mod check;
 mod explanation;
@@ -15,11 +16,10 @@ mod report;
 mod search;
 mod status;
 
-use layout::{facts, list, safe};
+use layout::{facts, list, safe, whole};
 
 pub use check::check;
 pub(super) use explanation::explanation;
-pub(crate) use layout::grouped;
 pub(super) use offenders::offenders;
 pub(super) use people::{locked, people};
 pub(crate) use report::csv;
@@ -30,9 +30,12 @@ pub(super) use status::status;
 pub(super) fn flush(report: &FlushReport) -> String {
     let or_none = |names: &[String]| if names.is_empty() { "none".to_owned() } else { list(names) };
     let names = report.names.iter().map(|name| ("name", safe(name)));
-    let mut text = facts(&names.collect::<Vec<_>>());
+    let mut text = match &report.no_match {
+        Some(sentence) => format!("{}\n\n", whole(sentence)),
+        None => facts(&names.collect::<Vec<_>>()),
+    };
     text += &facts(&[
-        ("removed", format!("{} entries", report.removed)),
+        ("removed", counted(report.removed, "entry")),
         ("acknowledged", or_none(&report.acknowledged)),
         ("unreachable", or_none(&report.unreachable)),
     ]);
@@ -59,8 +62,8 @@ mod tests {
     use super::layout::age;
     use super::*;
     use crate::admin::api::{
-        AccountReport, DirectoryReport, ExplainedEntry, Explanation, NodeEntry, NodeExplanation, Offender, Offenders,
-        Person, StatusReport, UpstreamReport,
+        AccountReport, CacheReport, DirectoryReport, ExplainedEntry, Explanation, NodeEntry, NodeExplanation, Offender,
+        Offenders, Person, StatusReport, UpstreamReport,
     };
     use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
     use crate::relay::{RelayReport, RelayTargetReport};
@@ -139,12 +142,23 @@ mod tests {
             unreachable: vec!["corp-1".to_owned(), "corp-2".to_owned()],
             removed: 3,
             lasting: true,
-            names: Vec::new(),
+            ..FlushReport::default()
         };
         let told = flush(&report);
         assert!(told.contains("Not flushed yet: corp-1, corp-2. They flush as soon as"), "{told}");
         let told = flush(&FlushReport { lasting: false, ..report });
         assert!(told.contains("Not flushed: corp-1, corp-2. No member that answered knows"), "{told}");
+    }
+
+    #[test]
+    fn one_of_a_kind_has_no_plural() {
+        assert!(flush(&FlushReport { removed: 1, ..FlushReport::default() }).contains(" 1 entry\n"));
+    }
+
+    #[test]
+    fn a_long_hint_is_shown_to_its_end() {
+        let step = format!("grep {} mail.log", "x".repeat(400));
+        assert!(explanation(&Explanation { next_steps: vec![step.clone()], ..Explanation::default() }).contains(&step));
     }
 
     #[test]
@@ -220,7 +234,7 @@ mod tests {
             ready: true,
             draining: false,
             state_file: None,
-            cache: Default::default(),
+            cache: CacheReport { entries: 5, capacity: 10, names: 1 },
             listeners: Vec::new(),
             upstreams: vec![upstream],
             relays: vec![RelayReport {
@@ -251,6 +265,7 @@ mod tests {
             unreachable: vec![evil.to_owned()],
             ..Default::default()
         });
+        assert!(status(&report).contains(", 1 name\n"));
         for text in [explained, offending, status(&report), flushed] {
             assert!(!text.chars().any(|character| character.is_control() && character != '\n'), "{text:?}");
             assert!(!text.contains("\ny"), "{text:?}");

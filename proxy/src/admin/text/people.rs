@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{safe, table};
+use super::layout::{safe, table, whole};
 use crate::admin::api::{LockedAccounts, Offender, People, Person};
 
 /// Formats the people who match a part of a name.
@@ -33,7 +33,7 @@ pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
     }
     let mut text = String::new();
     for account in accounts {
-        let _ = writeln!(text, "{}", safe(&account.sentence));
+        let _ = writeln!(text, "{}", whole(&account.sentence));
         for device in &account.devices {
             let _ = writeln!(text, "  from {}", place(device));
         }

@@ -2,21 +2,22 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{grouped, safe, table};
+use super::layout::{safe, table, whole};
 use super::offenders::offenders;
-use crate::admin::api::{Offender, Report};
+use crate::admin::api::{Offender, Offenders, Report};
 use crate::admin::report::{DayReport, ShadowReport};
+use crate::admin::words::{counted, number};
 
 pub(in crate::admin) fn report(report: &Report) -> String {
     let Report { days, counted_since, total, by_day, shadow, devices } = report;
-    let period = if *days == 1 { "1 day".to_owned() } else { format!("{days} days") };
+    let period = counted((*days).into(), "day");
     let mut text = String::new();
     if let Some(shadow) = shadow {
         let _ = writeln!(text, "Shadow report, {period}, {}", verdict(shadow));
     }
     let cells = |DayReport { day, refused, forwarded, lockouts_prevented }: &DayReport| {
-        let lockouts = lockouts_prevented.map_or_else(|| "unknown".to_owned(), grouped);
-        [if day.is_empty() { period.clone() } else { safe(day) }, grouped(*refused), grouped(*forwarded), lockouts]
+        let lockouts = lockouts_prevented.map_or_else(|| "unknown".to_owned(), number);
+        [if day.is_empty() { period.clone() } else { safe(day) }, number(*refused), number(*forwarded), lockouts]
     };
     let rows: Vec<_> = by_day.iter().chain([total]).map(cells).collect();
     text += &table(["DAY (UTC)", ">REFUSED HERE", ">FORWARDED", ">LOCKOUTS PREVENTED"], &rows);
@@ -34,7 +35,7 @@ fn verdict(shadow: &ShadowReport) -> String {
     let ShadowReport { listeners, failed, avoidable, right_passwords, lockouts } = shadow;
     let listeners: Vec<_> = listeners.iter().map(|name| safe(name)).collect();
     let mut text = format!("listener {}\n", listeners.join(", "));
-    let [failed, avoidable, right] = [failed, avoidable, right_passwords].map(|number| grouped(*number));
+    let [failed, avoidable, right] = [failed, avoidable, right_passwords].map(|count| number(*count));
     let _ = writeln!(text, "  {avoidable} of {failed} failed binds would not have reached the directory");
     let _ = match lockouts {
         None => writeln!(text, "  lockouts: unknown (needs directory, which reads the state of accounts)"),
@@ -44,7 +45,7 @@ fn verdict(shadow: &ShadowReport) -> String {
             } else {
                 ""
             };
-            let [total, preventable] = [lockouts.total, lockouts.preventable].map(grouped);
+            let [total, preventable] = [lockouts.total, lockouts.preventable].map(number);
             writeln!(text, "  {preventable} of {total} lockouts would not have happened{rest}")
         }
     };
@@ -52,13 +53,13 @@ fn verdict(shadow: &ShadowReport) -> String {
     text
 }
 
-/// Formats the devices as CSV (RFC 4180).
+/// Formats the devices as CSV (RFC 4180). If some are missing, a last row says so.
 pub(crate) fn csv(report: &Report) -> String {
     let mut text = "person,login,mail,bind name,source,source name,hint,refused here,forwarded,passwords,\
                     first seen seconds ago,last seen seconds ago\r\n"
         .to_owned();
     for device in &report.devices.offenders {
-        let Offender { name, person, source, source_name, hint, suppressed, forwarded, passwords, .. } = device;
+        let Offender { name, person, source, source_name, hint, forwarded, passwords, .. } = device;
         let person = person.as_ref();
         let texts = [
             person.and_then(|person| person.display_name.as_deref()),
@@ -71,7 +72,7 @@ pub(crate) fn csv(report: &Report) -> String {
         ];
         let texts = texts.map(|text| cell(text.unwrap_or_default()));
         let numbers = [
-            *suppressed,
+            device.certainly_suppressed(),
             *forwarded,
             u64::from(*passwords),
             device.first_seen_seconds_ago,
@@ -79,20 +80,30 @@ pub(crate) fn csv(report: &Report) -> String {
         ];
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
+    let Offenders { offenders, truncated, answered: _, missing } = &report.devices;
+    let more =
+        format!("There are more devices: these are the {} with the most failed binds.", number(offenders.len() as u64));
+    let silent = format!("Did not answer: {}.", missing.join(", "));
+    for note in truncated.then_some(more).into_iter().chain((!missing.is_empty()).then_some(silent)) {
+        let _ = write!(text, "{},,,,,,,,,,,\r\n", cell(&note));
+    }
     text
 }
 
-/// Quotes a cell. Strangers choose bind names, and a spreadsheet must not take one for a formula.
+/// Quotes a cell. Strangers choose bind names, and a spreadsheet must not take one for a formula. One that splits at
+/// semicolons does not see the quotes, so a cell may also begin inside the text.
 fn cell(text: &str) -> String {
-    let text = safe(text).replace('"', "\"\"");
-    let is_formula = text.starts_with(['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);
-    format!("\"{}{text}\"", if is_formula { "'" } else { "" })
+    const FORMULA: [char; 8] = ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
+    let defused = |part: &str| {
+        let is_formula = part.trim_start_matches(|c: char| c == '"' || c.is_whitespace()).starts_with(FORMULA);
+        format!("{}{}", if is_formula { "'" } else { "" }, part.replace('"', "\"\""))
+    };
+    format!("\"{}\"", whole(text).split_inclusive([';', ',']).map(defused).collect::<String>())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admin::api::Offenders;
     use crate::admin::report::ShadowLockouts;
 
     fn some() -> Report {
@@ -146,6 +157,25 @@ mod tests {
         );
         let text = report(&Report { shadow: Some(ShadowReport { lockouts: None, ..shadow }), ..some() });
         assert!(text.contains("\n  lockouts: unknown"), "{text}");
+    }
+
+    #[test]
+    fn no_formula_begins_after_a_semicolon() {
+        for (name, expected) in
+            [("x;=cmd(1);", "x;'=cmd(1);"), ("x; @a;\"-1", "x;' @a;'\"\"-1"), ("cn=a-b,dc=c", "cn=a-b,dc=c")]
+        {
+            assert_eq!(cell(name), format!("\"{expected}\""));
+        }
+    }
+
+    #[test]
+    fn a_list_has_whole_hints_and_says_if_it_is_cut() {
+        let hint = "x".repeat(400);
+        let offenders = vec![Offender { hint: Some(hint.clone()), ..Offender::default() }];
+        let text = csv(&Report { devices: Offenders { offenders, truncated: true, ..Offenders::default() }, ..some() });
+        let lines: Vec<&str> = text.lines().collect();
+        assert!(lines[1].contains(&hint) && lines[2].starts_with("\"There are more devices"), "{text}");
+        assert!(lines.iter().all(|line| line.matches(',').count() == 11), "{text}");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::layout::{age, facts, safe, table, yes};
 use crate::admin::api::StatusReport;
+use crate::admin::words::counted;
 use crate::cluster::peers::{ClusterReport, MemberStanding, MemberState};
 use crate::relay::{RelayReport, RelayTargetReport};
 use crate::status::StateFileReport;
@@ -30,8 +31,10 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
         (
             "cache",
             format!(
-                "{} of {} entries ({full}), {} names",
-                report.cache.entries, report.cache.capacity, report.cache.names
+                "{} of {} entries ({full}), {}",
+                report.cache.entries,
+                report.cache.capacity,
+                counted(report.cache.names, "name")
             ),
         ),
         (
@@ -48,7 +51,10 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
                 binds.anonymous, binds.sasl, binds.unavailable, binds.local_refused
             ),
         ),
-        ("prevented", format!("{} failed binds that the directory did not count", binds.lockout_attempts_prevented)),
+        (
+            "prevented",
+            format!("{} that the directory did not count", counted(binds.lockout_attempts_prevented, "failed bind")),
+        ),
     ]);
     told.extend(report.state_file.iter().flat_map(state_file));
     let mut text = facts(&told);

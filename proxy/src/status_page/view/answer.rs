@@ -6,7 +6,7 @@ use maud::{Markup, PreEscaped, html};
 
 use super::forms::query;
 use super::{devices, remembered};
-use crate::admin::api::{AccountReport, Explanation, Finding, Offender, Person};
+use crate::admin::api::{Explanation, Finding, Offender, Person};
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words;
@@ -21,16 +21,21 @@ enum Mark {
 }
 
 impl Mark {
-    fn of(finding: Finding) -> Self {
-        match finding {
-            Finding::NothingWrong | Finding::OldPassword => Self::Good,
-            Finding::Guesses | Finding::MustChangePassword | Finding::NoAccount => Self::Warn,
+    fn of(explanation: &Explanation) -> Self {
+        match explanation.finding {
+            Finding::NothingWrong | Finding::OldPassword if explanation.can_log_in == Some(true) => Self::Good,
+            Finding::NothingWrong | Finding::OldPassword | Finding::Unknown => Self::Unknown,
+            Finding::Guesses
+            | Finding::HeldBack
+            | Finding::MustChangePassword
+            | Finding::NotNow
+            | Finding::NoAccount => Self::Warn,
             Finding::LockedByOldPassword
             | Finding::LockedByGuesses
             | Finding::LockedElsewhere
             | Finding::Disabled
+            | Finding::AccountExpired
             | Finding::DirectoryDown => Self::Locked,
-            Finding::Unknown => Self::Unknown,
         }
     }
 
@@ -60,7 +65,10 @@ impl Mark {
 }
 
 pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration) -> Markup {
-    let mark = Mark::of(explanation.finding);
+    let mark = Mark::of(explanation);
+    let has_remedy = !explanation.entries.is_empty() || explanation.finding == Finding::HeldBack;
+    // What was typed may be a part of the name, which is not enough to forget anything.
+    let exact_name = explanation.bind_names.first().unwrap_or(&explanation.name);
     html! {
         section.card id="answer" aria-labelledby="a" {
             @if let Some(person) = &explanation.person { (who(person)) }
@@ -72,9 +80,9 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
             @if !explanation.next_steps.is_empty() {
                 ol.next { @for step in &explanation.next_steps { li { (with_code(step, &explanation.devices)) } } }
             }
-            @if visitor.role >= Role::Flusher && !explanation.entries.is_empty() {
+            @if visitor.role >= Role::Flusher && has_remedy {
                 div.foot {
-                    a.button.quiet href=(query("/status/forget", &explanation.name)) { "Forget the failed logins…" }
+                    a.button.quiet href=(query("/status/forget", exact_name)) { "Forget the failed logins…" }
                     span { "Only needed when the " em { "right" } " password is refused." }
                 }
             }
@@ -87,9 +95,9 @@ fn who(person: &Person) -> Markup {
     let Person { login, display_name, mail, dn: _ } = person;
     html! {
         p.who {
-            @if let Some(name) = display_name { (name) " · " }
-            code { (login) }
-            @if let Some(mail) = mail { " · " code { (mail) } }
+            @if let Some(name) = display_name { (words::shortened(name)) " · " }
+            code { (words::shortened(login)) }
+            @if let Some(mail) = mail { " · " code { (words::shortened(mail)) } }
         }
     }
 }
@@ -97,17 +105,17 @@ fn who(person: &Person) -> Markup {
 /// Tells what the directories say about the account, as far as it helps to understand the sentence above.
 fn account(explanation: &Explanation, now: Duration) -> Markup {
     let accounts = || explanation.directories.iter().filter_map(|directory| directory.account.as_ref());
-    let is_open = |account: &AccountReport| !account.locked && !account.disabled && !account.must_change_password;
+    let is_stopped = explanation.devices.iter().any(|device| device.certainly_suppressed() > 0);
     let changed = accounts().filter_map(|account| account.password_changed.as_deref()).max();
     let is_locked = accounts().any(|account| account.locked);
     html! {
         p {
-            @if accounts().next().is_some() && accounts().all(is_open) { "The account is open. " }
+            @if explanation.can_log_in == Some(true) { "The account is open. " }
             @if let Some(changed) = changed.and_then(|changed| words::distance(changed, now)) {
                 "The password was changed " (changed) ". "
             }
             @if is_locked { "Until the account is open again, the directory refuses the right password, too." }
-            @if explanation.finding == Finding::OldPassword {
+            @if explanation.finding == Finding::OldPassword && is_stopped {
                 "bindproxy refuses the old password before the directory counts it."
             }
         }

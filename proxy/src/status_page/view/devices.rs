@@ -6,24 +6,19 @@ use maud::{Markup, html};
 
 use super::forms::{link_to, query};
 use crate::admin::api::{Offender, Offenders};
-use crate::admin::finding::FEW_PASSWORDS;
-use crate::status_page::words::{ago, counted, length, number};
+use crate::status_page::words::{ago, counted, length, number, shortened};
 
 /// Returns the name of the place that the device's binds come from, or its address.
 pub(super) fn place(device: &Offender) -> &str {
     device.source_name.as_deref().unwrap_or(&device.source)
 }
 
-fn attempts(device: &Offender) -> u64 {
-    device.suppressed + device.forwarded
-}
-
 /// Describes how the device tries: again and again with an old password, or with many different ones.
 fn habit(device: &Offender) -> Option<String> {
-    if device.passwords > FEW_PASSWORDS {
+    if device.guesses() {
         return Some(format!("{} different passwords", device.passwords));
     }
-    let pauses = attempts(device).checked_sub(1).filter(|pauses| *pauses > 1)?;
+    let pauses = device.certain_failures().checked_sub(1).filter(|pauses| *pauses > 1)?;
     let between = (device.first_seen_seconds_ago.saturating_sub(device.last_seen_seconds_ago)) / pauses;
     Some(if between < 1 { "several times a second".to_owned() } else { format!("every {}", length(between)) })
 }
@@ -42,7 +37,7 @@ pub(super) fn card(device: &Offender) -> Markup {
                 div {
                     dt { "Refused here" }
                     dd {
-                        (counted(device.suppressed, "time"))
+                        (counted(device.certainly_suppressed(), "time"))
                         small { (number(device.forwarded)) " more reached the directory" }
                     }
                 }
@@ -53,7 +48,9 @@ pub(super) fn card(device: &Offender) -> Markup {
 
 /// Lists the people whose devices send wrong passwords. Above `most` rows, a link leads to the others.
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
-    let people: BTreeSet<&str> = offenders.offenders.iter().map(|device| &*device.short_hash).collect();
+    let devices: Vec<&Offender> =
+        offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()).collect();
+    let people: BTreeSet<&str> = devices.iter().map(|device| &*device.short_hash).collect();
     let shown = most.unwrap_or(usize::MAX);
     html! {
         section.card aria-labelledby="o" {
@@ -64,17 +61,17 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
                     a href="/status/report.csv" { "Download the list (CSV)" }
                 }
             }
-            @if offenders.offenders.is_empty() {
-                p { "Nobody. No device keeps sending a wrong password." }
+            @if devices.is_empty() {
+                p { "No device is known that keeps sending a wrong password." }
             } @else {
                 table {
                     thead {
                         tr { th { "Person" } th { "Comes from" } th { "Since" } th { "Last try" } th.n { "Refused here" } }
                     }
-                    tbody { @for device in offenders.offenders.iter().take(shown) { (row(device)) } }
+                    tbody { @for device in devices.iter().take(shown) { (row(device)) } }
                 }
             }
-            @if offenders.offenders.len() > shown { p { a href="/status/people" { "All of them" } } }
+            @if devices.len() > shown { p { a href="/status/people" { "All of them" } } }
             (missing(&offenders.missing))
         }
     }
@@ -85,18 +82,18 @@ fn row(device: &Offender) -> Markup {
         tr {
             td {
                 @match &device.person {
-                    Some(person) => { (link_to(person)) small { (person.login) } }
-                    None => a href=(query("/status", &device.name)) { (device.name) },
+                    Some(person) => { (link_to(person)) small { (shortened(&person.login)) } }
+                    None => a href=(query("/status", &device.short_hash)) { (shortened(&device.name)) },
                 }
             }
             td {
                 (place(device))
                 @if device.source_name.is_some() { small { (device.source) } }
-                @if device.passwords > FEW_PASSWORDS { " " span.tag.warn { (device.passwords) " different passwords" } }
+                @if device.guesses() { " " span.tag.warn { (device.passwords) " different passwords" } }
             }
             td data-l="Since" { (ago(device.first_seen_seconds_ago)) }
             td data-l="Last try" { (ago(device.last_seen_seconds_ago)) }
-            td.n data-l="Refused" { (number(device.suppressed)) }
+            td.n data-l="Refused" { (number(device.certainly_suppressed())) }
         }
     }
 }

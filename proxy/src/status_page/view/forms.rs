@@ -5,7 +5,7 @@ use maud::{DOCTYPE, Markup, html};
 use super::frame::token;
 use crate::admin::api::{FlushReport, People, Person};
 use crate::status_page::visitor::Visitor;
-use crate::status_page::words;
+use crate::status_page::words::{self, shortened};
 
 /// The form at the top of each page. It has the focus where nothing was asked yet.
 pub(in crate::status_page) fn search(name: Option<&str>) -> Markup {
@@ -25,7 +25,7 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
         section.card id="answer" aria-labelledby="a" {
             div.head {
                 h1 id="a" { "Who is meant?" }
-                span { (words::counted(people.people.len() as u64, "person")) " match “" (name) "”" }
+                span { (words::counted(people.people.len() as u64, "person")) " match “" (shortened(name)) "”" }
             }
             table {
                 thead { tr { th { "Name" } th { "Login" } th { "E-mail" } } }
@@ -33,8 +33,8 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
                     @for person in &people.people {
                         tr {
                             td { (link_to(person)) }
-                            td { (person.login) }
-                            td { (person.mail.as_deref().unwrap_or_default()) }
+                            td { (shortened(&person.login)) }
+                            td { (shortened(person.mail.as_deref().unwrap_or_default())) }
                         }
                     }
                 }
@@ -46,7 +46,7 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
 
 /// Links to the answer about a person. A DN never matches several people.
 pub(super) fn link_to(person: &Person) -> Markup {
-    html! { a href=(query("/status", &person.dn)) { (person.name()) } }
+    html! { a href=(query("/status", &person.dn)) { (shortened(person.name())) } }
 }
 
 /// Returns `path` with the parameter `name`.
@@ -78,7 +78,7 @@ pub(in crate::status_page) fn sign_in(next: &str, form_token: &str, error: Optio
 pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
     html! {
         section.card id="answer" aria-labelledby="a" {
-            h1 id="a" { "Forget the failed logins of " (name) "?" }
+            h1 id="a" { "Forget the failed logins of " (shortened(name)) "?" }
             p {
                 "All proxies forget the wrong passwords of this name. The next login with any password goes to the \
                  directory, which counts a wrong one. So a device with an old password costs one more failure."
@@ -94,10 +94,10 @@ pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
 }
 
 pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
-    let FlushReport { names: _, acknowledged: _, unreachable, removed, lasting } = report;
+    let FlushReport { names: _, acknowledged: _, unreachable, removed, lasting, no_match: _ } = report;
     html! {
         section.card id="answer" aria-labelledby="a" {
-            h1 id="a" { "Forgotten: " (words::counted(*removed, "wrong password")) " of " (name) }
+            h1 id="a" { "Forgotten: " (words::counted(*removed, "wrong password")) " of " (shortened(name)) }
             @if unreachable.is_empty() {
                 p { "All proxies have forgotten them." }
             } @else {

@@ -103,9 +103,7 @@ fn tag(safety: Safety) -> Markup {
 
 /// Makes a sentence of the text for logs and conditions.
 fn sentence(safety: Safety) -> String {
-    let text = safety.to_string();
-    let mut rest = text.chars();
-    rest.next().map(|first| format!("{}{}.", first.to_uppercase(), rest.as_str())).unwrap_or_default()
+    format!("{}.", words::capitalised(&safety.to_string()))
 }
 
 pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Markup {

@@ -4,8 +4,11 @@ use maud::{Markup, html};
 
 use super::devices::place;
 use super::forms::link_to;
-use crate::admin::api::{Finding, LockedAccount, LockedAccounts};
+use crate::admin::api::{LockedAccount, LockedAccounts};
 use crate::status_page::words;
+
+/// The most sources in a row. The answer about the person has all of them.
+const FEW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
     let LockedAccounts { accounts, truncated, error } = locked;
@@ -32,32 +35,19 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
 }
 
 fn row(account: &LockedAccount) -> Markup {
-    let LockedAccount { person, account, finding, sentence, devices } = account;
-    let why = match finding {
-        Finding::LockedByOldPassword => "A device sends an old password",
-        Finding::LockedByGuesses => "Different passwords",
-        Finding::LockedElsewhere => "No failure passed here",
-        Finding::NothingWrong
-        | Finding::OldPassword
-        | Finding::Guesses
-        | Finding::MustChangePassword
-        | Finding::Disabled
-        | Finding::DirectoryDown
-        | Finding::NoAccount
-        | Finding::Unknown => sentence,
-    };
+    let LockedAccount { person, account, finding: _, sentence: _, cause, devices } = account;
     html! {
         tr {
-            td { (link_to(person)) small { (person.login) } }
+            td { (link_to(person)) small { (words::shortened(&person.login)) } }
             td {
-                (why)
-                @for device in devices { small { "From " (place(device)) } }
-                @if *finding == Finding::LockedElsewhere { small { "Something binds to the directory directly." } }
+                (cause.as_deref().unwrap_or("The account is disabled"))
+                @for device in devices.iter().take(FEW) { small { "From " (place(device)) } }
             }
             td data-l="Opens" {
                 @match account.locked_for_seconds {
                     Some(seconds) => { "in " (words::length(seconds)) small { "or by an administrator" } }
-                    None => "by an administrator only",
+                    None if account.disabled || account.max_failures.is_some() => "by an administrator only",
+                    None => "not known",
                 }
             }
         }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use maud::{Markup, html};
 
 use super::{answer, devices, forms, health, locked};
-use crate::admin::api::{Explanation, LockedAccounts, Offenders, Report, StatusReport, Unresolved};
+use crate::admin::api::{Explanation, LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved};
 use crate::admin::pod_status::PodStatus;
 use crate::status_page::visitor::Visitor;
+use crate::status_page::words::shortened;
 
 /// Devices on this page. Another page has all of them.
 const FEW: usize = 5;
@@ -37,7 +38,9 @@ impl Overview<'_> {
         let (title, found) = match &explained {
             None => ("Who cannot log in?".to_owned(), html! {}),
             Some(Ok(explanation)) => {
-                offenders.offenders.retain(|device| !explanation.devices.contains(device));
+                let is_own =
+                    |device: &Offender| explanation.devices.iter().any(|own| own.short_hash == device.short_hash);
+                offenders.offenders.retain(|device| !is_own(device));
                 if let Some(person) = &explanation.person {
                     locked.accounts.retain(|account| account.person.dn != person.dn);
                 }
@@ -58,17 +61,18 @@ impl Overview<'_> {
 
 /// Returns the title and the contents of the answer about somebody who was not found.
 pub(in crate::status_page) fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
+    let short = shortened(name);
     let (title, advice) = match unresolved {
         Unresolved::Several(people) => return ("Who is meant?".to_owned(), forms::choice(name, people)),
         Unresolved::Nobody => {
-            (format!("No account has the name {name}."), "Check the spelling, or try the mail address.".to_owned())
+            (format!("No account has the name {short}."), "Check the spelling, or try the mail address.".to_owned())
         }
         Unresolved::UnknownShortHash { missing } => {
             let advice = match &missing[..] {
                 [] => "Its failed logins have expired, or another cluster wrote it to its log.".to_owned(),
                 missing => format!("Not all proxies answered: {}. Try again later.", missing.join(", ")),
             };
-            (format!("Nothing is known about {name}."), advice)
+            (format!("Nothing is known about {short}."), advice)
         }
     };
     let contents = forms::message(&title, &advice);

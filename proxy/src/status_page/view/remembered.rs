@@ -12,7 +12,7 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
     html! {
         details {
             summary { "What the proxies remember, in detail" }
-            p { (explanation.next) " In the log, this name is " code { (explanation.short_hash) } "." }
+            p { (words::capitalised(&explanation.next)) ". In the log, this name is " code { (explanation.short_hash) } "." }
             @if !explanation.entries.is_empty() {
                 h3 { "Wrong passwords" }
                 table {
@@ -64,7 +64,11 @@ fn state(account: &AccountReport) -> Markup {
     html! {
         @if account.disabled { span.tag.bad { "Disabled" } }
         @else if account.locked { span.tag.bad { "Locked" } }
+        @else if account.account_expired { span.tag.bad { "Expired" } }
         @else if account.must_change_password { span.tag.warn { "Password expired" } }
+        @else if account.not_now { span.tag.warn { "Not at this time" } }
+        @else if account.held_back.is_some() { span.tag.warn { "Held back" } }
+        @else if account.unsure.is_some() { span.tag.warn { "Not known" } }
         @else { span.tag.good { "Open" } }
     }
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use super::frame::Frame;
 use super::overview::Overview;
 use crate::admin::api::{
-    AccountReport, DirectoryReport, ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, Offender,
-    Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
+    AccountReport, DirectoryReport, ExplainedEntry, Explanation, LockedAccount, LockedAccounts, Offender, Offenders,
+    People, Person, Report, StatusReport, Unresolved, UpstreamReport,
 };
-use crate::admin::finding::Account;
+use crate::admin::finding::{Account, Diagnosis, Failures, Record};
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth, UpstreamReason};
 use crate::admin::report::DayReport;
 use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
@@ -46,21 +46,25 @@ fn device(person: Person, source: &str, place: &str, refused: u64, since: u64, l
 fn account(locked_for_seconds: Option<u64>) -> AccountReport {
     AccountReport {
         locked: locked_for_seconds.is_some(),
-        must_change_password: false,
-        disabled: false,
         locked_until: locked_for_seconds.map(|_| "2026-12-17T14:31:00Z".to_owned()),
         locked_for_seconds,
         password_changed: Some("2026-12-14T09:12:00Z".to_owned()),
-        entry_changed: None,
         failures: 1,
-        held_back_from: None,
+        max_failures: Some(5),
+        failures_within_seconds: Some(10 * MINUTE),
+        ..AccountReport::default()
     }
+}
+
+fn failures(devices: &[Offender]) -> Failures {
+    let record = Record::Exact(Duration::from_secs(7 * DAY));
+    Failures { devices: devices.to_vec(), remembered: Vec::new(), last_login: None, record }
 }
 
 fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -> Explanation {
     let name = person.name().to_owned();
-    let known = Account::Known(account.clone());
-    let finding = Finding::of(&known, &devices);
+    let (known, failures) = (Account::of(account.clone()), failures(&devices));
+    let diagnosis = Diagnosis::of(&known, &failures);
     let entry = ExplainedEntry {
         age_seconds: 3 * DAY,
         remaining_seconds: DAY,
@@ -72,14 +76,14 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
     };
     Explanation {
         name: person.login.clone(),
-        finding,
-        sentence: finding.sentence(&name, &known, &devices),
-        next_steps: finding.next_steps(&name, &devices),
+        finding: diagnosis.finding(),
+        can_log_in: diagnosis.can_log_in(),
+        sentence: diagnosis.sentence(&name),
+        next_steps: diagnosis.next_steps(&name),
         person: Some(person),
         short_hash: "~1a2b3c4d".to_owned(),
         entries: vec![entry],
-        next: "the wrong password above is refused from the cache; the directory decides about every other one"
-            .to_owned(),
+        next: "the cache refuses 1 wrong password; the directory decides about every other one".to_owned(),
         devices,
         directories: vec![DirectoryReport { upstream: "dc1".to_owned(), account: Some(account), error: None }],
         ..Explanation::default()
@@ -165,20 +169,30 @@ fn report() -> Report {
 
 /// Shows a page to Jonas Weber, and keeps it in a file.
 fn shown(file: &str, name: &str, explained: Option<Result<Explanation, Unresolved>>) -> String {
-    let paul = person("ppopescu", "Paul Popescu");
+    shown_beside(person("ppopescu", "Paul Popescu"), person("rsato", "Rin Sato"), file, name, explained)
+}
+
+/// `paul` is locked out, and `rin` has a device with an old password.
+fn shown_beside(
+    paul: Person,
+    rin: Person,
+    file: &str,
+    name: &str,
+    explained: Option<Result<Explanation, Unresolved>>,
+) -> String {
     let guesses =
         Offender { passwords: 5, forwarded: 5, ..device(paul.clone(), "10.20.61.8", "VPN", 0, 9 * MINUTE, 7 * MINUTE) };
     let scan = Person { login: "svc-scan".to_owned(), display_name: None, mail: None, dn: "cn=svc-scan".to_owned() };
     let locked = |person: Person, for_seconds: Option<u64>, devices: Vec<Offender>| {
         let account = AccountReport { locked: true, ..account(for_seconds) };
-        let known = Account::Known(account.clone());
-        let finding = Finding::of(&known, &devices);
-        let sentence = finding.sentence(person.name(), &known, &devices);
-        LockedAccount { person, account, finding, sentence, devices }
+        let (known, failures) = (Account::of(account.clone()), failures(&devices));
+        let diagnosis = Diagnosis::of(&known, &failures);
+        let (finding, sentence, cause) = (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
+        LockedAccount { person, account, finding, sentence, cause, devices }
     };
     let devices = [
         (person("bokafor", "Ben Okafor"), "10.20.9.2", "Wi-Fi (RADIUS)", 12_408, 9 * DAY, 2),
-        (person("rsato", "Rin Sato"), "10.20.8.40", "Backup", 655, 15 * DAY, 6 * MINUTE),
+        (rin, "10.20.8.40", "Backup", 655, 15 * DAY, 6 * MINUTE),
         (person("tkaya", "Tarik Kaya"), "10.20.4.17", "Mail server", 217, 2 * DAY, 11 * MINUTE),
         (person("clind", "Clara Lind"), "10.20.4.33", "Wiki", 9, 5 * 60 * MINUTE, 60 * MINUTE),
     ];
@@ -226,7 +240,7 @@ fn five_questions_and_their_answers() {
         "Who else has a device that sends an old password?",
         "Does login work for everybody?",
         "Is it protecting people?",
-        "One old password makes 1 of 5 failures; a person may have 4.",
+        "An old password costs 1 failure, and 5 lock the account, so it stays open with up to 4 old passwords.",
         "3 of 3",
         "<small>lockouts prevented in 7 days</small>",
         "Lockouts prevented each day: Fri 4, Sat 1, Sun 1, Mon 12, Tue 9, Wed 7, today 4",
@@ -247,6 +261,31 @@ fn a_locked_account_and_several_people() {
     let several = Unresolved::Several(People { people, truncated: false });
     assert!(shown("keller.html", "keller", Some(Err(several))).contains("2 people match “keller”"));
     assert!(shown("nobody.html", "", None).contains("Who is locked out now?"));
+}
+
+#[test]
+fn the_list_has_no_typing_errors_and_no_long_names() {
+    let named = |name: &str, refused| Offender {
+        person: None,
+        ..device(person(name, name), "10.0.0.7", "VPN", refused, 60, 1)
+    };
+    let in_a_full_table = Offender { overcount: 4, ..named("slipped", 4) };
+    let long = Offender { short_hash: "~1a2b3c4d".to_owned(), ..named(&"W".repeat(500), 9) };
+    let offenders = Offenders { offenders: vec![named("slipped", 0), in_a_full_table, long], ..Offenders::default() };
+    let html = super::devices::people(&offenders, "", None).into_string();
+    assert!(html.contains("1 person") && !html.contains("slipped"), "{html}");
+    assert!(html.contains("WW…</a>") && !html.contains(&"W".repeat(100)), "{html}");
+}
+
+#[test]
+fn a_name_of_500_characters_is_cut_wherever_it_is_shown() {
+    let name = "Wolfeschlegelsteinhausen_".repeat(20);
+    let long = |login: &str| person(&format!("{login}{name}"), &name);
+    let devices = ["10.20.4.17", "10.20.4.18"].map(|source| device(long("a"), source, "VPN", 9, 600, 60));
+    let explained = explanation(long("a"), account(None), devices.to_vec());
+    let html = shown_beside(long("b"), long("c"), "long.html", &name, Some(Ok(explained)));
+    let mut texts = html.split('>').filter_map(|part| part.split('<').next());
+    assert!(texts.all(|text| !text.to_lowercase().contains(&name[..100].to_lowercase())), "{html}");
 }
 
 #[test]

@@ -18,6 +18,9 @@ use super::world::{CHECK, LIVES, Member, Tried, Turn, Waiter, World};
 /// A member keeps at least so many failures of a name.
 const KEPT: u32 = 8;
 
+/// The help desk asks at every lock, and at one in so many other binds.
+const ASKED_EVERY: u64 = 32;
+
 /// The answer to a wrong password, unless it says more.
 const WRONG: (u32, &str) = (49, "");
 
@@ -124,6 +127,9 @@ impl World {
             let budget = Budget { max_failures: self.plan.settings.threshold as u32, reserve };
             let is_known = guard.has_failed(&credential, self.now()) || accounts.has_held_back(&credential);
             if decide::unproven(&state, budget, is_known) == decide::Decision::Refuse {
+                if self.report.borrow().held_back.is_multiple_of(ASKED_EVERY) {
+                    self.must_not_be_called_open(member, server, name, password);
+                }
                 accounts.hold_back(&credential);
                 drop(turn);
                 let latest = guard.latest_answer(&credential.name);
@@ -142,7 +148,11 @@ impl World {
             self.conclude(member, lease, remembered.verdict);
             return Told::Remembered;
         }
+        let locks = self.servers.borrow()[server].locks;
         let check = self.send(server, name, password, was_last_good).await;
+        if self.servers.borrow()[server].locks > locks || self.report.borrow().received.is_multiple_of(ASKED_EVERY) {
+            self.must_be_explained(member, server, name.account);
+        }
         let words = self.servers.borrow()[server].words(check);
         let after = if words.0 == 49 && (before.is_some() || was_last_good) {
             Some(self.read(member, server, name).await)
@@ -216,6 +226,7 @@ impl World {
             *unread = if check == Check::Right { 0 } else { *unread + u32::from(was_last_good) };
             *unread
         };
+        self.record_for_explain(server, name.account, password, check);
         self.note(name.account, || format!("server {server}, {name:?}: {password} is {check:?}"));
         self.report.borrow_mut().received += 1;
         let history = self.histories.borrow().get(&(server, name.account)).copied().unwrap_or_default();

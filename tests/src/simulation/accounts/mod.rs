@@ -5,11 +5,13 @@
 //! * With soft lockout, binds through the members never lock an account.
 //! * A wrong password reaches the directory once until the account changes.
 //! * A right password is accepted `checkSeconds` after the directory has it, and the last good one always.
+//! * The first sentence of `explain` agrees with a direct bind of the right password, and with the soft lockout.
 //!
 //! The turn that one session has for an account, or for a password, is a lock here: `super::cluster` shows that members
 //! grant it to one session at a time.
 
 mod bind;
+mod explain;
 mod plan;
 mod timeline;
 mod world;
@@ -29,6 +31,10 @@ pub enum Fault {
     NoSlices,
     /// The soft lockout also holds back the password of the last login.
     LastGoodIsHeldBack,
+    /// `explain` does not ask the soft lockout.
+    SoftLockoutIsNotAsked,
+    /// `explain` takes a record that has just begun for a complete one.
+    RestartIsNotTold,
 }
 
 /// Runs one seed, with a fault built in or without.

@@ -20,6 +20,7 @@ use super::super::oracle::Lives;
 use super::super::pod::policy;
 use super::super::{Report, Violation};
 use super::Fault;
+use super::explain::Device;
 use super::plan::{Client, Deed, GUESSES, Name, Plan, Presents, START};
 use super::timeline::Timeline;
 
@@ -72,6 +73,8 @@ pub(super) struct History {
     pub(super) unlocked: Tick,
     /// The last failure that did not come from a member.
     pub(super) failed_elsewhere: Tick,
+    /// The last failure that came from a member.
+    pub(super) failed_here: Tick,
     /// Failures of former passwords since a success.
     pub(super) unread: u32,
 }
@@ -92,6 +95,8 @@ pub(super) struct World {
     pub(super) distrusted: Cell<Tick>,
     /// The last login with a name, with its password.
     pub(super) let_in: RefCell<HashMap<Name, (u32, Tick)>>,
+    /// What the tables of devices have about each account.
+    pub(super) devices: RefCell<HashMap<usize, Device>>,
     pub(super) report: RefCell<Report>,
     /// By the side of a partition.
     turns: RefCell<HashMap<(usize, Turn), Arc<Semaphore>>>,
@@ -117,6 +122,7 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
         pardoned: RefCell::default(),
         distrusted: Cell::default(),
         let_in: RefCell::default(),
+        devices: RefCell::default(),
         report: RefCell::new(Report { seeds: 1, ..Report::default() }),
         turns: RefCell::default(),
         random: RefCell::new(random),
@@ -296,6 +302,7 @@ impl World {
                 if self.servers.borrow_mut()[server].bind(account, password, now) == Check::Wrong {
                     self.histories.borrow_mut().entry((server, account)).or_default().failed_elsewhere = now;
                 }
+                self.must_be_explained(0, server, account);
             }
         }
     }

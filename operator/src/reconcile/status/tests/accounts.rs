@@ -35,7 +35,7 @@ fn the_worst_report_counts_and_is_named() {
     check("all is well", &reading(), "AccountStateReadable=True/Readable LockoutSafe=True/Safe");
     assert_eq!(
         message(&reading(), ConditionType::LockoutSafe),
-        "dc1: one old password makes 1 of 5 failures; a person may have 4"
+        "dc1: an old password costs 1 failure, and 5 lock the account, so it stays open with up to 4 old passwords"
     );
     use AccessReason::{CredentialsRefused, Failed, NoRights, NotTracked};
     for (reason, lockout, expected) in [
@@ -63,7 +63,7 @@ fn the_worst_report_counts_and_is_named() {
     let case = reading().with_pod(2, told(0, Some(AccessReason::Readable), None, fewer));
     assert_eq!(
         message(&case, ConditionType::LockoutSafe),
-        "dc1 in corp-2: one old password makes 3 of 5 failures; a person may have 1"
+        "dc1 in corp-2: an old password costs 3 failures, and 5 lock the account, so it stays open with up to 1 old password"
     );
 }
 

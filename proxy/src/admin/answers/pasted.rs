@@ -1,0 +1,153 @@
+//! Reads a name as people paste it from a mail, a ticket or a spreadsheet.
+
+use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
+
+/// The most words of a name that are searched for.
+const MOST_WORDS: usize = 8;
+const QUOTES: [(char, char); 6] = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’'), ('`', '`')];
+const APOSTROPHES: [char; 5] = ['\'', '’', '‘', 'ʼ', '´'];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Pasted {
+    /// As it came. A client may bind with exactly this.
+    pub(super) raw: String,
+    /// Without what stands around the name, in NFC.
+    pub(super) name: String,
+}
+
+impl Pasted {
+    pub(super) fn new(raw: &str) -> Self {
+        let visible: String = raw.chars().filter(|c| !is_invisible(*c)).collect();
+        let name = address(bare(&visible));
+        // Directories disagree about the spaces inside a DN.
+        let name =
+            if name.contains('=') { name.to_owned() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") };
+        let name = if name.is_empty() { raw.to_owned() } else { composed(&name) };
+        Self { raw: raw.to_owned(), name }
+    }
+
+    /// Returns true for a DN, or a name of Active Directory with its domain. A mail address may be one too.
+    pub(super) fn is_bind_name(&self) -> bool {
+        self.name.contains(['=', '\\', '@'])
+    }
+
+    /// Returns the ways in which a directory may have stored this name, the pasted one first.
+    pub(super) fn spellings(&self) -> Vec<String> {
+        spellings(&self.name)
+    }
+
+    /// Returns the other ways to write the same person: `Alice Moreau` for `Moreau, Alice` and the reverse, and `alice`
+    /// for `Alice Moreau (alice)`, as the commands print it.
+    pub(super) fn rewritten(&self) -> Vec<String> {
+        let name = &self.name;
+        let other = if self.is_bind_name() {
+            None
+        } else if let Some((_, login)) = name.strip_suffix(')').and_then(|name| name.rsplit_once(" (")) {
+            Some(login.to_owned())
+        } else if let Some((last, first)) = name.split_once(',') {
+            Some(format!("{} {}", first.trim(), last.trim()))
+        } else {
+            name.rsplit_once(' ').map(|(first, last)| format!("{last}, {first}"))
+        };
+        other.filter(|other| !other.is_empty()).as_deref().map(spellings).unwrap_or_default()
+    }
+
+    /// Returns the spellings of each word, for a search by parts.
+    pub(super) fn words(&self) -> Vec<Vec<String>> {
+        if self.is_bind_name() {
+            return vec![self.spellings()];
+        }
+        self.name.split([' ', ',']).filter(|word| !word.is_empty()).take(MOST_WORDS).map(spellings).collect()
+    }
+}
+
+/// Returns the form in which two names are compared without a directory.
+pub(super) fn folded(name: &str) -> String {
+    composed(name).replace(APOSTROPHES, "'").to_lowercase()
+}
+
+fn composed(text: &str) -> String {
+    ComposingNormalizerBorrowed::new_nfc().normalize(text).into_owned()
+}
+
+fn spellings(name: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for name in [name.to_owned(), name.replace(APOSTROPHES, "'"), name.replace(APOSTROPHES, "’")] {
+        let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(&name).into_owned();
+        for spelling in [name, decomposed] {
+            if !all.contains(&spelling) {
+                all.push(spelling);
+            }
+        }
+    }
+    all
+}
+
+/// Byte order marks, soft hyphens, and the marks of direction that mail programs and address books put around a name.
+fn is_invisible(c: char) -> bool {
+    matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+}
+
+/// Removes spaces, quotes and the separator of a list from around a name.
+fn bare(text: &str) -> &str {
+    let text = text.trim_start().trim_end_matches(|c: char| c.is_whitespace() || matches!(c, ';' | ','));
+    let unquoted = QUOTES.iter().find_map(|&(open, close)| text.strip_prefix(open)?.strip_suffix(close));
+    unquoted.map_or(text, str::trim)
+}
+
+/// Returns the address of `Alice Moreau <alice@corp.example>` or of a `mailto:` link, or else all of `text`.
+fn address(text: &str) -> &str {
+    let inside =
+        [('<', '>'), ('[', ']')].into_iter().find_map(|(open, close)| text.strip_suffix(close)?.rsplit_once(open));
+    let text = inside.map(|(_, inside)| inside.trim()).filter(|inside| inside.contains('@')).unwrap_or(text);
+    match text.split_once(':') {
+        Some((scheme, address)) if ["mailto", "smtp"].iter().any(|known| scheme.eq_ignore_ascii_case(known)) => address,
+        Some(_) | None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn what_stands_around_a_name_is_removed() {
+        for (raw, name) in [
+            (" alice\r\n", "alice"),
+            ("\u{feff}\u{202a}alice\u{202c}\u{a0}", "alice"),
+            ("“Alice \u{a0}Moreau”", "Alice Moreau"),
+            ("Alice Moreau <alice@corp.example>; ", "alice@corp.example"),
+            ("\"Moreau, Alice\" <alice@corp.example>", "alice@corp.example"),
+            ("Alice Moreau [mailto:alice@corp.example]", "alice@corp.example"),
+            ("Zoe\u{308}", "Zoë"),
+            (" cn=Two  Spaces,dc=corp\r", "cn=Two  Spaces,dc=corp"),
+            ("<GUID=29b8a34d>", "<GUID=29b8a34d>"),
+            (" ~1a2b3c4d,", "~1a2b3c4d"),
+            (" ", " "),
+        ] {
+            assert_eq!(Pasted::new(raw).name, name, "{raw:?}");
+        }
+    }
+
+    #[test]
+    fn a_name_has_other_spellings() {
+        assert_eq!(Pasted::new("O’Neé").spellings(), ["O’Neé", "O’Nee\u{301}", "O'Neé", "O'Nee\u{301}"]);
+        assert_eq!(Pasted::new("Moreau, Alice").rewritten(), ["Alice Moreau"]);
+        assert_eq!(Pasted::new("Alice Moreau").rewritten(), ["Moreau, Alice"]);
+        assert_eq!(Pasted::new("Alice Moreau (alice)").rewritten(), ["alice"]);
+        assert!(Pasted::new("cn=a b,dc=corp").rewritten().is_empty());
+        assert_eq!(Pasted::new("Moreau, Al").words(), [["Moreau"], ["Al"]]);
+    }
+
+    proptest! {
+        /// An empty value in a filter is an error at some directories, and matches everybody at others.
+        #[test]
+        fn no_spelling_is_empty(raw in "[ ,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
+            let pasted = Pasted::new(&raw);
+            let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat()].concat();
+            prop_assert!(all.iter().all(|spelling| !spelling.is_empty()), "{all:?}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Looks up the devices of certain accounts at all members, however many busier ones there are.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::offending::{self, Complete, MAX_PAIRS, View};
+use super::pasted::folded;
+use super::query::{Hex, Query, Wanted, milliseconds};
+use super::{Answers, Api};
+use crate::account::AccountId;
+use crate::admin::api::Offender;
+use crate::admin::finding::Record;
+use crate::bind::{NameKey, ShortHash, offenders};
+use crate::metrics::{BindDecision, BindResult};
+use crate::worker::Shared;
+
+/// With the keys of all their names, so many accounts fit into one query.
+const ACCOUNTS_PER_QUERY: usize = 40;
+
+/// One account, by the keys of its known names and by its ID.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sought {
+    pub(super) keys: Vec<NameKey>,
+    pub(super) id: Option<AccountId>,
+}
+
+/// What the members have recorded about one account.
+pub(super) struct Recorded {
+    pub(super) devices: Vec<Offender>,
+    pub(super) record: Record,
+    pub(super) has_held_back: bool,
+}
+
+impl Api {
+    /// Returns a record for each of `accounts`, in their order.
+    pub(super) async fn records(&self, accounts: &[Sought]) -> Vec<Recorded> {
+        let asked = accounts.chunks(ACCOUNTS_PER_QUERY).map(|accounts| async move {
+            let wanted = Wanted {
+                names: accounts.iter().flat_map(|account| &account.keys).map(NameKey::short).collect(),
+                accounts: accounts.iter().filter_map(|account| Some(Hex(account.id?.0))).collect(),
+                containing: None,
+            };
+            let found = self.look_up(wanted).await;
+            accounts.iter().map(|account| found.of(account)).collect::<Vec<_>>()
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    pub(super) async fn look_up(&self, wanted: Wanted) -> Found {
+        let own = view(&self.shared, &wanted);
+        let Answers { views, missing } =
+            self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
+        let key_of = |name: &[u8]| self.shared.gate.guard.name_key(name);
+        let devices = offending::merged(&views, Vec::new(), key_of, usize::MAX).offenders;
+        Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
+    }
+}
+
+/// The members' answers to one question.
+pub(super) struct Found {
+    /// A member with an earlier version sends its busiest devices instead of the wanted ones.
+    pub(super) devices: Vec<Offender>,
+    pub(super) record: Record,
+    views: Vec<View>,
+}
+
+impl Found {
+    fn of(&self, account: &Sought) -> Recorded {
+        let aliases = self.views.iter().flat_map(|view| &view.aliases);
+        let aliases = aliases.filter(|(id, _)| account.id == Some(AccountId(id.0))).map(|(_, short)| *short);
+        let names: Vec<u32> = account.keys.iter().map(NameKey::short).chain(aliases).collect();
+        let is_own =
+            |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
+        Recorded {
+            devices: self.devices.iter().filter(is_own).cloned().collect(),
+            record: self.record.clone(),
+            has_held_back: self.views.iter().flat_map(|view| &view.held_back).any(|short| names.contains(short)),
+        }
+    }
+}
+
+/// Returns this member's part of the answer.
+pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
+    let Wanted { names, accounts, containing } = wanted;
+    let (gate, now) = (&shared.gate, shared.gate.time.now());
+    let aliases = gate.accounts.names_of(&accounts.iter().map(|id| AccountId(id.0)).collect::<Vec<_>>());
+    let sketches = gate.offenders();
+    let mut ranking = offenders::merge(&sketches, usize::MAX);
+    ranking.pairs.retain(|pair| {
+        names.contains(&pair.key.short())
+            || aliases.iter().any(|(_, key)| *key == pair.key)
+            || containing.as_ref().is_some_and(|part| folded(&String::from_utf8_lossy(&pair.name)).contains(part))
+    });
+    let forgotten = sketches.iter().filter_map(|sketch| sketch.forgotten_until()).map(|until| now.since(until));
+    let complete = Complete {
+        for_milliseconds: milliseconds(forgotten.fold(shared.status.uptime(shared.clock.now()), Duration::min)),
+        has_nameless: shared.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0,
+    };
+    let mut view = View::of(&ranking, now);
+    view.complete = Some(complete);
+    view.held_back =
+        aliases.iter().filter(|(_, key)| gate.accounts.has_held_back_any(key)).map(|(_, key)| key.short()).collect();
+    view.aliases = aliases.iter().map(|(id, key)| (Hex(id.0), key.short())).collect();
+    view
+}
+
+fn record(views: &[(String, View)], mut untold: Vec<String>) -> Record {
+    untold.extend(views.iter().filter(|(_, view)| view.complete.is_none()).map(|(node, _)| node.clone()));
+    let told = || views.iter().filter_map(|(_, view)| view.complete);
+    match told().map(|complete| complete.for_milliseconds).min() {
+        _ if told().any(|complete| complete.has_nameless) => Record::Nameless,
+        Some(shortest) if untold.is_empty() => Record::Exact(Duration::from_millis(shortest)),
+        Some(_) | None => Record::Untold(untold),
+    }
+}

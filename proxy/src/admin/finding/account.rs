@@ -1,0 +1,161 @@
+//! The evidence about an account: what the directories say, and what the soft lockout makes of it.
+
+use crate::account::decide::{self, Budget, Decision};
+use crate::account::{AccountState, Change, DirectoryTime, Lock, Standing};
+use crate::admin::api::{AccountReport, HeldBack};
+use crate::status::rfc3339;
+
+/// What the directories say about an account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Account {
+    Read {
+        /// One for each server that told the state.
+        reports: Vec<AccountReport>,
+        /// The servers that take binds, but did not tell it.
+        unread: Vec<String>,
+    },
+    /// The directory has no account of this name.
+    Missing,
+    /// No directory answers.
+    Down,
+    /// The configuration has no `directory`, or it may not read accounts.
+    Hidden,
+}
+
+/// What the soft lockout decides by, besides the state of the account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// `None` if the lockout policy is not known, or locks nobody.
+    pub max_failures: Option<u32>,
+    /// `None` if the soft lockout is off.
+    pub reserve: Option<u32>,
+    pub is_after_flush: bool,
+    /// True if a password was held back, and none is known to be right.
+    pub may_have_held_back_right_one: bool,
+}
+
+/// Proof that every server that takes binds has shown the account without an obstacle. Only [`Account::condition`]
+/// creates it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Open(());
+
+/// An obstacle that only the owner or an administrator of the directory can remove.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Bar {
+    Disabled,
+    AccountExpired,
+    PasswordExpired,
+    MustChangePassword,
+    NotNow,
+}
+
+/// The reason why it is not known if the right password is accepted.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Unknown<'a> {
+    Hidden,
+    Unsure(&'a str),
+    Unread(&'a [String]),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Condition<'a> {
+    Open(Open),
+    Locked(&'a AccountReport),
+    HeldBack { passwords: HeldBack, failures: u32 },
+    Barred(Bar),
+    Unknown(Unknown<'a>),
+    Missing,
+    Down,
+}
+
+impl Account {
+    /// Creates the evidence of a single server.
+    #[must_use]
+    pub fn of(report: AccountReport) -> Self {
+        Self::Read { reports: vec![report], unread: Vec::new() }
+    }
+
+    /// Returns the worst that any server says, because the next bind may go there.
+    pub(super) fn condition(&self) -> Condition<'_> {
+        let (reports, unread) = match self {
+            Self::Read { reports, unread } if !reports.is_empty() => (reports, unread),
+            Self::Read { .. } | Self::Hidden => return Condition::Unknown(Unknown::Hidden),
+            Self::Missing => return Condition::Missing,
+            Self::Down => return Condition::Down,
+        };
+        let barred = |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Condition::Barred(bar));
+        let held_back = |report: &AccountReport| {
+            Some(Condition::HeldBack { passwords: report.held_back?, failures: report.failures })
+        };
+        let unsure = || reports.iter().find_map(|report| report.unsure.as_deref()).map(Unknown::Unsure);
+        barred(Bar::Disabled, |report| report.disabled)
+            .or_else(|| reports.iter().find(|report| report.locked).map(Condition::Locked))
+            .or_else(|| barred(Bar::AccountExpired, |report| report.account_expired))
+            .or_else(|| barred(Bar::PasswordExpired, |report| report.password_expired))
+            .or_else(|| barred(Bar::MustChangePassword, |report| report.must_change_password))
+            .or_else(|| barred(Bar::NotNow, |report| report.not_now))
+            .or_else(|| reports.iter().find_map(held_back))
+            .or_else(|| unsure().map(Condition::Unknown))
+            .or_else(|| (!unread.is_empty()).then_some(Condition::Unknown(Unknown::Unread(unread))))
+            .unwrap_or(Condition::Open(Open(())))
+    }
+
+    pub(super) fn has_one_server(&self) -> bool {
+        matches!(self, Self::Read { reports, unread } if reports.len() + unread.len() == 1)
+    }
+}
+
+impl Protection {
+    fn held_back(self, state: &AccountState) -> Option<HeldBack> {
+        let budget = Budget { max_failures: self.max_failures?, reserve: self.reserve? };
+        let refuses = |budget, is_known| decide::unproven(state, budget, is_known) == Decision::Refuse;
+        if self.is_after_flush {
+            refuses(budget.after_flush(), false).then_some(HeldBack::Unproven)
+        } else if refuses(budget, false) {
+            Some(HeldBack::Unproven)
+        } else {
+            (self.may_have_held_back_right_one && refuses(budget, true)).then_some(HeldBack::Repeated)
+        }
+    }
+}
+
+impl AccountReport {
+    #[must_use]
+    pub fn of(state: &AccountState, protection: Protection) -> Self {
+        let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
+        let age = |time: DirectoryTime| state.read_at.since(time).as_secs();
+        let (password_changed, entry_changed) = match state.changed {
+            Change::Never => (None, None),
+            Change::Password(time) => (Some(text(time)), None),
+            Change::Entry(time) => (None, Some(text(time))),
+        };
+        let until = match state.lock {
+            Lock::Until(time) => Some(time),
+            Lock::Open | Lock::Over | Lock::ForGood => None,
+        };
+        let Protection { max_failures, reserve, .. } = protection;
+        let usable = Self {
+            locked: state.lock.is_in_force(),
+            locked_until: until.map(text),
+            locked_for_seconds: until.map(|until| until.since(state.read_at).as_secs()),
+            password_changed,
+            entry_changed,
+            failures: state.failures,
+            held_back_from: max_failures.zip(reserve).map(|(most, reserve)| most.saturating_sub(reserve)),
+            held_back: protection.held_back(state),
+            max_failures,
+            failures_within_seconds: state.failures_began.map(age),
+            last_failure_seconds_ago: state.last_failure.map(age),
+            ..Self::default()
+        };
+        match state.standing {
+            Standing::Usable => usable,
+            Standing::MustChangePassword => Self { must_change_password: true, ..usable },
+            Standing::PasswordExpired => Self { must_change_password: true, password_expired: true, ..usable },
+            Standing::Disabled => Self { disabled: true, ..usable },
+            Standing::Expired => Self { account_expired: true, ..usable },
+            Standing::NotNow => Self { not_now: true, ..usable },
+            Standing::Unsure(why) => Self { unsure: Some(why.to_string()), ..usable },
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Draws the conclusion from the evidence.
+
+use super::account::{Account, Bar, Condition, Open, Unknown};
+use super::failures::{Cause, Failures, Seen};
+use crate::admin::api::{AccountReport, Finding, HeldBack};
+
+/// Why somebody can or cannot log in, with the evidence for it.
+#[derive(Clone, Debug)]
+pub struct Diagnosis<'a>(pub(super) Case<'a>);
+
+#[derive(Clone, Debug)]
+pub(super) enum Case<'a> {
+    Open(Open, Seen<'a>),
+    Unknown(Unknown<'a>, Seen<'a>),
+    HeldBack { passwords: HeldBack, failures: u32, has_last_login: bool, seen: Seen<'a> },
+    Locked(&'a AccountReport, Cause<'a>),
+    Barred(Bar),
+    Missing,
+    Down,
+}
+
+impl<'a> Diagnosis<'a> {
+    #[must_use]
+    pub fn of(account: &'a Account, failed: &'a Failures) -> Self {
+        Self(match account.condition() {
+            Condition::Open(open) => Case::Open(open, failed.seen()),
+            Condition::Unknown(unknown) => Case::Unknown(unknown, failed.seen()),
+            Condition::HeldBack { passwords, failures } => {
+                Case::HeldBack { passwords, failures, has_last_login: failed.last_login.is_some(), seen: failed.seen() }
+            }
+            Condition::Locked(lock) => Case::Locked(lock, failed.cause(lock, account.has_one_server())),
+            Condition::Barred(bar) => Case::Barred(bar),
+            Condition::Missing => Case::Missing,
+            Condition::Down => Case::Down,
+        })
+    }
+
+    #[must_use]
+    pub fn finding(&self) -> Finding {
+        match &self.0 {
+            Case::Open(_, Seen::Guesses) | Case::Unknown(_, Seen::Guesses) => Finding::Guesses,
+            Case::Open(_, Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
+            Case::Open(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
+            Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,
+            Case::HeldBack { .. } => Finding::HeldBack,
+            Case::Locked(_, Cause::Guesses) => Finding::LockedByGuesses,
+            Case::Locked(_, Cause::OldPassword(_)) => Finding::LockedByOldPassword,
+            Case::Locked(_, Cause::TooFew | Cause::Elsewhere(_) | Cause::Unknown(_)) => Finding::LockedElsewhere,
+            Case::Barred(Bar::Disabled) => Finding::Disabled,
+            Case::Barred(Bar::AccountExpired) => Finding::AccountExpired,
+            Case::Barred(Bar::PasswordExpired | Bar::MustChangePassword) => Finding::MustChangePassword,
+            Case::Barred(Bar::NotNow) => Finding::NotNow,
+            Case::Missing => Finding::NoAccount,
+            Case::Down => Finding::DirectoryDown,
+        }
+    }
+
+    /// Returns whether the right password lets its owner in, or `None` if that is not known.
+    #[must_use]
+    pub fn can_log_in(&self) -> Option<bool> {
+        match self.0 {
+            Case::Open(..) => Some(true),
+            Case::Unknown(..) | Case::HeldBack { .. } => None,
+            Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => Some(false),
+        }
+    }
+}

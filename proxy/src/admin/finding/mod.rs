@@ -1,0 +1,16 @@
+//! The reasons why somebody can or cannot log in. The page, `explain` and the kubectl plugin show the same sentences.
+//!
+//! A sentence needs evidence: a [`Diagnosis`] is made only from an [`Account`] and its [`Failures`], and each of them
+//! also says what it does not know. Pure.
+
+mod account;
+mod diagnosis;
+mod failures;
+mod sentence;
+
+pub use account::{Account, Protection};
+pub use diagnosis::Diagnosis;
+pub use failures::{Failures, Record, WrongPassword};
+
+#[cfg(test)]
+mod tests;

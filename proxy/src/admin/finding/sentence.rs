@@ -1,0 +1,223 @@
+//! Puts a diagnosis into words.
+
+use super::account::{Bar, Open, Unknown};
+use super::diagnosis::{Case, Diagnosis};
+use super::failures::{Cause, Record, Seen};
+use crate::admin::api::{AccountReport, HeldBack, Offender};
+use crate::admin::words::{capitalised, counted, length, shortened};
+
+/// The most devices that get a step of their own.
+const MOST_STEPS: usize = 5;
+
+impl Diagnosis<'_> {
+    /// `who` is the person's name.
+    #[must_use]
+    pub fn sentence(&self, who: &str) -> String {
+        let who = &*shortened(who);
+        match &self.0 {
+            Case::Open(open, seen) => open_account(*open, who, seen),
+            Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen),
+            Case::HeldBack { passwords, failures, has_last_login, seen: _ } => {
+                let after = format!("after {}, bindproxy holds back", counted((*failures).into(), "failure"));
+                match (passwords, has_last_login) {
+                    (HeldBack::Unproven, false) => {
+                        format!("{who} cannot log in for now: {after} every password, to prevent a lockout.")
+                    }
+                    (HeldBack::Unproven, true) => {
+                        format!("{who} cannot log in with a new password: {after} all but that of the last login.")
+                    }
+                    (HeldBack::Repeated, _) => {
+                        format!(
+                            "{who} may be kept out: bindproxy still holds back the passwords that it held back before."
+                        )
+                    }
+                }
+            }
+            Case::Locked(lock, cause @ (Cause::OldPassword(_) | Cause::Guesses)) => {
+                format!("{}, by {}.", locked(who, lock), in_words(cause))
+            }
+            Case::Locked(lock, cause) => format!("{}. {}.", locked(who, lock), capitalised(&in_words(cause))),
+            Case::Barred(Bar::Disabled) => format!("The account of {who} is disabled."),
+            Case::Barred(Bar::AccountExpired) => format!("The account of {who} has expired."),
+            Case::Barred(Bar::PasswordExpired) => format!("The password of {who} has expired."),
+            Case::Barred(Bar::MustChangePassword) => format!("{who} must change the password."),
+            Case::Barred(Bar::NotNow) => format!("The directory does not let {who} in at this time."),
+            Case::Missing => format!("No account has the name {who}."),
+            Case::Down => "The directory is down.".to_owned(),
+        }
+    }
+
+    /// Returns the part of the sentence that tells the cause of a lock, to stand by itself.
+    #[must_use]
+    pub fn cause(&self) -> Option<String> {
+        let Case::Locked(_, cause) = &self.0 else { return None };
+        Some(capitalised(&in_words(cause)))
+    }
+
+    /// Returns what to do now, in this order.
+    #[must_use]
+    pub fn next_steps(&self, who: &str) -> Vec<String> {
+        const LOOK_THERE: &str = "On Active Directory, event 4740 in the log of the domain controller names";
+        let who = &*shortened(who);
+        let one = |step: &str| vec![step.to_owned()];
+        match &self.0 {
+            Case::Open(_, seen @ Seen::OldPassword(_)) => {
+                let mut steps = about(seen, who);
+                steps.last_mut().into_iter().for_each(|step| step.push_str(" Nothing has to be unlocked."));
+                steps
+            }
+            Case::Open(_, seen) => about(seen, who),
+            Case::Unknown(_, seen) => [one("Look at the account in the directory."), about(seen, who)].concat(),
+            Case::HeldBack { seen, .. } => {
+                let wait = "Wait until the directory forgets the failures, or reset its count. Or make bindproxy forget \
+                            the failed logins (flush): it then tries the next password, unless that could lock the \
+                            account.";
+                match seen {
+                    Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), one(wait)].concat(),
+                    Seen::Few(_) | Seen::Nothing(_) => one(wait),
+                }
+            }
+            Case::Locked(_, Cause::OldPassword(devices)) => {
+                let enter =
+                    format!("Enter the new password {}. Then unlock the account in the directory.", on(devices));
+                [find(devices), vec![enter]].concat()
+            }
+            Case::Locked(_, Cause::Guesses) => vec![
+                format!("Ask {who}. If it was somebody else, tell security before you unlock."),
+                "Unlock the account or reset the password in the directory.".to_owned(),
+            ],
+            Case::Locked(_, Cause::Elsewhere(_)) => {
+                vec![format!("Something binds to the directory directly. {LOOK_THERE} it.")]
+            }
+            Case::Locked(_, Cause::TooFew | Cause::Unknown(_)) => {
+                vec![format!("Look for the failures in the directory's log. {LOOK_THERE} the source of the last one.")]
+            }
+            Case::Barred(Bar::MustChangePassword) => one("Until then the directory refuses everything else."),
+            Case::Barred(Bar::PasswordExpired) => one("Have the password changed, or reset it in the directory."),
+            Case::Barred(Bar::Disabled | Bar::AccountExpired) => {
+                one("Only an administrator of the directory can change that.")
+            }
+            Case::Barred(Bar::NotNow) => {
+                one("Look at the account's logon hours and first day in the directory, and at a delay after failures.")
+            }
+            Case::Missing => one("Check the spelling, or try the mail address."),
+            Case::Down => {
+                one("Tell the administrators of the directory. Until it is back, the account cannot be read.")
+            }
+        }
+    }
+}
+
+/// The only place that says "can log in" or "not locked".
+fn open_account(_: Open, who: &str, seen: &Seen<'_>) -> String {
+    match seen {
+        Seen::Guesses => format!("Somebody tries different passwords for {who}. The account is not locked."),
+        Seen::OldPassword(devices) => format!("{who} can log in. {}.", still_sending(devices)),
+        Seen::Few(_) | Seen::Nothing(_) => format!("{who} can log in. Nothing is wrong here."),
+    }
+}
+
+fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
+    let unknown = |whom: &str| match unknown {
+        Unknown::Hidden => format!("The directory does not say if {whom} is locked out."),
+        Unknown::Unsure(why) => format!("It is not known if the directory lets {whom} in: {why}."),
+        Unknown::Unread(servers) => format!("{} did not say if {whom} is locked out.", servers.join(", ")),
+    };
+    match seen {
+        Seen::Guesses => format!("Somebody tries different passwords for {who}. {}", unknown("the owner")),
+        Seen::OldPassword(devices) => format!("{} for {who}. {}", still_sending(devices), unknown("the owner")),
+        Seen::Few(_) | Seen::Nothing(_) => unknown(who),
+    }
+}
+
+fn still_sending(devices: &[&Offender]) -> String {
+    match devices.len() {
+        1 => "One device still sends an old password".to_owned(),
+        several => format!("{several} devices still send an old password"),
+    }
+}
+
+fn locked(who: &str, lock: &AccountReport) -> String {
+    match &lock.locked_until {
+        Some(until) => {
+            let minutes = counted(lock.locked_for_seconds.unwrap_or_default().div_ceil(60), "minute");
+            format!("{who} is locked out for {minutes}, until {}", minute_of(until))
+        }
+        None if lock.max_failures.is_some() => {
+            format!("{who} is locked out until an administrator unlocks the account")
+        }
+        // Without the policy, a lock with an end looks like one without.
+        None => format!("{who} is locked out"),
+    }
+}
+
+fn in_words(cause: &Cause<'_>) -> String {
+    match cause {
+        Cause::OldPassword(devices) if devices.len() > 1 => format!("{} devices with an old password", devices.len()),
+        Cause::OldPassword(_) => "a device with an old password".to_owned(),
+        Cause::Guesses => "different passwords".to_owned(),
+        Cause::TooFew => "the failures known here are too few to have caused that".to_owned(),
+        Cause::Elsewhere(unseen) if unseen.has_later_ones() => "no failure passed here before the lock".to_owned(),
+        Cause::Elsewhere(_) => "no failure passed here".to_owned(),
+        Cause::Unknown(record) => format!("the cause is not known: {}", gap(record)),
+    }
+}
+
+/// Says why the record may lack a failure.
+fn gap(record: &Record) -> String {
+    match record {
+        Record::Exact(time) => format!("bindproxy has a full record of only the last {}", length(time.as_secs())),
+        Record::Untold(members) => format!("the record of {} is missing", members.join(", ")),
+        Record::Nameless => "SASL logins have failed here, and bindproxy does not see their names".to_owned(),
+    }
+}
+
+fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
+    let look = |what: String| vec![format!("Look at the application's log: {what}.")];
+    match seen {
+        Seen::Guesses => vec![format!("Ask {who}. If it was somebody else, tell security.")],
+        Seen::OldPassword(devices) => {
+            let enter = format!("Enter the new password {}, or remove the account from it.", on(devices));
+            [find(devices), vec![enter]].concat()
+        }
+        Seen::Few(seconds) => vec![format!("A wrong password came {} ago. Ask {who} to try again.", length(*seconds))],
+        Seen::Nothing(Record::Exact(time)) => {
+            look(format!("no failure of this name passed here in the last {}", length(time.as_secs().min(24 * 3600))))
+        }
+        Seen::Nothing(record) => look(format!("no failure of this name is known, but {}", gap(record))),
+    }
+}
+
+fn on(devices: &[&Offender]) -> &'static str {
+    if devices.len() > 1 { "on each device" } else { "there" }
+}
+
+fn find(devices: &[&Offender]) -> Vec<String> {
+    let step = |(number, device): (usize, &&Offender)| {
+        let find = if devices.len() > 1 { format!("Find device {number}") } else { "Find the device".to_owned() };
+        match device {
+            Offender { source_name: Some(place), hint: Some(hint), .. } => {
+                format!("{find}. It comes through {place}, which knows it: {hint}")
+            }
+            Offender { source_name: Some(place), source, .. } => {
+                format!("{find}. It comes through {place} ({source}).")
+            }
+            Offender { source, .. } => format!("{find}. It comes from {source}."),
+        }
+    };
+    let mut steps: Vec<String> = (1..).zip(devices).take(MOST_STEPS).map(step).collect();
+    if devices.is_empty() {
+        steps.push("Find the device. bindproxy shows its address when it tries again.".to_owned());
+    } else if devices.len() > MOST_STEPS {
+        steps.push("Find the other devices in the list.".to_owned());
+    }
+    steps
+}
+
+/// Shortens `2026-12-22T14:31:00Z` to `2026-12-22 14:31 UTC`.
+fn minute_of(time: &str) -> String {
+    match (time.get(..10), time.get(11..16)) {
+        (Some(day), Some(minute)) => format!("{day} {minute} UTC"),
+        _ => time.to_owned(),
+    }
+}

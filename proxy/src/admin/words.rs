@@ -1,0 +1,73 @@
+//! Writes numbers, lengths of time and names for sentences.
+
+use std::borrow::Cow;
+
+const MINUTE: u64 = 60;
+const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
+
+/// Enough for the DN of an ordinary account.
+const NAME_CHARACTERS: usize = 72;
+
+/// Writes a number as in `12,480`.
+pub(crate) fn number(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::new();
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// Writes a count with its noun, as in `1 person` and `2,048 devices`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    let plural = match (count, noun) {
+        (1, _) => noun.to_owned(),
+        (_, "person") => "people".to_owned(),
+        (_, "entry") => "entries".to_owned(),
+        _ => format!("{noun}s"),
+    };
+    format!("{} {plural}", number(count))
+}
+
+/// Writes a duration, rounded down, as in `5 minutes`.
+pub(crate) fn length(seconds: u64) -> String {
+    let (count, unit) = match seconds {
+        0..MINUTE => (seconds, "second"),
+        MINUTE..HOUR => (seconds / MINUTE, "minute"),
+        HOUR..DAY => (seconds / HOUR, "hour"),
+        _ => (seconds / DAY, "day"),
+    };
+    counted(count, unit)
+}
+
+pub(crate) fn capitalised(text: &str) -> String {
+    let mut rest = text.chars();
+    rest.next().map(|first| format!("{}{}", first.to_uppercase(), rest.as_str())).unwrap_or_default()
+}
+
+/// Cuts a name that a stranger has made too long to read.
+pub(crate) fn shortened(name: &str) -> Cow<'_, str> {
+    match name.char_indices().nth(NAME_CHARACTERS) {
+        Some((end, _)) => format!("{}…", &name[..end]).into(),
+        None => name.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_and_names_read_like_speech() {
+        assert_eq!([0, 999, 1_000, 12_408_000].map(number), ["0", "999", "1,000", "12,408,000"]);
+        assert_eq!([1, 2].map(|count| counted(count, "person")), ["1 person", "2 people"]);
+        assert_eq!([59, 60, 7_199, 3 * DAY].map(length), ["59 seconds", "1 minute", "1 hour", "3 days"]);
+        let longest = "é".repeat(NAME_CHARACTERS);
+        assert_eq!(shortened(&longest), longest);
+        assert_eq!(shortened(&"é".repeat(500)), format!("{longest}…"));
+    }
+}

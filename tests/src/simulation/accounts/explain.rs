@@ -1,0 +1,136 @@
+//! What the help desk would be told at this moment, and what must be true of it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bindproxy::admin::api::{AccountReport, Offender};
+use bindproxy::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
+use bindproxy::bind::NameQuery;
+use bindproxy::clock::Tick;
+
+use super::super::directory::Check;
+use super::Fault;
+use super::plan::{Name, START};
+use super::world::{Member, World};
+
+/// A directory writes the time of a lock in whole seconds.
+const ROUNDED: Duration = Duration::from_secs(1);
+
+/// The failures of one account that members have forwarded.
+pub(super) struct Device {
+    first: Tick,
+    last: Tick,
+    forwarded: u64,
+    passwords: BTreeSet<u32>,
+}
+
+/// What `explain` has to go by.
+#[derive(Clone, Copy, Debug)]
+enum Knows {
+    All,
+    /// The state of accounts cannot be read.
+    NoState,
+    /// All members were just restarted, without a state file.
+    NoFailures,
+}
+
+impl World {
+    pub(super) fn record_for_explain(&self, server: usize, account: usize, password: u32, check: Check) {
+        let now = self.now();
+        if check == Check::Wrong {
+            self.histories.borrow_mut().entry((server, account)).or_default().failed_here = now;
+        }
+        if self.servers.borrow()[server].words(check).0 == 49 {
+            let mut devices = self.devices.borrow_mut();
+            let new = || Device { first: now, last: now, forwarded: 0, passwords: BTreeSet::new() };
+            let device = devices.entry(account).or_insert_with(new);
+            (device.last, device.forwarded) = (now, device.forwarded + 1);
+            device.passwords.insert(password);
+        }
+    }
+
+    /// Holds the first sentence against a direct bind with the right password.
+    pub(super) fn must_be_explained(&self, member: usize, server: usize, account: usize) {
+        let failed_here = self.histories.borrow().get(&(server, account)).map(|history| history.failed_here);
+        let (gets_in, gets_in_soon, has_passed_here) = {
+            let directory = &self.servers.borrow()[server];
+            let gets_in = |at| directory.try_right_password(account, at) == Check::Right;
+            let has_passed_here = failed_here.is_some_and(|at| directory.has_failure(account, at));
+            (gets_in(self.now()), gets_in(self.now().after(ROUNDED)), has_passed_here)
+        };
+        let others: &[Knows] = if gets_in { &[] } else { &[Knows::NoState, Knows::NoFailures] };
+        for &knows in [Knows::All].iter().chain(others) {
+            let sentence = self.sentence(member, server, account, knows);
+            let says = |words: &str| sentence.contains(words);
+            let (open, locked) =
+                (says("can log in") || says("not locked"), says("Alice is locked out") && !says("if Alice"));
+            let mut report = self.report.borrow_mut();
+            report.said_open += u64::from(open);
+            report.said_locked += u64::from(locked);
+            if (open && !gets_in_soon) || (locked && gets_in) || (says("No failure passed here") && has_passed_here) {
+                let truth = format!("gets in: {gets_in}, a failure passed here: {has_passed_here}");
+                self.violated(account, format!("with {knows:?}, explain says {sentence:?}; {truth}"));
+            }
+        }
+    }
+
+    /// A password is about to be held back. If it could be the owner's new one, she cannot log in.
+    pub(super) fn must_not_be_called_open(&self, member: usize, server: usize, name: Name, password: u32) {
+        let Member { guard, accounts } = &self.members[member];
+        let credential = self.credential(member, name, password);
+        if guard.has_failed(&credential, self.now()) || accounts.has_held_back(&credential) {
+            return;
+        }
+        let sentence = self.sentence(member, server, name.account, Knows::All);
+        if sentence.contains("can log in") || sentence.contains("not locked") {
+            self.violated(name.account, format!("{password} of {name:?} is held back, but explain says {sentence:?}"));
+        }
+    }
+
+    fn sentence(&self, member: usize, server: usize, account: usize, knows: Knows) -> String {
+        let now = self.now();
+        let protection = Protection {
+            max_failures: Some(self.plan.settings.threshold as u32),
+            reserve: self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked)),
+            ..Protection::default()
+        };
+        let state = match knows {
+            Knows::NoState => Account::Hidden,
+            Knows::All | Knows::NoFailures => {
+                let report = AccountReport::of(&self.servers.borrow()[server].read(account, now), protection);
+                // The others would only add obstacles.
+                Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
+            }
+        };
+        let whole_run = Record::Exact(now.since(START));
+        let failures = match knows {
+            Knows::All | Knows::NoState => self.failures_at(member, account, whole_run),
+            Knows::NoFailures => {
+                let is_told = self.fault != Some(Fault::RestartIsNotTold);
+                let record = if is_told { Record::Exact(Duration::ZERO) } else { whole_run };
+                Failures { devices: Vec::new(), remembered: Vec::new(), last_login: None, record }
+            }
+        };
+        Diagnosis::of(&state, &failures).sentence("Alice")
+    }
+
+    fn failures_at(&self, member: usize, account: usize, record: Record) -> Failures {
+        let now = self.now();
+        let keys = [false, true].map(|is_second| self.credential(member, Name { account, is_second }, 0).name);
+        let cached = self.members[member].guard.explain(NameQuery::Keys(&keys), now);
+        let devices = self.devices.borrow();
+        let device = devices.get(&account).map(|device| Offender {
+            forwarded: device.forwarded,
+            passwords: device.passwords.len() as u32,
+            first_seen_seconds_ago: now.since(device.first).as_secs(),
+            last_seen_seconds_ago: now.since(device.last).as_secs(),
+            ..Offender::default()
+        });
+        Failures {
+            devices: device.into_iter().collect(),
+            remembered: cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect(),
+            last_login: cached.and_then(|cached| cached.last_good),
+            record,
+        }
+    }
+}

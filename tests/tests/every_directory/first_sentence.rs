@@ -1,0 +1,86 @@
+//! The first sentence of `explain` is true. The oracle is a direct bind with the right password.
+
+use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::test_directory::TestDirectory;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use super::accounts::ask;
+use super::settled::start;
+
+const POLICY: (&str, &str) = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 3600, lockoutSeconds: 0");
+
+pub(crate) fn sentence(proxy: &Proxy, who: &str) -> String {
+    let (status, explained) = ask(proxy, who);
+    assert_eq!(status, 200, "{who:?}: {explained}");
+    explained["sentence"].as_str().unwrap().to_owned()
+}
+
+/// Returns the sentence about an account whose right password the directory refuses.
+#[track_caller]
+pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &str) -> String {
+    let said = sentence(proxy, dn);
+    assert_ne!(login(&directory.endpoint(), dn, "right"), 0, "the premise of {said:?}");
+    assert!(!said.contains("can log in") && !said.contains("not locked"), "{said}");
+    said
+}
+
+/// Checks the sentence about a new account before and after `obstacle`, and after its owner has tried again and again.
+/// `{}` in `expected` stands for the user.
+#[track_caller]
+pub(crate) fn tells_obstacle(proxy: &Proxy, user: &str, obstacle: impl FnOnce(&str), expected: &str) {
+    let directory: &dyn TestDirectory = crate::directory().unwrap();
+    let dn = directory.add_user(user, "right");
+    assert_eq!(login(&directory.endpoint(), &dn, "right"), 0);
+    assert_eq!(sentence(proxy, user), format!("{user} can log in. Nothing is wrong here."));
+    obstacle(&dn);
+    let expected = expected.replace("{}", user);
+    assert_eq!(about_refused(directory, proxy, &dn), expected);
+    (0..3).for_each(|_| assert_ne!(login(&proxy.endpoint(), &dn, "right"), 0));
+    assert_eq!(about_refused(directory, proxy, &dn), expected);
+}
+
+/// Locks an account with three guesses through the proxy.
+pub(crate) fn lock_by_guesses(directory: &dyn TestDirectory, proxy: &Proxy, name: &str, dn: &str) {
+    for guess in 1..=3 {
+        assert_ne!(login(&proxy.endpoint(), name, &format!("guess-{guess}")), 0);
+        directory.assert_failures(dn, guess);
+    }
+    wait::until_true("the lock", PATIENCE, || directory.locked(dn));
+}
+
+#[test]
+fn a_right_password_that_is_held_back_is_told() {
+    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
+    let (proxy, dn) = (&reading.proxy, directory.add_user("told-held-back", "right"));
+    assert_eq!(login(&directory.endpoint(), &dn, "guess"), 49);
+    directory.assert_failures(&dn, 1);
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
+    let expected = "told-held-back cannot log in for now: after 1 failure, bindproxy holds back every password";
+    assert!(sentence(proxy, &dn).starts_with(expected), "{}", sentence(proxy, &dn));
+
+    super::pasted_names::run(proxy, &["flush", "told-held-back"]);
+    assert!(sentence(proxy, &dn).starts_with("told-held-back can log in."), "{}", sentence(proxy, &dn));
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
+}
+
+#[test]
+fn a_proxy_that_started_after_the_lock_does_not_know_its_cause() {
+    let Some((directory, before)) = start(&[POLICY]) else { return };
+    let dn = directory.add_user("told-restart", "right");
+    lock_by_guesses(directory, &before.proxy, &dn, &dn);
+    assert!(about_refused(directory, &before.proxy, &dn).ends_with(", by different passwords."));
+    let Some((_, after)) = start(&[POLICY]) else { return };
+    let said = about_refused(directory, &after.proxy, &dn);
+    assert!(said.contains("The cause is not known: bindproxy has a full record of only the last"), "{said}");
+}
+
+#[test]
+fn the_owner_who_tries_a_locked_account_is_not_blamed() {
+    let Some((directory, reading)) = start(&[POLICY]) else { return };
+    let dn = directory.add_user("told-owner", "right");
+    directory.lock(&dn);
+    (0..4).for_each(|_| assert_ne!(login(&reading.proxy.endpoint(), &dn, "right"), 0));
+    let said = about_refused(directory, &reading.proxy, &dn);
+    assert!(said.starts_with("told-owner is locked out") && !said.contains(", by "), "{said}");
+}

@@ -1,0 +1,57 @@
+//! The help desk pastes a name from a mail or a ticket.
+
+use std::process::Command;
+
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::{Proxy, binary};
+use bindproxy_tests::request::Change;
+use bindproxy_tests::stale_device::login;
+
+use super::accounts::ask;
+use super::settled::start;
+
+/// Runs a command that has to exit with 0, and returns its output.
+pub(crate) fn run(proxy: &Proxy, arguments: &[&str]) -> String {
+    process::run(Command::new(binary()).args(arguments).args(["--admin", &proxy.admin_url()]))
+}
+
+#[test]
+fn every_way_to_write_a_person_finds_her() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    let dn = directory.add_user("zobrien", "right");
+    let (name, mail): (&[u8], &[u8]) = ("Zoë O'Brien".as_bytes(), b"zoe@corp.example");
+    directory.modify(&dn, &[(Change::Replace, "displayName", &[name]), (Change::Replace, "mail", &[mail])]);
+    for pasted in [
+        " zobrien\r\n",
+        "\u{feff}ZOBRIEN\u{a0}",
+        "Zoë O'Brien <zoe@corp.example>",
+        "\"O'Brien, Zoë\" <zoe@corp.example>;",
+        "O'Brien, Zoë",
+        "Zoë O’Brien",
+        "Zoe\u{308}  O'Brien",
+        "o’brien zoë",
+        "Zoë O'Brien (zobrien)",
+        &format!(" {dn}\r"),
+    ] {
+        let (status, explained) = ask(&reading.proxy, pasted);
+        assert_eq!((status, explained["person"]["login"].as_str()), (200, Some("zobrien")), "{pasted:?}: {explained}");
+    }
+    assert_eq!(ask(&reading.proxy, "Somebody Else (zobrien)").0, 404);
+    assert!(run(&reading.proxy, &["explain", "Zoë", "O'Brien"]).starts_with("Zoë O'Brien can log in."));
+    assert_eq!(login(&reading.proxy.endpoint(), &dn, "old"), 49);
+    assert!(run(&reading.proxy, &["flush", "O’Brien,", "Zoë"]).contains("1 entry\n"));
+}
+
+#[test]
+fn a_part_of_a_name_flushes_nobody() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    let (proxy, dn) = (&reading.proxy, directory.add_user("joannika", "right"));
+    assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
+    assert!(run(proxy, &["explain", "annika"]).starts_with("joannika "));
+    let said = run(proxy, &["flush", "annika"]);
+    assert!(said.starts_with("No account has the name annika") && said.contains("if you mean joannika"), "{said}");
+    assert!(run(proxy, &["flush", "no-such-person"]).starts_with("No account has the name no-such-person"));
+    assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
+    directory.assert_failures(&dn, 1);
+    assert!(run(proxy, &["flush", "joannika"]).contains("1 entry\n"));
+}

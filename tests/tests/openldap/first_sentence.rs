@@ -1,0 +1,119 @@
+//! The first sentence of `explain` where OpenLDAP or the proxy knows little. The oracle is a direct bind with the right
+//! password.
+
+use bindproxy::account::{Kind, grant};
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::request::Change;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::PATIENCE;
+
+use crate::every_directory::accounts::{Reading, ask};
+use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
+use crate::every_directory::pasted_names::run;
+use crate::every_directory::settled::start;
+
+const LONG_AGO: &str = "20200101000000Z";
+
+#[test]
+fn the_first_sentence_names_what_keeps_the_right_password_out() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    for (user, attribute, value, sentence) in [
+        ("told-old", "pwdChangedTime", LONG_AGO, "The password of {} has expired."),
+        ("told-expired", "pwdEndTime", LONG_AGO, "The account of {} has expired."),
+        ("told-early", "pwdStartTime", "20990101000000Z", "The directory does not let {} in at this time."),
+        ("told-disabled", "pwdAccountLockedTime", "000001010000Z", "The account of {} is disabled."),
+    ] {
+        let obstacle = |dn: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
+        tells_obstacle(&reading.proxy, user, obstacle, sentence);
+    }
+}
+
+#[test]
+fn a_lock_that_cannot_be_read_is_not_denied() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    let dn = slapd.add_user("told-unread", "right");
+    lock_by_guesses(slapd, &proxy, &dn, &dn);
+    let said = about_refused(slapd, &proxy, &dn);
+    assert!(said.starts_with("Somebody tries") && said.ends_with("does not say if the owner is locked out."), "{said}");
+    assert!(run(&proxy, &["flush", "unread"]).starts_with("No failure of the name unread is remembered. A part of"));
+    assert!(run(&proxy, &["flush", "told-unread"]).contains("3 entries"));
+}
+
+#[test]
+fn an_age_that_may_not_be_read_is_not_taken_for_none() {
+    let rule = grant::rule(Kind::OpenLdap, &Slapd::dn("reader"));
+    for (rule, expected) in
+        [(rule.clone(), "has expired."), (rule.replace("pwdMaxAge,", ""), "in: the directory does not show pwdMaxAge.")]
+    {
+        let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
+        let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+        let reader = slapd.add_user("reader", "reader-password");
+        let dn = slapd.add_user_with("alice", "right", &[("pwdChangedTime", LONG_AGO)]);
+        let said = about_refused(&slapd, &Reading::start(&slapd, &reader, "reader-password").proxy, &dn);
+        assert!(said.ends_with(expected), "{said}");
+    }
+}
+
+#[test]
+fn of_several_policies_the_one_that_the_account_names_counts() {
+    const FOR_EVER: &str = "cn=services,ou=policies,dc=example,dc=org";
+    let entries = format!(
+        "dn: {FOR_EVER}\nobjectClass: device\nobjectClass: pwdPolicy\ncn: services\npwdAttribute: userPassword\n"
+    );
+    let Some(slapd) = Slapd::start(&Settings { entries, ..Settings::default() }) else { return };
+    let old = ("pwdChangedTime", LONG_AGO);
+    let service = slapd.add_user_with("service", "right", &[old, ("pwdPolicySubentry", FOR_EVER)]);
+    let person = slapd.add_user_with("person", "right", &[old]);
+    let bases = format!("baseDNs: ['{PEOPLE}']");
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", &bases).start();
+    assert_eq!(login(&slapd.endpoint(), &service, "right"), 0);
+    assert_eq!(sentence(&proxy, "service"), "service can log in. Nothing is wrong here.");
+    assert!(about_refused(&slapd, &proxy, &person).contains("has expired under one of the directory's policies"));
+}
+
+#[test]
+fn the_state_file_keeps_the_cause_of_a_lock() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let files = Scratch::new("cause");
+    let key = files.write("key", (1..=32).collect::<Vec<u8>>());
+    let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display());
+    let configuration = Configuration::in_front_of(&slapd.endpoint()).section("cache", &cache).section("directory", "");
+    let (mut proxy, dn) = (configuration.start(), slapd.add_user("told-kept", "right"));
+    lock_by_guesses(slapd, &proxy, &dn, &dn);
+    proxy.terminate();
+    assert!(proxy.wait(PATIENCE).success());
+    let proxy = configuration.start();
+    let said = about_refused(slapd, &proxy, &dn);
+    assert!(said.ends_with(", by different passwords."), "{said}");
+    assert!(run(&proxy, &["offenders", "--locked"]).contains(&said));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_crowd_neither_hides_guesses_nor_makes_a_typing_error_an_old_password() {
+        let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+        let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
+        let [guessed, slipped] = ["guessed", "slipped"].map(|user| slapd.add_user(user, "right"));
+        lock_by_guesses(&slapd, &proxy, &guessed, &guessed);
+        // One connection, so that one worker's table gets them all.
+        let mut crowd = proxy.endpoint().connect();
+        let mut fail = |name: &str, times: usize| (0..times).for_each(|_| assert_eq!(crowd.bind(name, "wrong"), 49));
+
+        (0..1_100).for_each(|number| fail(&Slapd::dn(&format!("busy-{number}")), 4));
+        assert!(about_refused(&slapd, &proxy, &guessed).ends_with(", by different passwords."));
+        assert_eq!(ask(&proxy, "guessed").1["devices"][0]["forwarded"], 3);
+
+        (1_100..5_000).for_each(|number| fail(&Slapd::dn(&format!("busy-{number}")), 1));
+        fail(&slipped, 1);
+        let (_, explained) = ask(&proxy, "slipped");
+        assert!(explained["devices"][0]["overcount"].as_u64().unwrap() > 0, "the premise: {explained}");
+        assert_eq!(explained["sentence"], "slipped can log in. Nothing is wrong here.");
+        assert_eq!(login(&slapd.endpoint(), &slipped, "right"), 0);
+        assert!(about_refused(&slapd, &proxy, &guessed).ends_with(", by different passwords."));
+    }
+}
