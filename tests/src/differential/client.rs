@@ -44,6 +44,8 @@ struct Past {
     upgraded: bool,
     /// A bind that is not a simple one of LDAPv3. The next bind may get another connection to the directory.
     odd_bind: bool,
+    /// A request that was abandoned, or may have been for a bind behind it. The next bind gets another connection too.
+    abandoned: bool,
     logged_in: bool,
 }
 
@@ -141,6 +143,7 @@ impl Client {
                 outcome.ask(connection, write);
             }
         }
+        self.past.abandoned |= outcome.answers.iter().any(|answer| answer.sent.answered == Answered::Perhaps);
         for Answer { sent, frames } in &outcome.answers {
             let Some(bind) = sent.request.filter(|request| request.is_bind()) else { continue };
             let is_login = matches!(bind, Request::Bind(_) | Request::BindWithPolicy(_));
@@ -148,7 +151,7 @@ impl Client {
             // A bind that may be unanswered must not make the two sides go different ways.
             let succeeded = sent.answered == Answered::Always && frames.last().is_some_and(|last| last.code() == 0);
             // See "A failed bind ends the previous login" in `docs/differences.md`.
-            if !is_login || !succeeded || self.past.odd_bind || self.side.shares {
+            if !is_login || !succeeded || self.past.odd_bind || self.past.abandoned || self.side.shares {
                 self.searches.forget_cookies();
             }
         }
@@ -189,7 +192,8 @@ impl Client {
     /// A client that has lost something must hear of it without asking. An anonymous one keeps its connection, to go on
     /// with it through the proxy.
     fn sit_out(&mut self, mut connection: Connection) -> Outcome {
-        let mut outcome = Outcome::closed();
+        let mut outcome = Outcome::on(&mut connection);
+        outcome.state = State::Closed;
         if self.past.logged_in || self.searches.is_paging() {
             connection.set_patience(PATIENCE);
             outcome.state = outcome.receive(&mut connection, |_| false);
