@@ -68,6 +68,10 @@ pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decisio
         // The directory counts nothing then, or does not lock the account again for the next failure.
         Lock::Until(_) | Lock::ForGood | Lock::Over => return Decision::Forward,
     }
+    // Otherwise a policy that leaves no more than the reserve would keep everybody out.
+    if state.failures == 0 {
+        return Decision::Forward;
+    }
     // Active Directory keeps its counter when the password is changed. The owner needs one attempt with the new one.
     let changed_since = state.directory == Kind::ActiveDirectory && state.changed.time() > state.last_failure;
     let limit = budget.max_failures.saturating_sub(budget.reserve).saturating_add(u32::from(changed_since));
@@ -197,6 +201,14 @@ mod tests {
             ("changed since elsewhere", state(Kind::DirectoryServer389, NOW - 1, 3, Lock::Open), Refuse, Refuse),
         ] {
             assert_eq!((unproven(&state, budget, false), unproven(&state, budget, true)), (first_time, again), "{why}");
+        }
+    }
+
+    #[test]
+    fn without_a_failure_every_password_is_tried() {
+        let state = account(Kind::DirectoryServer389, 5, 0, Lock::Open);
+        for max_failures in 1..=3 {
+            assert_eq!(unproven(&state, Budget { max_failures, reserve: 2 }, true), Decision::Forward);
         }
     }
 

@@ -14,9 +14,10 @@ pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
 pub(crate) const READER_PASSWORD: &str = "reader-password";
 
 /// Each belongs to one test, and has the password `right`.
-const USERS: [&str; 14] = [
+const USERS: [&str; 15] = [
     "changed-elsewhere",
     "flushed-owner",
+    "mistyped-once",
     "guessed",
     "guessed-unknown",
     "killed",
