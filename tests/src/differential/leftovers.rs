@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use super::directory::Directory;
@@ -12,7 +12,7 @@ use super::step::Kind;
 #[derive(Debug)]
 pub struct Log {
     kind: Kind,
-    server: IpAddr,
+    server: SocketAddr,
     file: PathBuf,
     start: u64,
 }
@@ -27,8 +27,9 @@ pub struct Leftover {
 }
 
 impl Log {
-    pub fn from_now(directory: &dyn Directory) -> Option<Self> {
-        let (file, server) = (directory.log_file()?, directory.endpoint().socket_address().ip());
+    pub fn from_now(directory: &dyn Directory, secure: bool) -> Option<Self> {
+        let endpoint = if secure { directory.ldaps() } else { directory.endpoint() };
+        let (file, server) = (directory.log_file()?, endpoint.socket_address());
         Some(Self { kind: directory.kind(), server, start: length(&file), file })
     }
 
@@ -72,16 +73,14 @@ fn client_port(line: &str) -> Option<u16> {
     line.split(' ').find(|word| word.starts_with("ipv4:"))?.rsplit(':').next()?.parse().ok()
 }
 
-/// The ports of the clients that are connected to any port of `server`.
-fn connected_ports(server: IpAddr) -> Vec<u16> {
+/// The ports of the clients that are connected to `server`. A connection to another of its ports may use the same.
+fn connected_ports(server: SocketAddr) -> Vec<u16> {
     const ESTABLISHED: &str = "01";
-    let IpAddr::V4(server) = server else { panic!("Samba listens on IPv4") };
-    let server = format!("{:08X}:", u32::from_ne_bytes(server.octets()));
+    let IpAddr::V4(address) = server.ip() else { panic!("Samba listens on IPv4") };
+    let server = format!("{:08X}:{:04X}", u32::from_ne_bytes(address.octets()), server.port());
     let sockets = std::fs::read_to_string("/proc/net/tcp").expect("read /proc");
     let port = |socket: &str| match socket.split_whitespace().take(4).collect::<Vec<_>>()[..] {
-        [_, local, remote, ESTABLISHED] if local.starts_with(&server) => {
-            u16::from_str_radix(remote.rsplit(':').next()?, 16).ok()
-        }
+        [_, local, remote, ESTABLISHED] if local == server => u16::from_str_radix(remote.rsplit(':').next()?, 16).ok(),
         _ => None,
     };
     sockets.lines().filter_map(port).collect()

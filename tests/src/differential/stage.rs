@@ -62,7 +62,7 @@ impl<'a> Stage<'a> {
         self.scripts += 1;
         let directory = self.server.directory();
         self.accounts.iter().flat_map(|side| &side[..USERS]).for_each(|account| directory.reset_password(account));
-        let mut log = Log::from_now(directory);
+        let mut log = Log::from_now(directory, script.secure);
         let proxy = start_proxy(directory, script);
         let [direct, proxied] = self.sides(script, &proxy);
         let bystanders = bystanders(script, &proxied);
@@ -87,7 +87,7 @@ impl<'a> Stage<'a> {
                     directory.start_again();
                     clients[0].iter_mut().for_each(Client::reconnect);
                     // The numbers of connections begin anew.
-                    log = Log::from_now(&**directory);
+                    log = Log::from_now(&**directory, script.secure);
                     tally.restarts += 1;
                     (everybody(Step::Outage), outcomes)
                 }
