@@ -1,6 +1,5 @@
 //! StartTLS from a client (RFC 4511 section 4.14). It is refused while operations are outstanding or TLS is active.
 
-use super::state::Login;
 use super::{Flow, Session};
 use crate::codec::{build, code, oid};
 use crate::config::ListenerTls;
@@ -16,7 +15,7 @@ impl Session {
             Some((code::OPERATIONS_ERROR, "TLS already started"))
         } else if !offered || server_tls.is_none() {
             Some((code::PROTOCOL_ERROR, "StartTLS is not offered here"))
-        } else if self.is_answering() || self.login == Login::SaslUnderWay {
+        } else if self.is_answering() {
             Some((code::OPERATIONS_ERROR, "StartTLS is not possible while operations are outstanding"))
         } else {
             None
