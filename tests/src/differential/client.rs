@@ -44,8 +44,8 @@ struct Past {
     upgraded: bool,
     /// A bind that is not a simple one of LDAPv3. The next bind may get another connection to the directory.
     odd_bind: bool,
-    /// A request that was abandoned, or may have been for a bind behind it. The next bind gets another connection too.
-    abandoned: bool,
+    /// An unknown extended operation, or a request that may have been abandoned. The next bind gets another one too.
+    out_of_step: bool,
     logged_in: bool,
 }
 
@@ -143,7 +143,8 @@ impl Client {
                 outcome.ask(connection, write);
             }
         }
-        self.past.abandoned |= outcome.answers.iter().any(|answer| answer.sent.answered == Answered::Perhaps);
+        let unsettles = |sent: &Sent| sent.answered == Answered::Perhaps || sent.request == Some(Request::Unknown);
+        self.past.out_of_step |= outcome.answers.iter().any(|answer| unsettles(&answer.sent));
         for Answer { sent, frames } in &outcome.answers {
             let Some(bind) = sent.request.filter(|request| request.is_bind()) else { continue };
             let is_login = matches!(bind, Request::Bind(_) | Request::BindWithPolicy(_));
@@ -151,7 +152,7 @@ impl Client {
             // A bind that may be unanswered must not make the two sides go different ways.
             let succeeded = sent.answered == Answered::Always && frames.last().is_some_and(|last| last.code() == 0);
             // See "A failed bind ends the previous login" in `docs/differences.md`.
-            if !is_login || !succeeded || self.past.odd_bind || self.past.abandoned || self.side.shares {
+            if !is_login || !succeeded || self.past.odd_bind || self.past.out_of_step || self.side.shares {
                 self.searches.forget_cookies();
             }
         }
