@@ -5,17 +5,19 @@ use std::time::Duration;
 
 use super::Group;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::shared::connection::{Role, SharedConnection};
+use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// Another client may be between two pages on the connection, for any length of time.
+const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
 impl Group {
     /// Returns a connection that the other sessions can do without, after their requests on it are answered.
     pub async fn claim(&self, queue: &ChannelQueue) -> Option<UpstreamConnection> {
         let shared = self.spare_connection(queue)?;
         let pool = &self.resources.pool;
-        let deadline = pool.now().after(pool.targets().policy.connect_timeout_seconds.duration());
+        let deadline = pool.now().after(pool.targets().policy.connect_timeout_seconds.duration().min(LONGEST_WAIT));
         shared.role.set(Role::Claimed);
         while shared.role.get() == Role::Claimed {
             if pool.now() >= deadline || !self.can_spare(&shared, queue) {
@@ -37,12 +39,10 @@ impl Group {
             return Some(paged.clone());
         }
         let best = self.rank(&*self.choose(queue)?, queue);
-        connections
-            .iter()
-            .rfind(|shared| {
-                self.rank(shared, queue) == best && shared.slow_reader.get().is_none() && self.can_spare(shared, queue)
-            })
-            .cloned()
+        let spare = connections.iter().rev().filter(|shared| {
+            self.rank(shared, queue) == best && shared.slow_reader.get().is_none() && self.can_spare(shared, queue)
+        });
+        spare.min_by_key(|shared| matches!(*shared.paging.borrow(), PagingPlace::Taken(..))).cloned()
     }
 
     /// Returns whether every other session keeps a connection that suits it as well as `connection` does.

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Group;
-use crate::upstream::shared::connection::{PagingPlace, SharedConnection};
+use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
 /// A client that does not ask for the next page within this time loses its place, if the place or its connection is needed.
@@ -56,7 +56,9 @@ impl Group {
 
     pub fn free_forgotten_places(&self) {
         let is_waited_for = !self.pagers.borrow().is_empty();
-        for shared in self.connections.borrow().iter().filter(|shared| is_waited_for || !shared.is_serving()) {
+        for shared in
+            self.connections.borrow().iter().filter(|shared| is_waited_for || shared.role.get() == Role::Retiring)
+        {
             let is_forgotten = matches!(&*shared.paging.borrow(), PagingPlace::Taken(queue, last_page)
                 if !queue.is_busy() && self.resources.pool.now().since(*last_page) >= NEXT_PAGE);
             if is_forgotten {
