@@ -35,8 +35,9 @@ cache:
 directory:
   bindDN: 'uid=bindproxy,ou=services,dc=example,dc=org'
   passwordFile: directory.password
-# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
-softLockout: {reserve: 2}
+# Guessing cannot lock an account: the failure that would lock it is never passed on. That fits the default
+# passwordMaxFailure of 3; from 4 on, write 2, which leaves room for a device with the former password.
+softLockout: {reserve: 1}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:
   address: "[::]:8443"

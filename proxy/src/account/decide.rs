@@ -68,8 +68,8 @@ pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decisio
         // The directory counts nothing then, or does not lock the account again for the next failure.
         Lock::Until(_) | Lock::ForGood | Lock::Over => return Decision::Forward,
     }
-    // Otherwise a policy that leaves no more than the reserve would keep everybody out.
-    if state.failures == 0 {
+    // Otherwise a threshold that is no higher than the reserve would keep everybody out.
+    if state.failures == 0 && !is_known {
         return Decision::Forward;
     }
     // Active Directory keeps its counter when the password is changed. The owner needs one attempt with the new one.
@@ -205,10 +205,10 @@ mod tests {
     }
 
     #[test]
-    fn without_a_failure_every_password_is_tried() {
+    fn without_a_failure_a_new_password_is_tried_at_any_threshold() {
         let state = account(Kind::DirectoryServer389, 5, 0, Lock::Open);
         for max_failures in 1..=3 {
-            assert_eq!(unproven(&state, Budget { max_failures, reserve: 2 }, true), Decision::Forward);
+            assert_eq!(unproven(&state, Budget { max_failures, reserve: 2 }, false), Decision::Forward);
         }
     }
 

@@ -14,10 +14,9 @@ pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
 pub(crate) const READER_PASSWORD: &str = "reader-password";
 
 /// Each belongs to one test, and has the password `right`.
-const USERS: [&str; 15] = [
+const USERS: [&str; 14] = [
     "changed-elsewhere",
     "flushed-owner",
-    "mistyped-once",
     "guessed",
     "guessed-unknown",
     "killed",

@@ -52,16 +52,6 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
     assert!(reading.proxy.log().contains("are held back"));
 }
 
-#[test]
-fn a_password_that_was_held_back_is_tried_when_no_failure_counts() {
-    let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
-    let (dn, front) = (account("mistyped-once"), reading.proxy.endpoint());
-    assert_eq!(["typo", "right"].map(|password| login(&front, dn, password)), [49, 49]);
-    assert_eq!(login(&directory.endpoint(), dn, "right"), 0);
-    wait::until_true("the counter to be reset", PATIENCE, || directory.failures(dn) == 0);
-    assert_eq!(login(&front, dn, "right"), 0);
-}
-
 /// The proxy has never seen the right password, and guesses have used up the attempts.
 #[test]
 fn after_a_flush_the_next_password_is_tried() {
