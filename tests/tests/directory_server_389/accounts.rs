@@ -8,9 +8,14 @@ use crate::every_directory::accounts::{Reading, check};
 use crate::every_directory::first_sentence::tells_obstacle;
 use crate::every_directory::settled::start;
 
-/// Adds the advised rule above the accounts, and the right to their names.
 pub(crate) fn let_read(reader: &str) {
-    let Some(directory) = DirectoryServer389::shared() else { return };
+    if let Some(directory) = DirectoryServer389::shared() {
+        add_rule(directory, reader);
+    }
+}
+
+/// Adds the advised rule above the accounts, and the right to their names.
+fn add_rule(directory: &DirectoryServer389, reader: &str) {
     let rule = grant::rule(Kind::DirectoryServer389, reader);
     let names = format!(
         "(targetattr=\"mail || displayName\")(version 3.0; acl \"names\"; allow (read,search) userdn=\"ldap:///{reader}\";)"
@@ -18,9 +23,10 @@ pub(crate) fn let_read(reader: &str) {
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes(), names.as_bytes()])]);
 }
 
+/// On a server of its own, because other tests add people whom everybody may read.
 #[test]
 fn the_advised_rule_is_needed_and_enough() {
-    let Some(directory) = DirectoryServer389::shared() else { return };
+    let Some(directory) = &DirectoryServer389::start() else { return };
     let reader = directory.add_user("poor-reader", "reader-password");
     let dn = directory.add_user("hidden", "right");
     let reading = Reading::start(directory, &reader, "reader-password");
@@ -28,7 +34,7 @@ fn the_advised_rule_is_needed_and_enough() {
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["error"].as_str().expect("an error").contains(&rule), "{said}");
     assert!(status == Some(1) && output.contains(&rule), "{output}");
-    let_read(&reader);
+    add_rule(directory, &reader);
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["account"].is_object(), "{said}");
     assert_eq!(status, Some(0), "{output}");
