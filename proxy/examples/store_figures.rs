@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use bindproxy::bind::{
-    Credential, Decision, Digest, Guard, HashKey, Keys, LdapVersion, NameKey, Outcome, Policy, Servers, Source,
+    BindCache, Credential, Decision, Digest, HashKey, Keys, LdapVersion, NameKey, Outcome, Policy, Servers, Source,
     Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
@@ -33,44 +33,44 @@ fn main() -> Result<()> {
     };
     let verdict = refusal()?;
 
-    let guard: Guard<()> = Guard::new(ROOM, policy(keys.clone()));
+    let cache: BindCache<()> = BindCache::new(ROOM, policy(keys.clone()));
     let before = resident()?;
-    let seconds = timed(|| (0..ENTRIES).for_each(|number| fail(&guard, &made_up(number), number, &verdict)));
+    let seconds = timed(|| (0..ENTRIES).for_each(|number| fail(&cache, &made_up(number), number, &verdict)));
     let grown = resident()? - before;
-    let stats = guard.stats();
+    let stats = cache.stats();
     println!("{} live entries of distinct names", stats.live);
     println!("  RSS growth            {:>8.1} MB, {} octets for each", mb(grown), grown / stats.live);
     println!("  decide and settle     {:>8.0} ns (a new failure, from lease to entry)", each(seconds));
-    let found = timed(|| (0..ENTRIES).for_each(|number| look_up(&guard, scattered(number))));
+    let found = timed(|| (0..ENTRIES).for_each(|number| look_up(&cache, scattered(number))));
     println!("  decide, hit           {:>8.0} ns (names in random order)", each(found));
-    let hot = timed(|| (0..ENTRIES).for_each(|number| look_up(&guard, number % 1000)));
+    let hot = timed(|| (0..ENTRIES).for_each(|number| look_up(&cache, number % 1000)));
     println!("  decide, hit           {:>8.0} ns (a thousand names)", each(hot));
-    let missed = timed(|| (0..ENTRIES).for_each(|number| settle_fault(&guard, &made_up(ENTRIES + number))));
+    let missed = timed(|| (0..ENTRIES).for_each(|number| settle_fault(&cache, &made_up(ENTRIES + number))));
     println!("  decide, miss          {:>8.0} ns (with the lease taken and given back)", each(missed));
-    exchange(&guard, policy(keys.clone()))?;
+    exchange(&cache, policy(keys.clone()))?;
     let mut longest = Duration::ZERO;
     for second in 0..8 {
         let at = START.after(Duration::from_secs(900 + second));
-        longest = longest.max(timed(|| guard.sweep(at, bindproxy::bind::SWEEP_SLOTS)));
+        longest = longest.max(timed(|| cache.sweep(at, bindproxy::bind::SWEEP_SLOTS)));
     }
     println!(
         "  sweep                 {:>8.1} ms at most for a call, {} live left",
         longest.as_secs_f64() * 1e3,
-        guard.stats().live
+        cache.stats().live
     );
-    drop(guard);
+    drop(cache);
 
-    let guard: Guard<()> = Guard::new(ENTRIES, policy(keys.clone()));
-    (0..ENTRIES).for_each(|number| fail(&guard, &made_up(number), number, &verdict));
+    let cache: BindCache<()> = BindCache::new(ENTRIES, policy(keys.clone()));
+    (0..ENTRIES).for_each(|number| fail(&cache, &made_up(number), number, &verdict));
     let hammering = keys.credential(LdapVersion::V3, b"uid=alice,ou=people,dc=example,dc=org", b"stale");
-    fail(&guard, &hammering, 1, &verdict);
+    fail(&cache, &hammering, 1, &verdict);
     let before = resident()?;
     let mut refused = 0_u32;
     let seconds = timed(|| {
         for number in 0..ENTRIES {
-            fail(&guard, &made_up(2 * ENTRIES + number), number, &verdict);
+            fail(&cache, &made_up(2 * ENTRIES + number), number, &verdict);
             if number % 1000 == 0 {
-                refused += u32::from(answered(&guard, &hammering));
+                refused += u32::from(answered(&cache, &hammering));
             }
         }
     });
@@ -79,29 +79,29 @@ fn main() -> Result<()> {
     println!(
         "  hammering entry       answered {refused} of {} times, and now: {}",
         ENTRIES / 1000,
-        answered(&guard, &hammering)
+        answered(&cache, &hammering)
     );
     println!("  RSS growth            {:>8.1} MB", mb(resident()?.saturating_sub(before)));
-    let stats = guard.stats();
+    let stats = cache.stats();
     println!("  entries               {} of {}, {} evicted", stats.live + stats.dormant, stats.capacity, stats.evicted);
     Ok(())
 }
 
 /// Measures the store operations that a cluster uses: export, merge and comparison.
-fn exchange(guard: &Guard<()>, policy: Policy) -> Result<()> {
+fn exchange(cache: &BindCache<()>, policy: Policy) -> Result<()> {
     let now = START.after(Duration::from_secs(1));
     let mut facts = Vec::new();
     let exported = timed(|| {
         let mut cursor = Some(0);
         while let Some(at) = cursor {
-            let part = guard.export(at, 1000, now);
+            let part = cache.export(at, 1000, now);
             facts.extend(part.facts);
             cursor = part.next;
         }
     });
     println!("{} facts", facts.len());
     println!("  export                {:>8.0} ns each", each(exported));
-    let peer: Guard<()> = Guard::new(ROOM, policy);
+    let peer: BindCache<()> = BindCache::new(ROOM, policy);
     let before = resident()?;
     let taken = timed(|| facts.iter().for_each(|fact| drop(black_box(peer.merge(fact, now)))));
     let grown = resident()? - before;
@@ -110,7 +110,7 @@ fn exchange(guard: &Guard<()>, policy: Policy) -> Result<()> {
     let known = timed(|| facts.iter().for_each(|fact| drop(black_box(peer.merge(fact, now)))));
     println!("  merge, known          {:>8.0} ns each", each(known));
     let mut roots = [0, 0];
-    let summed = timed(|| roots = [guard, &peer].map(|guard| guard.tree(now, now).root()));
+    let summed = timed(|| roots = [cache, &peer].map(|cache| cache.tree(now, now).root()));
     println!(
         "  tree                  {:>8.1} ms for each of two, roots equal: {}",
         ms(summed) / 2.0,
@@ -146,30 +146,30 @@ fn hashing(keys: &Keys) {
     println!("  with a previous key   {:>8.0} ns", seconds.as_nanos() as f64 / f64::from(rounds));
 }
 
-fn fail(guard: &Guard<()>, credential: &Credential, host: u32, verdict: &Verdict) {
+fn fail(cache: &BindCache<()>, credential: &Credential, host: u32, verdict: &Verdict) {
     let source = Source::from(IpAddr::V4(Ipv4Addr::from_bits(host)));
-    if let Decision::Lead(lease) = guard.decide(credential, source, START, || ()) {
+    if let Decision::Lead(lease) = cache.decide(credential, source, START, || ()) {
         let outcome = Outcome::Verdict { verdict: verdict.clone(), upstream: "dc1".into() };
-        let _ = black_box(guard.settle(lease, outcome, START));
+        let _ = black_box(cache.settle(lease, outcome, START));
     }
 }
 
-fn settle_fault(guard: &Guard<()>, credential: &Credential) {
-    if let Decision::Lead(lease) = guard.decide(credential, Source::local(), START, || ()) {
-        let _ = black_box(guard.settle(lease, Outcome::Fault, START));
+fn settle_fault(cache: &BindCache<()>, credential: &Credential) {
+    if let Decision::Lead(lease) = cache.decide(credential, Source::local(), START, || ()) {
+        let _ = black_box(cache.settle(lease, Outcome::Fault, START));
     }
 }
 
-fn look_up(guard: &Guard<()>, number: u32) {
-    assert!(answered(guard, &made_up(number)), "{number} is stored");
+fn look_up(cache: &BindCache<()>, number: u32) {
+    assert!(answered(cache, &made_up(number)), "{number} is stored");
 }
 
-fn answered(guard: &Guard<()>, credential: &Credential) -> bool {
-    match guard.decide(credential, Source::local(), START, || ()) {
+fn answered(cache: &BindCache<()>, credential: &Credential) -> bool {
+    match cache.decide(credential, Source::local(), START, || ()) {
         Decision::Answer(_) => true,
         Decision::Wait => false,
         Decision::Lead(lease) => {
-            let _ = guard.settle(lease, Outcome::Fault, START);
+            let _ = cache.settle(lease, Outcome::Fault, START);
             false
         }
     }

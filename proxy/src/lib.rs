@@ -38,6 +38,7 @@ mod relay;
 pub mod search_cache;
 pub mod server;
 mod session;
+pub mod stats;
 pub mod status;
 mod status_page;
 pub mod text_file;

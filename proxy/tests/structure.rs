@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// `session/ask.rs` is `["session", "ask"]`, `session/mod.rs` is `["session"]`.
+/// `session/bind.rs` is `["session", "bind"]`, `session/mod.rs` is `["session"]`.
 type Module = Vec<String>;
 
 #[test]

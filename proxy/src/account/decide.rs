@@ -83,7 +83,7 @@ pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decisio
 
 /// The time for which to remember the password of a bind that was answered with a bare 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lesson {
+pub enum Retention {
     /// The directory did not check the password.
     Nothing,
     UntilChange(StateMark),
@@ -101,27 +101,27 @@ const SETTLING: Duration = Duration::from_secs(2);
 /// OpenLDAP answers every password in the same way while an account is locked, and records no failure then. The other
 /// directories name the lock in their answer.
 #[must_use]
-pub fn refused(before: Option<&AccountState>, after: Option<&AccountState>, was_last_good: bool) -> Lesson {
-    let Some(after) = after else { return Lesson::AsWithoutState };
+pub fn refused(before: Option<&AccountState>, after: Option<&AccountState>, was_last_good: bool) -> Retention {
+    let Some(after) = after else { return Retention::AsWithoutState };
     let hides_locks = after.directory == Kind::OpenLdap;
     // A lock whose time is over stays in the entry until a bind is checked, so this one was not.
     if hides_locks && was_last_good && after.lock != Lock::Open {
-        return Lesson::Nothing;
+        return Retention::Nothing;
     }
-    let Some(before) = before else { return Lesson::AsWithoutState };
+    let Some(before) = before else { return Retention::AsWithoutState };
     let was_counted = after.last_failure > before.last_failure;
     if hides_locks && before.lock.is_in_force() && !was_counted {
-        return Lesson::Nothing;
+        return Retention::Nothing;
     }
     let is_fresh = after.changed.time().is_some_and(|changed| after.read_at.since(changed) < SETTLING);
     // Another bind may have locked the account first, so that this password was not checked.
     let was_locked_meanwhile = hides_locks && after.lock.is_in_force() && !before.lock.is_in_force();
     if before.credential != after.credential || is_fresh || was_locked_meanwhile {
-        Lesson::Briefly
+        Retention::Briefly
     } else if hides_locks && !was_counted {
-        Lesson::AsWithoutState
+        Retention::AsWithoutState
     } else {
-        Lesson::UntilChange(after.credential)
+        Retention::UntilChange(after.credential)
     }
 }
 
@@ -224,26 +224,26 @@ mod tests {
         let openldap = |changed, failures, lock| Some(account(Kind::OpenLdap, changed, failures, lock));
         let other = |changed, failures| Some(account(Kind::DirectoryServer389, changed, failures, Lock::Open));
         let (open, locked) = (Lock::Open, Lock::ForGood);
-        let until_change = Lesson::UntilChange(openldap(5, 0, open).unwrap().credential);
-        for (why, before, after, was_last_good, lesson) in [
-            ("locked before", openldap(5, 3, locked), openldap(5, 3, locked), false, Lesson::Nothing),
-            ("last good, locked now", None, openldap(5, 3, locked), true, Lesson::Nothing),
-            ("last good, the lock ended just now", None, openldap(5, 3, Lock::Over), true, Lesson::Nothing),
+        let until_change = Retention::UntilChange(openldap(5, 0, open).unwrap().credential);
+        for (why, before, after, was_last_good, retention) in [
+            ("locked before", openldap(5, 3, locked), openldap(5, 3, locked), false, Retention::Nothing),
+            ("last good, locked now", None, openldap(5, 3, locked), true, Retention::Nothing),
+            ("last good, the lock ended just now", None, openldap(5, 3, Lock::Over), true, Retention::Nothing),
             ("last good, counted", openldap(5, 0, open), openldap(5, 1, open), true, until_change),
             ("counted", openldap(5, 0, open), openldap(5, 1, open), false, until_change),
             ("the lock was over", openldap(5, 3, Lock::Over), openldap(5, 4, open), false, until_change),
-            ("locked meanwhile", openldap(5, 2, open), openldap(5, 3, locked), false, Lesson::Briefly),
-            ("not counted", openldap(5, 1, open), openldap(5, 1, open), false, Lesson::AsWithoutState),
+            ("locked meanwhile", openldap(5, 2, open), openldap(5, 3, locked), false, Retention::Briefly),
+            ("not counted", openldap(5, 1, open), openldap(5, 1, open), false, Retention::AsWithoutState),
             ("elsewhere, failures say nothing", other(5, 1), other(5, 1), false, until_change),
-            ("changed in between", other(5, 0), other(6, 1), false, Lesson::Briefly),
-            ("changed just now", other(NOW - 1, 0), other(NOW - 1, 1), false, Lesson::Briefly),
+            ("changed in between", other(5, 0), other(6, 1), false, Retention::Briefly),
+            ("changed just now", other(NOW - 1, 0), other(NOW - 1, 1), false, Retention::Briefly),
             ("changed two seconds ago", openldap(NOW - 2, 0, open), openldap(NOW - 2, 1, open), false, {
-                Lesson::UntilChange(openldap(NOW - 2, 0, open).unwrap().credential)
+                Retention::UntilChange(openldap(NOW - 2, 0, open).unwrap().credential)
             }),
-            ("not read before", None, other(5, 1), false, Lesson::AsWithoutState),
-            ("not read after", other(5, 1), None, true, Lesson::AsWithoutState),
+            ("not read before", None, other(5, 1), false, Retention::AsWithoutState),
+            ("not read after", other(5, 1), None, true, Retention::AsWithoutState),
         ] {
-            assert_eq!(refused(before.as_ref(), after.as_ref(), was_last_good), lesson, "{why}");
+            assert_eq!(refused(before.as_ref(), after.as_ref(), was_last_good), retention, "{why}");
         }
     }
 }

@@ -15,7 +15,7 @@ use super::auth::{self, Local, Peer};
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body, text};
-use crate::bind::days::MOST_DAYS;
+use crate::stats::days::MOST_DAYS;
 
 const PATHS: [&str; 14] = [
     "GET /livez",
@@ -52,7 +52,7 @@ pub(super) fn router(state: AdminState) -> Router {
         .route("/api/v1/report", get(report))
         .route("/api/v1/flush", post(flush))
         .method_not_allowed_fallback(wrong_method)
-        .route_layer(from_fn_with_state(state.clone(), guard));
+        .route_layer(from_fn_with_state(state.clone(), cache));
     Router::new()
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
@@ -68,7 +68,7 @@ pub(super) fn router(state: AdminState) -> Router {
         .with_state(state)
 }
 
-async fn guard(
+async fn cache(
     State(state): State<AdminState>,
     Extension(peer): Extension<Peer>,
     Extension(local): Extension<Local>,

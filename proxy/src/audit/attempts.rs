@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::bind::{NameKey, Offender, Source};
+use crate::bind::{NameKey, Source};
 use crate::clock::Tick;
+use crate::stats::Offender;
 
 /// Failed binds of one name from one source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,8 +71,9 @@ impl Attempts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bind::offenders::{Device, Failed, merge};
-    use crate::bind::{HashKey, Keys, Offenders, Passwords};
+    use crate::bind::{HashKey, Keys};
+    use crate::stats::offenders::{Device, Failed, merge};
+    use crate::stats::{Offenders, PasswordCounter};
 
     const MINUTE: Duration = Duration::from_secs(60);
 
@@ -87,9 +89,9 @@ mod tests {
                 let key = keys.name_keys(name).current;
                 let device = Device { key, name, source: Source::local(), listener: &listener };
                 let failed = if second + bind == 0 {
-                    Failed::Forwarded(Passwords::default())
+                    Failed::Forwarded(PasswordCounter::default())
                 } else {
-                    Failed::Here(Passwords::default())
+                    Failed::Here(PasswordCounter::default())
                 };
                 table.record(&device, failed, Tick(second * 1000 + bind));
             }

@@ -26,9 +26,9 @@ use self::locks::Locks;
 use self::output::Output;
 use crate::admin::answers::Api;
 use crate::admin::api::AdminApi as _;
-use crate::bind::offenders;
 use crate::config::{Audit, AuditFormat};
 use crate::metrics::AuditResult;
+use crate::stats::offenders;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 

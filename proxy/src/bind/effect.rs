@@ -1,4 +1,4 @@
-//! What the guard learned and forgot, as values for metrics, logs and peers.
+//! What the cache learned and forgot, as values for metrics, logs and peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use super::fact::Stamp;
 use super::key::{Digest, NameKey, PasswordDigest};
 use super::verdict::Verdict;
 
-/// A change to what [`super::Guard`] knows.
+/// A change to what [`super::BindCache`] knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     Learned {
@@ -77,7 +77,7 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// Returns the name whose [`super::Guard::name_facts`] must be sent to peers because of this effect.
+    /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
     #[must_use]
     pub fn name_to_tell(&self) -> Option<NameKey> {
         match self {

@@ -11,10 +11,10 @@ use crate::clock::Tick;
 
 use super::explain::EntryExplanation;
 use super::fact::{FailureFact, Stamp};
-use super::join::Cover;
 use super::key::{Digest, NameKey};
-use super::life::{Lives, Past};
+use super::merge::Cover;
 use super::slab::{Hand, Slab};
+use super::ttl::{Past, Ttls};
 use super::verdict::Verdict;
 
 /// Number of buckets for counting entries by source. The counters take 4 KB per shard.
@@ -238,9 +238,9 @@ impl Entries {
     }
 
     /// Returns how many attempts of the name failed within `window`.
-    pub(super) fn attempts_within(&self, name: &NameKey, window: Option<Duration>, lives: &Lives, now: Tick) -> u32 {
+    pub(super) fn attempts_within(&self, name: &NameKey, window: Option<Duration>, ttls: &Ttls, now: Tick) -> u32 {
         let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));
-        entries.map(|entry| lives.attempts_within(entry.level, entry.stamp.at(), window, now)).sum()
+        entries.map(|entry| ttls.attempts_within(entry.level, entry.stamp.at(), window, now)).sum()
     }
 
     /// Returns the start of the latest attempt that failed.

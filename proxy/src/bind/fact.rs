@@ -10,7 +10,7 @@ use crate::account::StateMark;
 use crate::clock::Tick;
 
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::life::Past;
+use super::ttl::Past;
 use super::verdict::Verdict;
 
 /// A 20-bit node tag that orders stamps of the same millisecond.

@@ -21,7 +21,7 @@ const LOST_AFTER: Duration = Duration::from_secs(3600);
 
 /// The right to send one attempt to an upstream.
 ///
-/// Every lease must be settled with [`super::Guard::settle`], because identical attempts wait for it. This includes the
+/// Every lease must be settled with [`super::BindCache::settle`], because identical attempts wait for it. This includes the
 /// case that the client has disconnected (the answer still counts) and that nothing was sent
 /// ([`super::Outcome::Fault`]).
 #[must_use = "identical attempts wait until the lease is settled"]

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use zeroize::{Zeroize, Zeroizing};
 
-use super::memo::NameMemo;
+use super::name_hash_cache::NameHashCache;
 use super::spelling::Spelling;
 use crate::codec::name::FoldedName;
 
@@ -47,7 +47,7 @@ impl NameKey {
 
     /// Returns the bits that select the slot in a hash table. They do not overlap with [`Self::short`], which selects
     /// the shard.
-    pub(super) fn table_hash(&self) -> u64 {
+    pub(crate) fn table_hash(&self) -> u64 {
         let [.., a, b, c, d, e, f, g, h] = self.0;
         u64::from_le_bytes([a, b, c, d, e, f, g, h])
     }
@@ -259,7 +259,7 @@ impl Keys {
     #[must_use]
     pub fn credential_with(
         &self,
-        memo: &mut NameMemo,
+        memo: &mut NameHashCache,
         version: LdapVersion,
         name: &[u8],
         password: &[u8],

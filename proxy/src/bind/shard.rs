@@ -12,11 +12,11 @@ use super::entries::{Entries, Failure, Forgiven, PEERS, SOURCE_BUCKETS};
 
 use super::fact::{Fact, FailureFact, NameFacts, Stamp};
 use super::flight::{Decision, Flights, Lease, Release};
-use super::join::Cover;
 use super::key::{Credential, Digest, NameKey, PasswordDigest};
-use super::life::{Lives, Past, Servers};
-use super::memory::{Joined, Memory};
+use super::merge::Cover;
+use super::name_table::{Joined, NameTable};
 use super::source::Source;
+use super::ttl::{Past, Servers, Ttls};
 use super::verdict::Verdict;
 
 /// Slots visited while a shard is locked once.
@@ -35,7 +35,7 @@ pub struct Merged {
 
 pub(super) struct Shard<W> {
     pub(super) entries: Entries,
-    pub(super) memory: Memory,
+    pub(super) names: NameTable,
     pub(super) flights: Flights<W>,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct Wrong<'a> {
     /// The state of the account, if the failure is valid for as long as that does not change.
     pub(super) state: Option<StateMark>,
     pub(super) stamp: Stamp,
-    pub(super) lives: &'a Lives,
+    pub(super) ttls: &'a Ttls,
 }
 
 /// The result of recording a valid password.
@@ -72,7 +72,7 @@ pub(super) struct Right {
 
 impl<W> Shard<W> {
     pub(super) fn new(quota: usize) -> Self {
-        Self { entries: Entries::new(quota), memory: Memory::new(quota), flights: Flights::new() }
+        Self { entries: Entries::new(quota), names: NameTable::new(quota), flights: Flights::new() }
     }
 
     /// Returns the stored answer, or lets the client wait for an identical attempt. Takes `waiter` only in the second
@@ -127,11 +127,11 @@ impl<W> Shard<W> {
     /// Records that the password of `lease` is wrong.
     pub(super) fn learn(&mut self, lease: &Lease, wrong: &Wrong<'_>, inherited: Inherited, now: Tick) -> Vec<Effect> {
         let Credential { name, digest, previous: _ } = lease.credential;
-        let &Wrong { verdict, short, state, stamp, lives } = wrong;
-        if inherited.late || self.memory.is_late(&name, &digest, lease.sent_at) {
+        let &Wrong { verdict, short, state, stamp, ttls } = wrong;
+        if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
         }
-        let stored = self.entries.stored(&name, &digest, lives.max_ttl, now);
+        let stored = self.entries.stored(&name, &digest, ttls.max_ttl, now);
         if stored.is_some_and(|stored| stored.live) {
             // Another attempt with the same password has already recorded the failure.
             return Vec::new();
@@ -139,10 +139,10 @@ impl<W> Shard<W> {
         if stored.is_some_and(|stored| stored.stamp >= stamp) {
             return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
         }
-        let last_good = inherited.last_good || self.memory.is_last_good(&name, &digest);
+        let last_good = inherited.last_good || self.names.is_last_good(&name, &digest);
         // The user may have changed the password on another server, and this one does not know the new password yet.
-        let may_be_new = lives.servers == Servers::Several
-            && (inherited.had_a_good_one || self.memory.had_a_good_one_within(&name, lives.ttl, now));
+        let may_be_new = ttls.servers == Servers::Several
+            && (inherited.had_a_good_one || self.names.had_a_good_one_within(&name, ttls.ttl, now));
         let level = match stored.map(|stored| stored.level).max(inherited.level) {
             _ if last_good => 0,
             Some(level) if short => level,
@@ -150,7 +150,7 @@ impl<W> Shard<W> {
             None if short || may_be_new => 0,
             None => 1,
         };
-        let life = if short { lives.first_ttl } else { lives.of_level(level) };
+        let life = if short { ttls.first_ttl } else { ttls.of_level(level) };
         let source = lease.source.bucket(SOURCE_BUCKETS);
         let expires = now.after(life);
         let failure = Failure { name, digest, verdict, stamp, since: now, expires, level, state, source };
@@ -160,9 +160,9 @@ impl<W> Shard<W> {
         let verdict = Arc::clone(verdict);
         let mut effects = vec![Effect::Learned { name, digest, stamp, verdict, life, level, state }];
         if last_good {
-            self.memory.last_good_failed(&name, lease.sent_at);
-            effects.push(if self.memory.may_purge_others(&name, lives.ttl, now) {
-                self.purge_others(&name, &digest, lease.sent_at, lives)
+            self.names.last_good_failed(&name, lease.sent_at);
+            effects.push(if self.names.may_purge_others(&name, ttls.ttl, now) {
+                self.purge_others(&name, &digest, lease.sent_at, ttls)
             } else {
                 Effect::LastGoodEnded { name }
             });
@@ -172,15 +172,15 @@ impl<W> Shard<W> {
 
     /// Gives the name's other passwords a new chance, because the last good one failed in an attempt sent at `sent`.
     /// Failures of later attempts stay, because those reached the directory after the password change.
-    pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, lives: &Lives) -> Effect {
-        self.memory.others_purged(name, digest.password(), Past::at(sent));
+    pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls) -> Effect {
+        self.names.others_purged(name, digest.password(), Past::at(sent));
         let forgiven = self.forgive(name);
         Effect::Purged {
             name: Some(*name),
             except: Some(digest.password()),
             cause: PurgeCause::LastGoodFailed,
             removed: forgiven.purged + forgiven.ended,
-            life: lives.max_ttl,
+            life: ttls.max_ttl,
         }
     }
 
@@ -189,32 +189,32 @@ impl<W> Shard<W> {
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        lives: &Lives,
+        ttls: &Ttls,
         now: Tick,
     ) -> Option<Effect> {
-        let stored = self.entries.stored(name, digest, lives.max_ttl, now)?;
-        self.memory.others_purged(name, PasswordDigest::NONE, Past::at(stored.stamp.at()));
+        let stored = self.entries.stored(name, digest, ttls.max_ttl, now)?;
+        self.names.others_purged(name, PasswordDigest::NONE, Past::at(stored.stamp.at()));
         let forgiven = self.forgive(name);
         Some(Effect::Purged {
             name: Some(*name),
             except: None,
             cause: PurgeCause::AccountChanged,
             removed: forgiven.purged + forgiven.ended,
-            life: lives.max_ttl,
+            life: ttls.max_ttl,
         })
     }
 
     /// Applies the facts about a name to its failures and attempts in flight.
     pub(super) fn forgive(&mut self, name: &NameKey) -> Forgiven {
-        let Self { entries, memory, flights } = self;
+        let Self { entries, names, flights } = self;
         // If the password succeeded meanwhile, other binds can still join the attempt.
-        flights.close(Some(name), |digest, sent| memory.is_purged(name, digest, sent));
-        entries.forgive(name, |digest, sent| memory.cover(name, digest, sent))
+        flights.close(Some(name), |digest, sent| names.is_purged(name, digest, sent));
+        entries.forgive(name, |digest, sent| names.cover(name, digest, sent))
     }
 
     /// Records that a password was valid in an attempt sent at `sent`.
-    pub(super) fn right(&mut self, name: &NameKey, digest: &Digest, sent: Tick, lives: &Lives, now: Tick) -> Right {
-        if self.memory.is_purged(name, digest, sent) {
+    pub(super) fn right(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls, now: Tick) -> Right {
+        if self.names.is_purged(name, digest, sent) {
             // The password was changed after the attempt was sent. The success is that of the old password, which fails
             // now.
             return Right { removed: false, told: false };
@@ -222,7 +222,7 @@ impl<W> Shard<W> {
         let password = digest.password();
         let (mut removed, mut forgives, mut at) = (false, false, now);
         for digest in password.in_each_version() {
-            if let Some(stored) = self.entries.stored(name, &digest, lives.max_ttl, now) {
+            if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
                 removed |= stored.live;
                 forgives = true;
                 // The success must also void a failure from a node whose clock is ahead.
@@ -230,10 +230,10 @@ impl<W> Shard<W> {
             }
             self.entries.remove(name, &digest);
         }
-        let told = self.memory.succeeded(name, password, forgives, lives.ttl, at);
+        let told = self.names.succeeded(name, password, forgives, ttls.ttl, at);
         if told {
             // Recording a third password may have turned an earlier success into a purge.
-            self.entries.forgive(name, |digest, sent| self.memory.cover(name, digest, sent));
+            self.entries.forgive(name, |digest, sent| self.names.cover(name, digest, sent));
         }
         Right { removed, told }
     }
@@ -248,17 +248,17 @@ impl<W> Shard<W> {
         wrong: &Wrong<'_>,
         now: Tick,
     ) -> Inherited {
-        let stored = self.entries.stored(name, digest, wrong.lives.max_ttl, now);
+        let stored = self.entries.stored(name, digest, wrong.ttls.max_ttl, now);
         // A newer failure must stay even if it is live, because this one may come too late to take its place.
         let overtaken = stored.is_some_and(|stored| stored.stamp >= wrong.stamp);
-        if overtaken || self.memory.is_late(name, digest, sent_at) {
+        if overtaken || self.names.is_late(name, digest, sent_at) {
             return Inherited { late: true, ..Inherited::default() };
         }
         self.entries.remove(name, digest);
-        let had_a_good_one = self.memory.had_a_good_one_within(name, wrong.lives.ttl, now);
-        let last_good = self.memory.is_last_good(name, digest);
+        let had_a_good_one = self.names.had_a_good_one_within(name, wrong.ttls.ttl, now);
+        let last_good = self.names.is_last_good(name, digest);
         if last_good {
-            self.memory.last_good_failed(name, sent_at);
+            self.names.last_good_failed(name, sent_at);
         }
         Inherited { level: stored.map(|stored| stored.level), last_good, had_a_good_one, late: false }
     }
@@ -267,43 +267,43 @@ impl<W> Shard<W> {
     /// those attempts.
     pub(super) fn purge(&mut self, name: &NameKey, password_changed: bool, until: Tick) -> usize {
         let (removed, latest) = self.entries.remove_name(name);
-        self.memory.purged(name, Past::at(until.max(latest.at())), password_changed);
+        self.names.purged(name, Past::at(until.max(latest.at())), password_changed);
         self.forgive(name);
         removed
     }
 
     /// Does the same for all names.
     pub(super) fn purge_all(&mut self, until: Past) -> usize {
-        self.memory.purged_all(until);
+        self.names.purged_all(until);
         self.flights.close(None, |_, sent| until.covers(sent));
         self.entries.remove_until(until)
     }
 
-    pub(super) fn merge_failure(&mut self, fact: &FailureFact, lives: &Lives, now: Tick) -> Merged {
+    pub(super) fn merge_failure(&mut self, fact: &FailureFact, ttls: &Ttls, now: Tick) -> Merged {
         let FailureFact { name, digest, stamp, expires, level, state, verdict } = fact;
         let known = |newer| Merged { newer, ..Merged::default() };
         let sent = stamp.at();
-        if self.memory.flushed_all().covers(sent) {
-            return known(Some(Fact::FlushedAll(self.memory.flushed_all())));
+        if self.names.flushed_all().covers(sent) {
+            return known(Some(Fact::FlushedAll(self.names.flushed_all())));
         }
-        let cover = self.memory.cover(name, digest, sent);
+        let cover = self.names.cover(name, digest, sent);
         if matches!(cover, Cover::Purged | Cover::Right) {
-            return known(self.memory.tell(name).map(Fact::Name));
+            return known(self.names.tell(name).map(Fact::Name));
         }
-        if self.memory.is_beyond(sent) {
+        if self.names.is_beyond(sent) {
             return known(None);
         }
         let ended = match cover {
             Cover::Ended(tick) => Some(tick),
             Cover::Open | Cover::Purged | Cover::Right => None,
         };
-        let newer = ended.and_then(|_| self.memory.tell(name)).map(Fact::Name);
-        let stored = self.entries.stored(name, digest, lives.max_ttl, now).map(|stored| stored.stamp);
+        let newer = ended.and_then(|_| self.names.tell(name)).map(Fact::Name);
+        let stored = self.entries.stored(name, digest, ttls.max_ttl, now).map(|stored| stored.stamp);
         if let Some(stored) = stored.filter(|stored| stored >= stamp) {
-            let fact = || self.entries.fact(name, digest, lives.max_ttl, now).map(Fact::Failure);
+            let fact = || self.entries.fact(name, digest, ttls.max_ttl, now).map(Fact::Failure);
             return known(newer.or_else(|| if stored > *stamp { fact() } else { None }));
         }
-        let expires = (*expires).min(now.after(lives.max_ttl)).min(ended.unwrap_or(*expires));
+        let expires = (*expires).min(now.after(ttls.max_ttl)).min(ended.unwrap_or(*expires));
         let failure = Failure {
             name: *name,
             digest: *digest,
@@ -315,7 +315,7 @@ impl<W> Shard<W> {
             state: *state,
             source: PEERS,
         };
-        if expires.after(lives.max_ttl) <= now || !self.entries.record(&failure, now) {
+        if expires.after(ttls.max_ttl) <= now || !self.entries.record(&failure, now) {
             return known(newer);
         }
         let learned = Effect::Learned {
@@ -330,14 +330,14 @@ impl<W> Shard<W> {
         Merged { changed: true, effects: if expires > now { vec![learned] } else { Vec::new() }, newer }
     }
 
-    pub(super) fn merge_name(&mut self, facts: &NameFacts, lives: &Lives) -> Merged {
+    pub(super) fn merge_name(&mut self, facts: &NameFacts, ttls: &Ttls) -> Merged {
         let name = facts.name;
-        let Some(Joined { before, after }) = self.memory.join(facts) else { return Merged::default() };
+        let Some(Joined { before, after }) = self.names.join(facts) else { return Merged::default() };
         let newer = (after != *facts).then_some(Fact::Name(after));
         if after == before {
             return Merged { newer, ..Merged::default() };
         }
-        let life = lives.max_ttl;
+        let life = ttls.max_ttl;
         let Forgiven { purged, ended, right } = self.forgive(&name);
         let mut effects: Vec<Effect> = right
             .into_iter()
@@ -357,7 +357,7 @@ impl<W> Shard<W> {
 
     /// Removes all failures, and treats every purge as made at `now`. Returns the number of live failures.
     pub(super) fn leap(&mut self, now: Tick) -> usize {
-        self.memory.restamp(now);
+        self.names.restamp(now);
         self.flights.close(None, |_, _| true);
         self.flights.restamp(now);
         self.entries.clear()
@@ -365,12 +365,12 @@ impl<W> Shard<W> {
 
     pub(super) fn set_quota(&mut self, quota: usize) {
         self.entries.set_quota(quota);
-        self.memory.set_quota(quota);
+        self.names.set_quota(quota);
     }
 
     pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
         self.entries.sweep(slots, max_ttl, now);
-        self.memory.sweep(slots, max_ttl, now);
+        self.names.sweep(slots, max_ttl, now);
         self.flights.drop_lost(now);
     }
 }

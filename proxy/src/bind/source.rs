@@ -15,7 +15,7 @@ impl Source {
 
     /// Maps the source to one of `buckets` (a power of two). Quotas count buckets, so their memory does not grow with
     /// the number of sources. One IPv6 host can use any address of its /64, so all of these are in one bucket.
-    pub(super) fn bucket(self, buckets: usize) -> usize {
+    pub(crate) fn bucket(self, buckets: usize) -> usize {
         let bits = match self.0 {
             None => 0,
             Some(IpAddr::V4(address)) => 1 << 32 | u64::from(address.to_bits()),

@@ -7,8 +7,8 @@ use crate::clock::Tick;
 
 use super::fact::{NameFacts, Stamp};
 use super::key::{Digest, NameKey};
-use super::life::Past;
-use super::memory::REMEMBERED_LONGER;
+use super::name_table::REMEMBERED_LONGER;
+use super::ttl::Past;
 
 const BRANCHES: usize = 256;
 const LEAVES: usize = BRANCHES * 256;

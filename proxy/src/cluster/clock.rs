@@ -9,7 +9,7 @@ const EPOCH_UNIX_SECONDS: u64 = 1_767_225_600;
 
 /// Cluster time: the process's monotonic clock plus an offset.
 ///
-/// The bind guard sees only cluster time, so that ticks of different members can be compared. Timers, heartbeats and
+/// The bind cache sees only cluster time, so that ticks of different members can be compared. Timers, heartbeats and
 /// pools use the process's own clock, which is never set.
 #[derive(Debug)]
 pub struct ClusterClock {

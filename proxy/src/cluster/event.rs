@@ -45,7 +45,7 @@ pub enum Event {
     Discovered {
         others: usize,
     },
-    /// This node's guard learned or forgot something.
+    /// This node's cache learned or forgot something.
     Learned(Vec<BindEffect>),
     /// This node's search cache has news for the other members.
     Searches(News),
@@ -68,7 +68,7 @@ pub enum Event {
         ask: AskId,
         conclusion: Conclusion,
     },
-    /// This node's guard released another member's attempt.
+    /// This node's cache released another member's attempt.
     Released {
         waiter: PeerWaiter,
         release: Release,

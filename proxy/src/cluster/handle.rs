@@ -27,7 +27,7 @@ const MOST_UNTOLD: usize = 65_536;
 
 /// An input of the cluster's thread.
 pub(super) enum Input {
-    /// This process's guard learned or forgot something.
+    /// This process's cache learned or forgot something.
     Learned(Vec<BindEffect>),
     /// Call [`ClusterHandle::take_searches`].
     Searches,
@@ -164,7 +164,7 @@ impl ClusterHandle {
         (Arc::new(handle), receiver)
     }
 
-    /// Tells the other members what this process's guard learned or forgot. Never waits: failures that find no room are
+    /// Tells the other members what this process's cache learned or forgot. Never waits: failures that find no room are
     /// dropped, and comparisons with all members repair that.
     pub fn publish(&self, effects: Vec<BindEffect>) {
         let worth_telling = |effect: &BindEffect| {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
 
-use crate::bind::{Effect as BindEffect, Guard, Release};
+use crate::bind::{BindCache, Effect as BindEffect, Release};
 use crate::clock::{Clock, Tick};
 use crate::metrics::{ClusterMetrics, Metrics};
 use crate::search_cache::news::News;
@@ -34,7 +34,7 @@ const MOST_LINKS: usize = 1_024;
 
 /// The parts of the process that the cluster's thread uses.
 pub struct Process {
-    pub guard: Arc<Guard<Waiter>>,
+    pub cache: Arc<BindCache<Waiter>>,
     pub clock: Clock,
     pub time: Arc<ClusterClock>,
     pub metrics: Arc<Metrics>,
@@ -135,7 +135,7 @@ impl Mesh {
 
     /// Returns this node's greeting as of now.
     pub(super) fn hello(&self) -> Hello {
-        self.node.borrow().hello(&self.process.guard, self.process.time.now())
+        self.node.borrow().hello(&self.process.cache, self.process.time.now())
     }
 
     /// Returns whether there is a connection in this direction with this run of a member.
@@ -277,7 +277,7 @@ impl Mesh {
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
             let now = self.process.time.now();
-            let effects = self.node.borrow_mut().handle(&self.process.guard, event, now, &mut rand::rng());
+            let effects = self.node.borrow_mut().handle(&self.process.cache, event, now, &mut rand::rng());
             self.perform(effects, &mut events);
         }
     }
@@ -285,7 +285,7 @@ impl Mesh {
     /// Lets the node send the facts that it has collected.
     pub(super) fn flush(&self) {
         let now = self.process.time.now();
-        let effects = self.node.borrow_mut().flush(&self.process.guard, now);
+        let effects = self.node.borrow_mut().flush(&self.process.cache, now);
         let mut events = VecDeque::new();
         self.perform(effects, &mut events);
         while let Some(event) = events.pop_front() {

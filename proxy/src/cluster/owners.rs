@@ -59,7 +59,7 @@ impl Owners {
     /// Returns the attempt as it is sent to other members.
     #[must_use]
     pub fn shared(&self, credential: &Credential) -> Shared {
-        // The guard hashes with the key that all members have ([`crate::bind::Guard::set_by_previous`]).
+        // The cache hashes with the key that all members have ([`crate::bind::BindCache::set_by_previous`]).
         let key = self.keys.previous.filter(|_| self.by_previous).unwrap_or(self.keys.current);
         Shared { key, name: credential.name, digest: credential.digest }
     }

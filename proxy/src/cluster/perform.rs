@@ -96,7 +96,7 @@ impl Mesh {
         let complete = complete && !has_incompatible;
         self.metrics().set_joined(complete);
         let members = self.node.borrow().members().count();
-        let entries = self.process.guard.stats().live;
+        let entries = self.process.cache.stats().live;
         if complete {
             tracing::info!(members, entries, "joined the cluster");
         } else if has_incompatible {

@@ -10,7 +10,7 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use crate::bind::{Guard, Origin};
+use crate::bind::{BindCache, Origin};
 use crate::config::{Cluster, Loaded, Peers};
 use crate::net::dual_stack::tcp_socket;
 use crate::net::event_loop;
@@ -111,7 +111,7 @@ pub fn start(
     let (handle, inputs) = ClusterHandle::new(settings.coordination, tls, report, process.metrics.cluster().clone());
     // Every start gets a new random node ID, so peers never confuse it with the previous run.
     let node = NodeId(rand::rng().next_u64());
-    process.guard.set_origin(Origin::new(node.0));
+    process.cache.set_origin(Origin::new(node.0));
     tracing::info!(cluster = %settings.name, node = %name, %address, "joining the cluster");
     let request_timeout = loaded.config.upstream_policy.request_timeout_seconds.duration();
     let start = Start {
@@ -121,7 +121,7 @@ pub fn start(
             node,
             name,
             port: address.port(),
-            keys: key_ids(&process.guard),
+            keys: key_ids(&process.cache),
             lease_life: request_timeout + LEASE_GRACE,
         },
         listener,
@@ -180,7 +180,7 @@ async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {
 
 /// Returns the hashing keys in use.
 #[must_use]
-pub fn key_ids(guard: &Guard<Waiter>) -> KeyIds {
-    let (current, previous) = guard.key_ids();
+pub fn key_ids(cache: &BindCache<Waiter>) -> KeyIds {
+    let (current, previous) = cache.key_ids();
     KeyIds { current: KeyId(current), previous: previous.map(KeyId) }
 }

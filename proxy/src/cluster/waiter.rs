@@ -1,4 +1,4 @@
-//! The waiters in a process's guard.
+//! The waiters in a process's cache.
 
 use tokio::sync::oneshot;
 
@@ -17,7 +17,7 @@ pub enum Waiter<S = Session> {
     Peer(PeerWaiter),
 }
 
-/// Another member's attempt that waits in this node's guard, because this node owns the name.
+/// Another member's attempt that waits in this node's cache, because this node owns the name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerWaiter {
     pub node: NodeId,

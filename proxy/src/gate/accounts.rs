@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::{Attempt, Gate, Turn};
+use super::{Attempt, Gate, WaitFor};
 use crate::account::decide::{self, Decision};
 use crate::account::{AccountId, AccountState, StateMark};
-use crate::bind::{Conclusion, Credential, NameKey, Passwords, Remembered, Verdict};
+use crate::bind::{Conclusion, Credential, NameKey, Remembered, Verdict};
 use crate::clock::Tick;
+use crate::stats::PasswordCounter;
 
 /// Names whose last state is kept. Two that share a slot replace each other, which costs one more read.
 const SLOTS: usize = 4096;
@@ -107,15 +108,15 @@ impl Accounts {
 }
 
 /// A password that failed before, under a state of the account that may have changed since.
-pub struct Doubt {
+pub struct Recheck {
     pub(super) attempt: Attempt,
     pub(super) remembered: Remembered,
 }
 
-impl Doubt {
+impl Recheck {
     /// Returns the password for the report about devices.
     #[must_use]
-    pub fn password(&self) -> Passwords {
+    pub fn password(&self) -> PasswordCounter {
         self.attempt.password()
     }
 
@@ -123,7 +124,7 @@ impl Doubt {
     ///
     /// # Errors
     /// The password is still wrong, and this is the answer.
-    pub fn settle(self, state: Option<&AccountState>) -> Result<Turn, Arc<Verdict>> {
+    pub fn settle(self, state: Option<&AccountState>) -> Result<WaitFor, Arc<Verdict>> {
         let Self { attempt, remembered: Remembered { verdict, failure } } = self;
         let gate = attempt.gate().clone();
         let Some(credential) = attempt.credential().copied() else { return Err(verdict) };
@@ -131,7 +132,7 @@ impl Doubt {
             attempt.conclude(Conclusion::Verdict(Arc::clone(&verdict)));
             return Err(verdict);
         }
-        Ok(Turn::Owner(attempt))
+        Ok(WaitFor::Owner(attempt))
     }
 }
 
@@ -139,7 +140,7 @@ impl Gate {
     /// Returns true if no password of the name has failed since a recent flush or change of its password.
     #[must_use]
     pub fn is_after_flush(&self, name: &NameKey) -> bool {
-        self.guard.is_fresh(name, FLUSH_COUNTS, self.time.now())
+        self.cache.is_fresh(name, FLUSH_COUNTS, self.time.now())
     }
 
     /// Decides about a password that failed before by the state of its account, and notes what that shows.
@@ -151,10 +152,10 @@ impl Gate {
     ) -> bool {
         let (now, decision) = (self.time.now(), decide::repeated(failure, state));
         match (decision, state) {
-            (Decision::Refuse, Some(_)) => self.guard.confirm(credential, now),
+            (Decision::Refuse, Some(_)) => self.cache.confirm(credential, now),
             // Otherwise the owner of the name would answer with the failure that is in doubt.
             (Decision::Forward, Some(_)) => {
-                self.learned(self.guard.account_changed(credential, now).into_iter().collect());
+                self.learned(self.cache.account_changed(credential, now).into_iter().collect());
             }
             (Decision::Refuse | Decision::Forward, None) => {}
         }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use super::Gate;
 use super::comparison::Comparison;
 use crate::account::AccountState;
-use crate::account::decide::{self, Decision, Lesson};
-use crate::bind::{Class, Conclusion, Credential, Lease, Outcome, Passwords, Remembered, Settled, Verdict};
+use crate::account::decide::{self, Decision, Retention};
+use crate::bind::{Class, Conclusion, Credential, Lease, Outcome, Remembered, Settled, Verdict};
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::Would;
+use crate::stats::PasswordCounter;
 
 /// Permission to forward one bind, with the duty to report its outcome.
 ///
@@ -35,32 +36,32 @@ impl Attempt {
 
     /// Returns the password for the report about devices.
     #[must_use]
-    pub fn password(&self) -> Passwords {
-        self.credential().map(|credential| Passwords::one(&credential.digest)).unwrap_or_default()
+    pub fn password(&self) -> PasswordCounter {
+        self.credential().map(|credential| PasswordCounter::one(&credential.digest)).unwrap_or_default()
     }
 
     /// Returns whether this is the password with which the name last logged in.
     #[must_use]
     pub fn is_last_good(&self) -> bool {
-        self.credential().is_some_and(|credential| self.gate.guard.is_last_good(credential))
+        self.credential().is_some_and(|credential| self.gate.cache.is_last_good(credential))
     }
 
     /// Returns true if this password failed or was held back before.
     #[must_use]
     pub fn is_known(&self) -> bool {
         self.credential().is_some_and(|credential| {
-            self.gate.guard.has_failed(credential, self.gate.time.now()) || self.gate.accounts.has_held_back(credential)
+            self.gate.cache.has_failed(credential, self.gate.time.now()) || self.gate.accounts.has_held_back(credential)
         })
     }
 
     /// Decides once more about a password that failed before, by the state at the server that would get the bind. A
-    /// change comes to some servers later, and [`super::Doubt::settle`] may have seen another one.
+    /// change comes to some servers later, and [`super::Recheck::settle`] may have seen another one.
     ///
     /// # Errors
     /// The password is still wrong at this server, and this is the answer.
     pub fn unless_still_wrong(self, state: &AccountState) -> Result<Self, Arc<Verdict>> {
         let now = self.gate.time.now();
-        let remembered = self.credential().and_then(|credential| self.gate.guard.remembered(credential, now));
+        let remembered = self.credential().and_then(|credential| self.gate.cache.remembered(credential, now));
         match remembered {
             Some(Remembered { verdict, failure }) if decide::repeated(&failure, Some(state)) == Decision::Refuse => {
                 self.conclude(Conclusion::Verdict(Arc::clone(&verdict)));
@@ -82,7 +83,7 @@ impl Attempt {
     #[must_use]
     pub fn hold_back(self) -> (Arc<Verdict>, bool) {
         let logs = self.credential().is_some_and(|credential| self.gate.accounts.hold_back(credential));
-        let latest = self.credential().and_then(|credential| self.gate.guard.latest_answer(&credential.name));
+        let latest = self.credential().and_then(|credential| self.gate.cache.latest_answer(&credential.name));
         let verdict = latest.unwrap_or_else(|| Arc::new(Verdict::invalid_credentials()));
         self.conclude(Conclusion::Verdict(Arc::clone(&verdict)));
         (verdict, logs)
@@ -103,16 +104,16 @@ impl Attempt {
         }
     }
 
-    /// Records the directory's answer, and answers or releases the binds that waited for it. `lesson` says for how long
+    /// Records the directory's answer, and answers or releases the binds that waited for it. `retention` says for how long
     /// to remember a wrong password. In shadow mode, returns what `Enforce` would have done.
-    pub fn settle(mut self, outcome: Outcome, lesson: Lesson) -> Option<Would> {
-        self.end(outcome, lesson)
+    pub fn settle(mut self, outcome: Outcome, retention: Retention) -> Option<Would> {
+        self.end(outcome, retention)
     }
 
     /// Ends an attempt that was not forwarded, because an identical one was answered elsewhere.
     pub(super) fn conclude(mut self, conclusion: Conclusion) {
         if let Some(lease) = self.lease.take() {
-            let settled = self.gate.guard.conclude(lease, conclusion.clone(), self.gate.time.now());
+            let settled = self.gate.cache.conclude(lease, conclusion.clone(), self.gate.time.now());
             self.follow(settled);
         }
         if let Some(report) = self.report.take() {
@@ -120,12 +121,12 @@ impl Attempt {
         }
     }
 
-    fn end(&mut self, outcome: Outcome, lesson: Lesson) -> Option<Would> {
+    fn end(&mut self, outcome: Outcome, retention: Retention) -> Option<Would> {
         let lease = self.lease.take()?;
         let name = lease.name();
         let comparison = self.would.map(|would| Comparison::of(would, &outcome, name));
-        let lesson = comparison.map_or(lesson, |comparison| comparison.lesson(lesson));
-        let settled = self.gate.guard.settle_by_state(lease, outcome, lesson, self.gate.time.now());
+        let retention = comparison.map_or(retention, |comparison| comparison.retention(retention));
+        let settled = self.gate.cache.settle_by_state(lease, outcome, retention, self.gate.time.now());
         if settled.class == Some(Class::Success) {
             self.gate.record_success(&name);
         }
@@ -148,6 +149,6 @@ impl Attempt {
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.end(Outcome::Fault, Lesson::Nothing);
+        self.end(Outcome::Fault, Retention::Nothing);
     }
 }

@@ -1,7 +1,7 @@
 //! Compares the decision about a bind in shadow mode with the directory's answer.
 
 use super::{Event, Gate};
-use crate::account::decide::Lesson;
+use crate::account::decide::Retention;
 use crate::bind::{Class, NameKey, Outcome, Settled, ShortHash};
 use crate::metrics::{BindResult, Would};
 
@@ -23,10 +23,10 @@ impl Comparison {
     }
 
     /// Returns what there is to learn if the password was wrong.
-    pub(super) fn lesson(self, lesson: Lesson) -> Lesson {
+    pub(super) fn retention(self, retention: Retention) -> Retention {
         match self.would {
-            Would::Refuse => Lesson::Nothing,
-            Would::Forward => lesson,
+            Would::Refuse => Retention::Nothing,
+            Would::Forward => retention,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Counts and logs what the guard learned.
+//! Counts and logs what the cache learned.
 
 use crate::bind::{Effect, PurgeCause, ShortHash};
 use crate::metrics::{Metrics, Removal};

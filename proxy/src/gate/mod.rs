@@ -4,15 +4,15 @@
 //! goes through [`Gate::wait`]. A bind that may be forwarded comes with an [`Attempt`], which must be settled with the
 //! directory's answer.
 
+mod account_lock;
 mod accounts;
 pub mod ask_owner;
 mod attempt;
 mod comparison;
+mod failure_stats;
 mod learned;
 mod reading_account;
 mod shadow;
-mod tally;
-mod turn;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,16 +21,16 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-pub use self::accounts::{Accounts, Doubt};
+pub use self::account_lock::until_slice;
+pub use self::accounts::{Accounts, Recheck};
 use self::ask_owner::{AskOwner, Next, Permit};
 pub use self::attempt::Attempt;
+use self::failure_stats::FailureStats;
+pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::reading_account::ReadingAccount;
-use self::tally::Tally;
-pub use self::tally::{Event, Noted};
-pub use self::turn::until_slice;
 use crate::account::StateMark;
 use crate::bind::{
-    Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Guard, Outcome, Release, Source, Verdict,
+    BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
 };
 use crate::clock::{Clock, Tick};
 use crate::cluster::clock::ClusterClock;
@@ -40,8 +40,8 @@ use crate::metrics::Metrics;
 
 pub struct Gate {
     /// The failed-bind store.
-    pub guard: Arc<Guard<Waiter>>,
-    /// The clock of the cluster, used by the guard and the offenders report.
+    pub cache: Arc<BindCache<Waiter>>,
+    /// The clock of the cluster, used by the cache and the offenders report.
     pub time: Arc<ClusterClock>,
     /// The states of accounts that were read lately.
     pub accounts: Accounts,
@@ -49,7 +49,7 @@ pub struct Gate {
     clock: Clock,
     metrics: Arc<Metrics>,
     cluster: OnceLock<Arc<ClusterHandle>>,
-    tally: Tally,
+    failure_stats: FailureStats,
 }
 
 /// The decision about a bind that does not have to wait, or the reason to wait.
@@ -59,12 +59,12 @@ pub enum Entry {
     /// Forward it.
     Go(Attempt),
     /// Call [`Gate::wait`].
-    Wait(Turn),
-    /// The same password was wrong before, but the account may have changed. Read it, then call [`Doubt::settle`].
-    Check(Doubt),
+    Wait(WaitFor),
+    /// The same password was wrong before, but the account may have changed. Read it, then call [`Recheck::settle`].
+    Check(Recheck),
 }
 
-pub enum Turn {
+pub enum WaitFor {
     /// An identical bind of this process is waiting for the directory.
     Identical(oneshot::Receiver<Release>),
     /// Another member may own the name.
@@ -72,18 +72,18 @@ pub enum Turn {
 }
 
 /// The decision about a bind that has waited.
-pub enum Ruling {
+pub enum WaitOutcome {
     /// The answer to an identical bind.
     Answer(Arc<Verdict>),
     /// Forward it.
     Go(Attempt),
     /// Answer with an error.
-    NoTurn(NoTurn),
+    Failed(WaitError),
 }
 
 /// The reason why a bind that waited may not be forwarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoTurn {
+pub enum WaitError {
     /// The owner of the name could not be reached, and `coordination: Strict` forbids continuing without it.
     Busy,
     /// Another bind took too long.
@@ -93,21 +93,21 @@ pub enum NoTurn {
 impl Gate {
     #[must_use]
     pub fn new(
-        guard: Guard<Waiter>,
+        cache: BindCache<Waiter>,
         time: ClusterClock,
         clock: Clock,
         metrics: Arc<Metrics>,
         workers: usize,
     ) -> Arc<Self> {
         Arc::new(Self {
-            guard: Arc::new(guard),
+            cache: Arc::new(cache),
             time: Arc::new(time),
             accounts: Accounts::default(),
             has_news: AtomicBool::new(false),
             clock,
             metrics,
             cluster: OnceLock::new(),
-            tally: Tally::new(workers, clock),
+            failure_stats: FailureStats::new(workers, clock),
         })
     }
 
@@ -133,30 +133,30 @@ impl Gate {
         let is_same = self.is_same_state(credential, check_after, now);
         let mut waiting = None;
         let decision =
-            self.guard.decide_by_state(credential, source, is_same, self.time.of(now), || wait(&mut waiting));
+            self.cache.decide_by_state(credential, source, is_same, self.time.of(now), || wait(&mut waiting));
         self.metrics.cache_lookup(matches!(decision, Decision::Answer(_)));
         match (decision, waiting) {
             (Decision::Answer(verdict), _) => Entry::Answer(verdict),
             (Decision::Lead(lease), _) => {
-                let remembered = check_after.and_then(|_| self.guard.remembered(credential, self.time.of(now)));
+                let remembered = check_after.and_then(|_| self.cache.remembered(credential, self.time.of(now)));
                 let attempt = Attempt::new(self.clone(), lease);
                 if let Some(remembered) = remembered {
-                    return Entry::Check(Doubt { attempt, remembered });
+                    return Entry::Check(Recheck { attempt, remembered });
                 }
                 if self.owner_to_ask(&attempt).is_some() {
-                    Entry::Wait(Turn::Owner(attempt))
+                    Entry::Wait(WaitFor::Owner(attempt))
                 } else {
                     Entry::Go(attempt)
                 }
             }
-            (Decision::Wait, Some(turn)) => Entry::Wait(Turn::Identical(turn)),
-            // Unreachable, because the guard requests a waiter before it returns `Wait`.
-            (Decision::Wait, None) => Entry::Wait(Turn::Identical(oneshot::channel().1)),
+            (Decision::Wait, Some(turn)) => Entry::Wait(WaitFor::Identical(turn)),
+            // Unreachable, because the cache requests a waiter before it returns `Wait`.
+            (Decision::Wait, None) => Entry::Wait(WaitFor::Identical(oneshot::channel().1)),
         }
     }
 
     /// Returns the function that tells whether a state is the present one of the account, see
-    /// [`Guard::decide_by_state`]. `check_after` is `None` if accounts are not read.
+    /// [`BindCache::decide_by_state`]. `check_after` is `None` if accounts are not read.
     fn is_same_state(
         &self,
         credential: &Credential,
@@ -167,10 +167,10 @@ impl Gate {
     }
 
     /// Waits for an identical bind of this process, then for the owner of the name, each for up to `limit`.
-    pub async fn wait(self: &Arc<Self>, turn: Turn, limit: Duration) -> Ruling {
+    pub async fn wait(self: &Arc<Self>, turn: WaitFor, limit: Duration) -> WaitOutcome {
         let attempt = match turn {
-            Turn::Owner(attempt) => attempt,
-            Turn::Identical(mut turn) => {
+            WaitFor::Owner(attempt) => attempt,
+            WaitFor::Identical(mut turn) => {
                 let released = match tokio::time::timeout(limit, &mut turn).await {
                     Ok(released) => released.ok(),
                     Err(_) => {
@@ -180,15 +180,15 @@ impl Gate {
                     }
                 };
                 match released {
-                    Some(Release::Answer(verdict)) => return Ruling::Answer(verdict),
+                    Some(Release::Answer(verdict)) => return WaitOutcome::Answer(verdict),
                     Some(Release::Forward(lease)) => Attempt::new(self.clone(), lease),
-                    None => return Ruling::NoTurn(NoTurn::TimedOut),
+                    None => return WaitOutcome::Failed(WaitError::TimedOut),
                 }
             }
         };
         match self.owner_to_ask(&attempt) {
             Some(cluster) => self.ask_owner(cluster, attempt, limit).await,
-            None => Ruling::Go(attempt),
+            None => WaitOutcome::Go(attempt),
         }
     }
 
@@ -196,12 +196,12 @@ impl Gate {
     fn owner_to_ask(&self, attempt: &Attempt) -> Option<&Arc<ClusterHandle>> {
         let credential = attempt.credential()?;
         self.cluster.get().filter(|cluster| {
-            cluster.is_owned_by_another(credential) && !self.guard.was_right_a_moment_ago(credential, self.time.now())
+            cluster.is_owned_by_another(credential) && !self.cache.was_right_a_moment_ago(credential, self.time.now())
         })
     }
 
-    async fn ask_owner(&self, cluster: &Arc<ClusterHandle>, mut attempt: Attempt, limit: Duration) -> Ruling {
-        let Some(credential) = attempt.credential().copied() else { return Ruling::NoTurn(NoTurn::TimedOut) };
+    async fn ask_owner(&self, cluster: &Arc<ClusterHandle>, mut attempt: Attempt, limit: Duration) -> WaitOutcome {
+        let Some(credential) = attempt.credential().copied() else { return WaitOutcome::Failed(WaitError::TimedOut) };
         let mut rules = AskOwner::new(cluster.is_strict(), self.clock.now(), limit);
         let mut question = cluster.ask(&credential);
         let mut next = Next::Await;
@@ -233,30 +233,30 @@ impl Gate {
         self.metrics.cluster().lease(result);
         match permit {
             // The failure may have become known while the owner was asked.
-            Permit::Go => match self.guard.heard_of(&credential, self.time.now()) {
-                None => Ruling::Go(attempt),
+            Permit::Go => match self.cache.heard_of(&credential, self.time.now()) {
+                None => WaitOutcome::Go(attempt),
                 Some(verdict) => answered_elsewhere(attempt, verdict),
             },
             Permit::Answer(verdict) => answered_elsewhere(attempt, verdict),
-            Permit::Busy => Ruling::NoTurn(NoTurn::Busy),
-            Permit::TimedOut => Ruling::NoTurn(NoTurn::TimedOut),
+            Permit::Busy => WaitOutcome::Failed(WaitError::Busy),
+            Permit::TimedOut => WaitOutcome::Failed(WaitError::TimedOut),
         }
     }
 
     /// Forgets the failed binds of `name` after its password or lock state changed, because a rejected password may be
     /// right now. `now` is a tick of this process's clock.
     pub fn password_changed(&self, name: &[u8], now: Tick) {
-        self.learned(self.guard.password_changed(name, self.time.of(now)));
+        self.learned(self.cache.password_changed(name, self.time.of(now)));
     }
 
     /// Forgets failed binds, here and at the other members.
     pub fn flush(&self, scope: FlushScope<'_>) -> Flushed {
-        let flushed = self.guard.flush(scope, self.time.now());
+        let flushed = self.cache.flush(scope, self.time.now());
         self.learned(flushed.effects.clone());
         flushed
     }
 
-    /// Counts and logs what the guard learned, and sends it to the other members.
+    /// Counts and logs what the cache learned, and sends it to the other members.
     fn learned(&self, effects: Vec<Effect>) {
         if effects.is_empty() {
             return;
@@ -299,7 +299,7 @@ impl Gate {
                 },
             };
             if let Some(Release::Forward(lease)) = undelivered {
-                let settled = self.guard.settle(lease, Outcome::Fault, self.time.now());
+                let settled = self.cache.settle(lease, Outcome::Fault, self.time.now());
                 self.learned(settled.effects);
                 released.extend(settled.released);
             }
@@ -314,28 +314,28 @@ fn wait(waiting: &mut Option<oneshot::Receiver<Release>>) -> Waiter {
     Waiter::Session(waiter)
 }
 
-fn answered_elsewhere(attempt: Attempt, verdict: Arc<Verdict>) -> Ruling {
+fn answered_elsewhere(attempt: Attempt, verdict: Arc<Verdict>) -> WaitOutcome {
     attempt.conclude(Conclusion::Verdict(verdict.clone()));
-    Ruling::Answer(verdict)
+    WaitOutcome::Answer(verdict)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::account::decide::Lesson;
+    use crate::account::decide::Retention;
     use crate::bind::LdapVersion;
     use crate::worker::tests::worker;
 
     #[test]
     fn thousands_of_clients_that_gave_up_pass_their_turn_on() {
         let gate = &worker().shared.gate;
-        let credential = gate.guard.credential(LdapVersion::V3, b"uid=alice", b"secret");
+        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"secret");
         let enter = || gate.enter(&credential, Source::local(), None, Tick(1));
         let Entry::Go(first) = enter() else { panic!("the first one goes") };
         for _ in 0..100_000 {
             assert!(matches!(enter(), Entry::Wait(_)), "dropped, as by a client that gave up");
         }
-        first.settle(Outcome::Fault, Lesson::Nothing);
+        first.settle(Outcome::Fault, Retention::Nothing);
         assert!(matches!(enter(), Entry::Go(_)), "nobody is left before it");
     }
 }

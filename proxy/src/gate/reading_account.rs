@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Attempt, Entry, Gate, Ruling, Turn};
-use crate::account::decide::Lesson;
+use super::{Attempt, Entry, Gate, WaitFor, WaitOutcome};
+use crate::account::decide::Retention;
 use crate::bind::{LdapVersion, Outcome, Source, Verdict};
 use crate::codec::code;
 use crate::upstream::reader::first_login::{Asked, FirstLogin, Refused, Report};
@@ -21,17 +21,17 @@ impl FirstLogin for ReadingAccount {
             if let Some(cluster) = gate.cluster() {
                 cluster.joined().await;
             }
-            let credential = gate.guard.credential(LdapVersion::V3, name.as_bytes(), password);
+            let credential = gate.cache.credential(LdapVersion::V3, name.as_bytes(), password);
             let turn = match gate.enter(&credential, Source::local(), None, gate.clock.now()) {
                 Entry::Answer(verdict) => return Err(Refused::Before(verdict.code())),
                 Entry::Go(attempt) => return Ok(report(attempt)),
                 Entry::Wait(turn) => turn,
-                Entry::Check(doubt) => Turn::Owner(doubt.attempt),
+                Entry::Check(recheck) => WaitFor::Owner(recheck.attempt),
             };
             match gate.wait(turn, LIMIT).await {
-                Ruling::Go(attempt) => Ok(report(attempt)),
-                Ruling::Answer(verdict) => Err(Refused::Before(verdict.code())),
-                Ruling::NoTurn(_) => Err(Refused::NoTurn),
+                WaitOutcome::Go(attempt) => Ok(report(attempt)),
+                WaitOutcome::Answer(verdict) => Err(Refused::Before(verdict.code())),
+                WaitOutcome::Failed(_) => Err(Refused::NoTurn),
             }
         })
     }
@@ -42,7 +42,7 @@ fn report(attempt: Attempt) -> Report {
         // After any other result, the next member may try too.
         if result == code::INVALID_CREDENTIALS {
             let verdict = Verdict::invalid_credentials();
-            attempt.settle(Outcome::Verdict { verdict, upstream }, Lesson::AsWithoutState);
+            attempt.settle(Outcome::Verdict { verdict, upstream }, Retention::AsWithoutState);
         }
     })
 }

@@ -24,7 +24,7 @@ impl Gate {
         now: Tick,
     ) -> Attempt {
         let is_same = self.is_same_state(credential, check_after, now);
-        let (is_known, lease) = self.guard.decide_in_shadow(credential, source, is_same, self.time.of(now));
+        let (is_known, lease) = self.cache.decide_in_shadow(credential, source, is_same, self.time.of(now));
         self.metrics.cache_lookup(is_known);
         let would = if is_known { Would::Refuse } else { Would::Forward };
         let mut attempt = Attempt::new(self.clone(), lease);
@@ -46,10 +46,10 @@ impl Attempt {
         self.would == Some(Would::Forward)
     }
 
-    /// Decides by the state of the account, as [`super::Doubt::settle`] does. `state` is `None` if it cannot be read.
+    /// Decides by the state of the account, as [`super::Recheck::settle`] does. `state` is `None` if it cannot be read.
     pub fn decide_in_shadow(&mut self, state: Option<&AccountState>) {
         let Some(credential) = self.credential().copied().filter(|_| self.is_undecided()) else { return };
-        let remembered = self.gate.guard.remembered(&credential, self.gate.time.now());
+        let remembered = self.gate.cache.remembered(&credential, self.gate.time.now());
         if let Some(Remembered { verdict: _, failure }) = remembered
             && self.gate.is_still_wrong(&credential, &failure, state)
         {
@@ -61,7 +61,7 @@ impl Attempt {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::account::decide::Lesson;
+    use crate::account::decide::Retention;
     use crate::bind::verdict::tests::verdict;
     use crate::bind::{LdapVersion, NameQuery, Outcome};
     use crate::gate::Entry;
@@ -77,22 +77,23 @@ mod tests {
     #[test]
     fn binds_of_both_modes_learn_from_each_other() {
         let gate = &worker().shared.gate;
-        let credential = gate.guard.credential(LdapVersion::V3, b"uid=alice", b"old");
+        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"old");
         let in_shadow = || gate.enter_in_shadow(&credential, Source::local(), None, gate.clock.now());
         let enforced = || gate.enter(&credential, Source::local(), None, gate.clock.now());
-        let refused = |attempt: Attempt| attempt.settle(answer(WRONG), Lesson::AsWithoutState) == Some(Would::Refuse);
+        let refused =
+            |attempt: Attempt| attempt.settle(answer(WRONG), Retention::AsWithoutState) == Some(Would::Refuse);
 
         // Two at once, of which `Enforce` would have held back the second.
         let (first, second) = (in_shadow(), in_shadow());
         assert_eq!([first, second].map(refused), [false, true]);
-        let level = || gate.guard.explain(NameQuery::Name(b"uid=alice"), gate.time.now());
+        let level = || gate.cache.explain(NameQuery::Name(b"uid=alice"), gate.time.now());
         let before = level().expect("a failure").entries[0].level;
         (0..20).for_each(|_| assert!(refused(in_shadow())));
         assert_eq!(level().expect("a failure").entries[0].level, before, "repetition does not raise the TTL");
         assert!(matches!(enforced(), Entry::Answer(_)), "the failure counts where the cache is enforced");
 
         // Somebody made it the right password.
-        in_shadow().settle(answer(0), Lesson::AsWithoutState);
+        in_shadow().settle(answer(0), Retention::AsWithoutState);
         assert!(matches!(enforced(), Entry::Go(_)));
         assert!(in_shadow().is_undecided());
         let counted = |would, result| gate.metrics.shadow_bind_count(would, result);
@@ -104,12 +105,12 @@ mod tests {
     #[test]
     fn nobody_waits_for_a_bind_in_shadow_mode() {
         let gate = &worker().shared.gate;
-        let credential = gate.guard.credential(LdapVersion::V3, b"uid=alice", b"old");
+        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"old");
         let now = gate.clock.now();
         let pending = gate.enter_in_shadow(&credential, Source::local(), None, now);
         let Entry::Go(leader) = gate.enter(&credential, Source::local(), None, now) else { panic!("it goes itself") };
         let _third = gate.enter_in_shadow(&credential, Source::local(), None, now);
         drop(pending);
-        leader.settle(answer(WRONG), Lesson::AsWithoutState);
+        leader.settle(answer(WRONG), Retention::AsWithoutState);
     }
 }

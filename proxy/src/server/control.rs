@@ -112,9 +112,9 @@ async fn sweep_store(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         heartbeat.beat(shared.clock.now());
-        shared.gate.guard.sweep(shared.gate.time.now(), SWEEP_SLOTS);
+        shared.gate.cache.sweep(shared.gate.time.now(), SWEEP_SLOTS);
         next_answer = shared.searches.sweep(next_answer);
-        let stats = shared.gate.guard.stats();
+        let stats = shared.gate.cache.stats();
         cache.removed(Removal::Expired, stats.expired - before.expired);
         cache.removed(Removal::Capacity, stats.evicted - before.evicted);
         if stats.leases_lost > before.leases_lost {

@@ -23,7 +23,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::admin::answers;
 use crate::admin::{self, AdminError};
-use crate::bind::{Effect, Guard, HashKey, Release};
+use crate::bind::{BindCache, Effect, HashKey, Release};
 use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
@@ -92,10 +92,10 @@ impl Server {
         let random_key = random_key()?;
         let first = Settings::build(loaded, &metrics, None)?;
         let relays = Arc::new(Relays::build(loaded, &metrics)?);
-        let guard = Guard::new(loaded.config.cache.max_entries, settings::policy(loaded, &random_key));
+        let cache = BindCache::new(loaded.config.cache.max_entries, settings::policy(loaded, &random_key));
         let clock = Clock::start();
         let first = discovery::at_start(first, clock)?;
-        let shared = Shared::new(clock, guard, ClusterClock::seeded(clock), metrics, workers);
+        let shared = Shared::new(clock, cache, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
         let state_file = StateFile::open(&loaded.config.cache, shared.gate.clone(), shared.status.clone());
@@ -189,7 +189,7 @@ fn random_key() -> Result<HashKey, StartError> {
 /// Starts the cluster's thread, whose port is bound already.
 fn join_cluster(shared: &Arc<Shared>, bound: Bound, loaded: &Loaded) -> Result<JoinHandle<()>, ClusterError> {
     let process = Process {
-        guard: shared.gate.guard.clone(),
+        cache: shared.gate.cache.clone(),
         clock: shared.clock,
         time: shared.gate.time.clone(),
         metrics: shared.metrics.clone(),

@@ -56,7 +56,7 @@ impl Session {
         let soft_lockout = self.soft_lockout();
         let turn = match &soft_lockout {
             None => None,
-            Some(_) => match self.take_turn(bind).await {
+            Some(_) => match self.lock_account(bind).await {
                 Ok(turn) => Some(turn),
                 Err(Unread::Unknown) => return Some(admitted(attempt, None, None)),
                 Err(Unread::Late) => return None,
@@ -107,10 +107,10 @@ impl Session {
 
     /// Waits until no other session tries an unknown password for this account. If that takes too long, answers the
     /// client.
-    async fn take_turn(&mut self, bind: &Bind) -> Result<Attempt, Unread> {
+    async fn lock_account(&mut self, bind: &Bind) -> Result<Attempt, Unread> {
         let worker = self.worker.clone();
         let gate = &worker.shared.gate;
-        let account = match gate.accounts.id(&gate.guard.name_key(bind.name())) {
+        let account = match gate.accounts.id(&gate.cache.name_key(bind.name())) {
             Some(account) => account,
             None => match self.read_account(bind).await {
                 Ok(state) => state.account,
@@ -125,7 +125,7 @@ impl Session {
         self.become_anonymous();
         self.detach();
         let limit = worker.with_settings(|settings| settings.request_timeout);
-        gate.take_turn(account, limit).await.map_err(|no_turn| {
+        gate.lock_account(account, limit).await.map_err(|no_turn| {
             self.answer_without_turn(bind, no_turn);
             Unread::Late
         })
@@ -151,7 +151,7 @@ impl Session {
     }
 
     fn log_held_back(&self, bind: &Bind, state: &AccountState) {
-        let name = self.worker.shared.gate.guard.name_key(bind.name());
+        let name = self.worker.shared.gate.cache.name_key(bind.name());
         let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);
         tracing::warn!(
             name = %LoggedName::new(bind.name(), name.short(), redact),
@@ -189,7 +189,7 @@ impl Session {
         loop {
             let error = match self.read_once(bind, &reader, if is_needed { timeout } else { LIMIT }).await? {
                 Ok(state) => {
-                    accounts.read(worker.shared.gate.guard.name_key(bind.name()), state.clone(), worker.now());
+                    accounts.read(worker.shared.gate.cache.name_key(bind.name()), state.clone(), worker.now());
                     return Ok(state);
                 }
                 Err(error) => error,

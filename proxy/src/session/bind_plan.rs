@@ -5,20 +5,21 @@ use std::sync::Arc;
 use super::Session;
 use super::bind_controls::password_with_controls;
 use super::state::Login;
-use crate::bind::{Device, Failed, LdapVersion, NameKey, Passwords, Verdict};
+use crate::bind::{LdapVersion, NameKey, Verdict};
 use crate::clock::Tick;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
-use crate::gate::{Attempt, Doubt, Entry, Turn};
+use crate::gate::{Attempt, Entry, Recheck, WaitFor};
 use crate::metrics::{BindDecision, BindResult};
+use crate::stats::{Device, Failed, PasswordCounter};
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
-    Answer { verdict: Arc<Verdict>, name: NameKey, password: Passwords },
+    Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
     /// Read the account first, because the same wrong password may be right now.
-    Check(Box<Doubt>),
+    Check(Box<Recheck>),
     /// Wait for an identical bind, or for the owner of the name.
-    Wait(Box<Turn>),
+    Wait(Box<WaitFor>),
     /// Forward the bind, and settle the attempt with the verdict.
     Go(Box<Attempt>),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
@@ -91,7 +92,7 @@ impl Session {
         let password = with_controls.as_ref().map_or(password, |joined| joined.as_slice());
         let shared = &self.worker.shared;
         let credential =
-            shared.gate.guard.credential_with(&mut self.worker.name_memo.borrow_mut(), version, name, password);
+            shared.gate.cache.credential_with(&mut self.worker.name_hashes.borrow_mut(), version, name, password);
         let check_after = self.worker.with_settings(|settings| settings.check_accounts_after);
         if self.is_in_shadow() {
             let attempt = shared.gate.enter_in_shadow(&credential, self.source, check_after, now);
@@ -99,9 +100,9 @@ impl Session {
         }
         match shared.gate.enter(&credential, self.source, check_after, now) {
             Entry::Answer(verdict) => {
-                BindPlan::Answer { verdict, name: credential.name, password: Passwords::one(&credential.digest) }
+                BindPlan::Answer { verdict, name: credential.name, password: PasswordCounter::one(&credential.digest) }
             }
-            Entry::Check(doubt) => BindPlan::Check(Box::new(doubt)),
+            Entry::Check(recheck) => BindPlan::Check(Box::new(recheck)),
             Entry::Wait(turn) => BindPlan::Wait(Box::new(turn)),
             Entry::Go(attempt) => BindPlan::Go(Box::new(attempt)),
         }
@@ -153,7 +154,7 @@ impl Session {
         &self,
         key: NameKey,
         name: &[u8],
-        password: Passwords,
+        password: PasswordCounter,
         decision: BindDecision,
         now: Tick,
     ) {

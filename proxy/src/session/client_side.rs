@@ -3,7 +3,7 @@
 use std::io;
 use std::task::{Context, Poll, ready};
 
-use super::hold::Hold;
+use super::write_barrier::Hold;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
 

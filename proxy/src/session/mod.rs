@@ -1,12 +1,12 @@
 //! Serves one client.
 //!
-//! A pass over the two sockets ([`pass`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
-//! wait is a [`Step`] with a file of its own: a bind ([`bind_plan`], [`exchange`], [`ask`], [`sasl`]), StartTLS
+//! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
+//! wait is a [`Step`] with a file of its own: a bind ([`bind_plan`], [`bind`], [`forward_bind`], [`sasl`]), StartTLS
 //! ([`start_tls`]), an upstream connection ([`attach`]), a SASL security layer ([`carry`]), the end ([`close`]).
 
 mod account;
-pub mod ask;
 pub mod attach;
+pub mod bind;
 mod bind_controls;
 pub mod bind_plan;
 pub mod carry;
@@ -14,13 +14,12 @@ mod client_address;
 mod client_side;
 pub mod close;
 mod dedicated;
-pub mod exchange;
-mod hold;
+pub mod forward_bind;
 mod large_request;
 pub mod listener;
 pub mod outstanding;
 mod paging;
-pub mod pass;
+pub mod pump;
 pub mod requests;
 pub mod responses;
 pub mod sasl;
@@ -28,6 +27,7 @@ mod searches;
 mod sharing;
 pub mod start_tls;
 pub mod state;
+mod write_barrier;
 
 use std::future::poll_fn;
 use std::net::IpAddr;

@@ -3,8 +3,8 @@
 //! never cached.
 
 use super::Session;
-use super::ask::Unanswered;
 use super::bind_plan::Layer;
+use super::forward_bind::Unanswered;
 use super::state::Login;
 use crate::bind::Verdict;
 use crate::codec::bind::{Bind, Method};

@@ -20,7 +20,7 @@ use super::visitor::{Refused, Visitor, sign_out};
 use crate::admin::api::FlushRequest;
 use crate::admin::auth::Peer;
 use crate::admin::text;
-use crate::bind::days::MOST_DAYS;
+use crate::stats::days::MOST_DAYS;
 
 /// Name, password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;

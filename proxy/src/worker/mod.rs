@@ -21,7 +21,7 @@ use self::request_budget::{LOGGED_IN_BYTES, RequestBudget, STRANGERS_BYTES};
 use self::retirement::Retirement;
 use self::sessions::SessionTable;
 use self::settings::{CLOCKS_APART, Settings};
-use crate::bind::{Guard, Keys, NameMemo};
+use crate::bind::{BindCache, Keys, NameHashCache};
 use crate::clock::{Clock, Tick};
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::waiter::Waiter;
@@ -91,9 +91,15 @@ pub enum Order {
 
 impl Shared {
     #[must_use]
-    pub fn new(clock: Clock, guard: Guard<Waiter>, time: ClusterClock, metrics: Metrics, workers: usize) -> Arc<Self> {
+    pub fn new(
+        clock: Clock,
+        cache: BindCache<Waiter>,
+        time: ClusterClock,
+        metrics: Metrics,
+        workers: usize,
+    ) -> Arc<Self> {
         let metrics = Arc::new(metrics);
-        let gate = Gate::new(guard, time, clock, metrics.clone(), workers);
+        let gate = Gate::new(cache, time, clock, metrics.clone(), workers);
         Arc::new(Self {
             clock,
             searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),
@@ -152,7 +158,7 @@ pub struct Worker {
     pub groups: Groups,
     pub sessions: Rc<SessionTable>,
     /// Hashes of the names that this worker saw most recently.
-    pub name_memo: RefCell<NameMemo>,
+    pub name_hashes: RefCell<NameHashCache>,
     pub scratch: RefCell<Scratch>,
     /// The worker's open sessions. New connections go to the worker with the fewest.
     pub load: Arc<AtomicU32>,
@@ -202,7 +208,7 @@ impl Worker {
             pool,
             shared,
             sessions,
-            name_memo: RefCell::default(),
+            name_hashes: RefCell::default(),
             scratch: RefCell::new(Scratch {
                 read: vec![0; READ_BYTES].into_boxed_slice(),
                 to_client: Vec::new(),
@@ -307,9 +313,9 @@ pub(crate) mod tests {
         let loaded = crate::config::load_text(text, std::path::Path::new(".")).unwrap();
         let metrics = Metrics::new(&["ldap".to_owned()], &["a".to_owned()]);
         let settings = Settings::build(&loaded, &metrics, None).unwrap();
-        let guard = Guard::new(10, settings::policy(&loaded, &HashKey::from_bytes([7; 32])));
+        let cache = BindCache::new(10, settings::policy(&loaded, &HashKey::from_bytes([7; 32])));
         let clock = Clock::start();
-        let shared = Shared::new(clock, guard, ClusterClock::alone(clock), metrics, 1);
+        let shared = Shared::new(clock, cache, ClusterClock::alone(clock), metrics, 1);
         Worker::new(0, shared, settings, Arc::default())
     }
 }

@@ -9,9 +9,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bindproxy::account::{Lockout, LockoutPolicy};
 use bindproxy::admin::answers::{Api, answer_member};
-use bindproxy::bind::{
-    Decision, Device, Failed, Guard, HashKey, LdapVersion, Outcome, Passwords, ShortHash, Source, Verdict,
-};
+use bindproxy::bind::{BindCache, Decision, HashKey, LdapVersion, Outcome, ShortHash, Source, Verdict};
 use bindproxy::cli::ask::Verb;
 use bindproxy::cli::{AdminArgs, Outcome as ExitOutcome, Output};
 use bindproxy::clock::Clock;
@@ -19,6 +17,7 @@ use bindproxy::cluster::clock::ClusterClock;
 use bindproxy::cluster::peers::{Awaited, ClusterReport, Gathered, MemberReport, MemberStanding, MemberState, Peers};
 use bindproxy::codec::{build, frame};
 use bindproxy::metrics::Metrics;
+use bindproxy::stats::{Device, Failed, PasswordCounter};
 use bindproxy::worker::Shared;
 use bindproxy::worker::settings::{self, Settings};
 use parking_lot::Mutex;
@@ -47,45 +46,45 @@ impl Member {
         let loaded = bindproxy::config::load_text(CONFIGURATION, Path::new(".")).expect("a configuration");
         let metrics = Metrics::new(&["ldap".to_owned()], &["a".to_owned()]);
         let settings = Arc::new(ArcSwap::from(Settings::build(&loaded, &metrics, None).expect("settings")));
-        let guard = Guard::new(100, settings::policy(&loaded, &HashKey::from_bytes([hash_key; 32])));
+        let cache = BindCache::new(100, settings::policy(&loaded, &HashKey::from_bytes([hash_key; 32])));
         let clock = Clock::start();
-        Self { shared: Shared::new(clock, guard, ClusterClock::alone(clock), metrics, 2), settings }
+        Self { shared: Shared::new(clock, cache, ClusterClock::alone(clock), metrics, 2), settings }
     }
 
     /// The directory refuses this password; then it is presented so often again.
     fn refused(&self, name: &str, password: &str, again: u64) {
         let now = self.shared.clock.now();
-        let guard = &self.shared.gate.guard;
-        let credential = guard.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let cache = &self.shared.gate.cache;
+        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let source = Source::from(IpAddr::from([10, 0, 0, 7]));
-        let decide = || guard.decide(&credential, source, now, || unreachable!("nobody else asks"));
+        let decide = || cache.decide(&credential, source, now, || unreachable!("nobody else asks"));
         let Decision::Lead(lease) = decide() else { panic!("nobody has asked the directory yet") };
-        let _ = guard.settle(lease, Outcome::Verdict { verdict: verdict(49), upstream: "dc1".into() }, now);
+        let _ = cache.settle(lease, Outcome::Verdict { verdict: verdict(49), upstream: "dc1".into() }, now);
         for _ in 0..again {
             assert!(matches!(decide(), Decision::Answer(_)));
             let device = Device { key: credential.name, name: name.as_bytes(), source, listener: &"ldap".into() };
-            self.shared.gate.record_failure(0, &device, Failed::Here(Passwords::one(&credential.digest)), now);
+            self.shared.gate.record_failure(0, &device, Failed::Here(PasswordCounter::one(&credential.digest)), now);
         }
     }
 
     /// The directory accepts a password.
     fn logs_in(&self, name: &str) {
         let now = self.shared.clock.now();
-        let guard = &self.shared.gate.guard;
-        let credential = guard.credential(LdapVersion::V3, name.as_bytes(), b"right");
-        let Decision::Lead(lease) = guard.decide(&credential, Source::local(), now, || unreachable!("nobody asks"))
+        let cache = &self.shared.gate.cache;
+        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), b"right");
+        let Decision::Lead(lease) = cache.decide(&credential, Source::local(), now, || unreachable!("nobody asks"))
         else {
             panic!("it was never wrong")
         };
-        let _ = guard.settle(lease, Outcome::Verdict { verdict: verdict(0), upstream: "dc1".into() }, now);
+        let _ = cache.settle(lease, Outcome::Verdict { verdict: verdict(0), upstream: "dc1".into() }, now);
     }
 
     fn failures(&self) -> usize {
-        self.shared.gate.guard.stats().live
+        self.shared.gate.cache.stats().live
     }
 
     fn short(&self, name: &str) -> String {
-        ShortHash(self.shared.gate.guard.name_key(name.as_bytes()).short()).to_string()
+        ShortHash(self.shared.gate.cache.name_key(name.as_bytes()).short()).to_string()
     }
 }
 

@@ -33,8 +33,8 @@ use tokio::sync::oneshot;
 
 mod cluster;
 
-/// Stands for the bind guard: knows one offender and one name.
-struct Guard {
+/// Stands for the bind cache: knows one offender and one name.
+struct BindCache {
     metrics: Arc<Metrics>,
     flushed: Mutex<Vec<FlushRequest>>,
     unreachable: Mutex<Vec<String>>,
@@ -42,7 +42,7 @@ struct Guard {
 
 const NAME: &str = "cn=Ålice, Dept=R&D+x%/?#,dc=example";
 
-impl AdminApi for Guard {
+impl AdminApi for BindCache {
     fn status(&self) -> StatusReport {
         StatusReport {
             version: "0.1.0".to_owned(),
@@ -180,7 +180,7 @@ impl AdminApi for Guard {
 
 struct Server {
     address: SocketAddr,
-    guard: Arc<Guard>,
+    cache: Arc<BindCache>,
     status: Arc<Status>,
     heartbeat: Heartbeat,
     clock: Clock,
@@ -214,10 +214,10 @@ impl Server {
         let metrics = Arc::new(Metrics::new(&["ldap".to_owned()], &["dc1".to_owned()]));
         let status = Arc::new(Status::new(clock.now()));
         let heartbeat = status.heartbeat("core-0", clock.now());
-        let guard =
-            Arc::new(Guard { metrics: metrics.clone(), flushed: Mutex::default(), unreachable: Mutex::default() });
+        let cache =
+            Arc::new(BindCache { metrics: metrics.clone(), flushed: Mutex::default(), unreachable: Mutex::default() });
         let token = SharedToken::new(ArcSwapOption::empty());
-        let api = other.unwrap_or_else(|| guard.clone());
+        let api = other.unwrap_or_else(|| cache.clone());
         let state = AdminState { status: status.clone(), metrics, api, token: token.clone(), clock };
         let (stop, stopped) = oneshot::channel::<()>();
         let (tell, told) = mpsc::channel();
@@ -241,7 +241,7 @@ impl Server {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         Self {
             address,
-            guard,
+            cache,
             status,
             heartbeat,
             clock,
@@ -386,7 +386,7 @@ fn health_follows_the_life_of_the_process() {
 #[test]
 fn metrics_are_prometheus_text_and_fresh() {
     let server = Server::start();
-    server.guard.metrics.bind(BindDecision::CacheRejected, BindResult::InvalidCredentials);
+    server.cache.metrics.bind(BindDecision::CacheRejected, BindResult::InvalidCredentials);
     let answer = server.get("/metrics");
     assert_eq!(answer.status, 200);
     assert!(answer.head.contains("content-type: text/plain; version=0.0.4; charset=utf-8"), "{}", answer.head);
@@ -433,7 +433,7 @@ fn statusz_has_the_names_that_an_operator_reads() {
     of_a_later_version["upstreams"][0]["accounts"]["reason"] = json!("Forgotten");
     of_a_later_version["upstreams"][0]["lockout"] = json!({"reason": "Perhaps", "chance": 5});
     let read: PodStatus = serde_json::from_value(of_a_later_version).expect("more fields are no error");
-    let mut expected = server.guard.pod_status();
+    let mut expected = server.cache.pod_status();
     expected.upstreams[0].accounts = Some(Access { reason: AccessReason::Failed, message: None });
     expected.upstreams[0].lockout = Some(Safety::NotAsked);
     assert_eq!(read, expected);
@@ -456,7 +456,7 @@ fn the_api_answers_in_camel_case() {
     assert_eq!(flushed, json!({"acknowledged": ["corp-0"], "unreachable": [], "removed": 5, "lasting": true}));
     assert!(status.get("cluster").is_none());
     assert_eq!(server.flush(r#"{"all": true}"#).status, 200);
-    assert_eq!(*server.guard.flushed.lock(), [FlushRequest::Name("cn=x".to_owned()), FlushRequest::All]);
+    assert_eq!(*server.cache.flushed.lock(), [FlushRequest::Name("cn=x".to_owned()), FlushRequest::All]);
 }
 
 #[test]
@@ -491,7 +491,7 @@ fn bad_requests_are_told_which_field_is_wrong_and_change_nothing() {
         assert_eq!(answer.status, *status, "case {number}: {}", answer.body);
         assert!(answer.error().contains(told), "case {number}: {}", answer.body);
     }
-    assert_eq!(*server.guard.flushed.lock(), []);
+    assert_eq!(*server.cache.flushed.lock(), []);
 }
 
 #[test]
@@ -523,7 +523,7 @@ fn with_a_token_the_api_asks_for_it_and_the_rest_stays_open() {
         assert_eq!(right.status, 200, "{path}: {}", right.body);
     }
     assert_eq!(server.flush(r#"{"all": true}"#).status, 401);
-    assert_eq!(*server.guard.flushed.lock(), []);
+    assert_eq!(*server.cache.flushed.lock(), []);
     for path in ["/livez", "/metrics", "/configz", "/statusz"] {
         assert_eq!(server.get(path).status, 200, "{path}");
     }
@@ -609,7 +609,7 @@ fn a_body_that_does_not_arrive_is_cut_off() {
     server.let_wait_for(Duration::from_secs(15), std::slice::from_ref(&slow));
     let answer = Answer::read(&mut slow);
     assert_eq!(answer.status, 408, "{}", answer.body);
-    assert_eq!(*server.guard.flushed.lock(), []);
+    assert_eq!(*server.cache.flushed.lock(), []);
 }
 
 #[test]
@@ -713,7 +713,7 @@ fn the_commands_show_what_the_api_says() {
     assert_eq!(outcome, Outcome::Done);
     assert!(flushed.contains("5 entries") && flushed.contains("corp-0"), "{flushed}");
     run(Verb::FlushAll, &options).expect("answered");
-    assert_eq!(*server.guard.flushed.lock(), [FlushRequest::Name(NAME.to_owned()), FlushRequest::All]);
+    assert_eq!(*server.cache.flushed.lock(), [FlushRequest::Name(NAME.to_owned()), FlushRequest::All]);
 
     let as_json = AdminArgs { output: Output::Json, ..options };
     let (_, shown) = run(Verb::Status, &as_json).expect("answered");
@@ -726,7 +726,7 @@ fn a_check_names_what_is_wrong_and_is_a_fault() {
     let server = Server::start();
     let check = || run(Verb::Check, &server.options()).expect("answered");
     assert_eq!(check(), (Outcome::Done, "ok    dc1 (dc1:636)\n".to_owned()));
-    server.guard.unreachable.lock().push("dc2 (dc2:389)".to_owned());
+    server.cache.unreachable.lock().push("dc2 (dc2:389)".to_owned());
     let told = "ok    dc1 (dc1:636)\nFAIL  dc2 (dc2:389): no answer; correct host\n";
     assert_eq!(check(), (Outcome::Fault, told.to_owned()));
 }
@@ -747,7 +747,7 @@ fn the_report_has_three_forms() {
 #[test]
 fn a_flush_that_did_not_reach_everybody_is_a_fault() {
     let server = Server::start();
-    server.guard.unreachable.lock().push("corp-2".to_owned());
+    server.cache.unreachable.lock().push("corp-2".to_owned());
     let (outcome, shown) = run(Verb::FlushAll, &server.options()).expect("answered");
     assert_eq!(outcome, Outcome::Fault);
     assert!(shown.contains("unreachable   corp-2"), "{shown}");

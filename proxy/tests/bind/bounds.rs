@@ -20,7 +20,7 @@ fn the_store_never_holds_more_than_its_bound() {
         for number in 0..3 * capacity {
             fail_from(&mut world, &format!("cn={number}"), "p", host(number));
         }
-        let stats = world.guard.stats();
+        let stats = world.cache.stats();
         assert!(stats.live + stats.dormant <= capacity as usize, "{capacity}: {stats:?}");
         assert!(stats.capacity <= capacity as usize);
         assert!(stats.live * 10 >= stats.capacity * 9, "{capacity}: {stats:?}");
@@ -66,7 +66,7 @@ fn a_name_has_at_most_sixteen_entries_and_keeps_those_that_answer() {
         world.pass(1);
         world.fail("cn=a", &format!("guess{number}"));
     }
-    assert_eq!(world.guard.explain(NameQuery::Name(b"cn=a"), world.now).unwrap().entries.len(), 16);
+    assert_eq!(world.cache.explain(NameQuery::Name(b"cn=a"), world.now).unwrap().entries.len(), 16);
     assert_eq!(world.fail("cn=a", "phone"), Seen::Cached);
     assert_eq!(world.fail("cn=a", "guess99"), Seen::Cached);
     // All have answered: the one that did so longest ago goes.
@@ -83,11 +83,11 @@ fn what_is_remembered_of_names_is_bounded_too_and_what_it_forbade_stays_forbidde
     let mut world = World::with_capacity(64);
     let late = world.lead("cn=a", "p");
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     for number in 0..1000 {
         world.succeed(&format!("cn={number}"), "p");
     }
-    assert_eq!(world.guard.stats().names, 64);
+    assert_eq!(world.cache.stats().names, 64);
     let effects = world.answer(late, 49, WRONG).effects;
     assert!(matches!(effects[..], [Effect::NotRecorded { reason: NotRecorded::Late, .. }]), "{effects:?}");
 }
@@ -101,7 +101,7 @@ fn last_good_digests_do_not_push_out_entries() {
     for number in 0..1000 {
         world.succeed(&format!("cn=other{number}"), "p");
     }
-    assert_eq!((world.guard.stats().live, world.guard.stats().evicted), (60, 0));
+    assert_eq!((world.cache.stats().live, world.cache.stats().evicted), (60, 0));
 }
 
 #[test]
@@ -111,19 +111,19 @@ fn sweeping_each_second_empties_the_store_soon_after_the_lives_end() {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));
     }
     world.pass(TTL - 1);
-    world.guard.sweep(world.now, SWEEP_SLOTS);
-    assert_eq!(world.guard.stats().live, 50_000);
+    world.cache.sweep(world.now, SWEEP_SLOTS);
+    assert_eq!(world.cache.stats().live, 50_000);
     for _ in 0..3 {
         world.pass(1);
-        world.guard.sweep(world.now, SWEEP_SLOTS);
+        world.cache.sweep(world.now, SWEEP_SLOTS);
     }
-    let stats = world.guard.stats();
+    let stats = world.cache.stats();
     assert_eq!((stats.live, stats.dormant), (0, 50_000));
     world.pass(MAX_TTL);
     for _ in 0..3 {
-        world.guard.sweep(world.now, 300);
+        world.cache.sweep(world.now, 300);
     }
-    let stats = world.guard.stats();
+    let stats = world.cache.stats();
     assert_eq!((stats.live, stats.dormant), (0, 0), "{stats:?}");
 }
 
@@ -134,17 +134,17 @@ fn a_lower_bound_is_reached_by_sweeping() {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));
         world.succeed(&format!("cn={number}"), "q");
     }
-    world.guard.set_max_entries(1000);
+    world.cache.set_max_entries(1000);
     for _ in 0..10 {
-        world.guard.sweep(world.now, SWEEP_SLOTS);
+        world.cache.sweep(world.now, SWEEP_SLOTS);
     }
-    let stats = world.guard.stats();
+    let stats = world.cache.stats();
     assert!(stats.live <= 1000 && stats.names <= 1000 && stats.live > 800, "{stats:?}");
-    world.guard.set_max_entries(0);
+    world.cache.set_max_entries(0);
     for _ in 0..10 {
-        world.guard.sweep(world.now, SWEEP_SLOTS);
+        world.cache.sweep(world.now, SWEEP_SLOTS);
     }
-    assert_eq!(world.guard.stats().live, 0);
+    assert_eq!(world.cache.stats().live, 0);
 }
 
 #[test]
@@ -157,8 +157,8 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
     assert_eq!(settled.released.len(), 1);
     assert_eq!(world.fail("cn=a", "p"), Seen::Upstream);
     world.succeed("cn=a", "p");
-    world.guard.password_changed(b"cn=a", world.now);
-    assert_eq!(world.guard.stats().names, 0);
+    world.cache.password_changed(b"cn=a", world.now);
+    assert_eq!(world.cache.stats().names, 0);
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn too_many_different_answers_and_too_long_ones_are_not_kept() {
         ..super::world::policy()
     };
     let mut world = World::new();
-    world.guard.set_policy(policy);
+    world.cache.set_policy(policy);
     let reason = |world: &mut World, name: &str, text: &str| {
         let lease = world.lead(name, "p");
         let settled = world.answer(lease, 49, text);
@@ -191,8 +191,8 @@ fn too_many_different_answers_and_too_long_ones_are_not_kept() {
     assert_eq!(reason(&mut world, "cn=x", "one more"), Some(NotRecorded::TooManyVerdicts));
     assert_eq!(reason(&mut world, "cn=x", "no 5"), None);
     assert_eq!(reason(&mut world, "cn=y", &"long".repeat(2000)), Some(NotRecorded::TooLarge));
-    assert_eq!(world.guard.stats().verdicts, 1024);
-    world.guard.flush(bindproxy::bind::FlushScope::All, world.now);
+    assert_eq!(world.cache.stats().verdicts, 1024);
+    world.cache.flush(bindproxy::bind::FlushScope::All, world.now);
     world.tick();
     assert_eq!(reason(&mut world, "cn=x", "one more"), None);
 }
@@ -200,13 +200,13 @@ fn too_many_different_answers_and_too_long_ones_are_not_kept() {
 #[test]
 fn explain_tells_what_is_known_and_finds_the_short_form() {
     let mut world = World::new();
-    assert_eq!(world.guard.explain(NameQuery::Name(b"cn=a"), world.now), None);
+    assert_eq!(world.cache.explain(NameQuery::Name(b"cn=a"), world.now), None);
     world.succeed("cn=a", "good");
     world.fail("cn=a", "p");
     world.pass(60);
     world.fail("cn=a", "p");
     let in_flight = world.lead("cn=a", "q");
-    let explained = world.guard.explain(NameQuery::Name(b"CN=a"), world.now).unwrap();
+    let explained = world.cache.explain(NameQuery::Name(b"CN=a"), world.now).unwrap();
     assert_eq!(explained.in_flight, 1);
     assert_eq!(explained.last_good.map(|ago| ago.as_secs()), Some(60));
     let entry = &explained.entries[0];
@@ -215,7 +215,7 @@ fn explain_tells_what_is_known_and_finds_the_short_form() {
     assert!(entry.remaining.abs_diff(Duration::from_secs(TTL - 60)) < Duration::from_millis(100), "{entry:?}");
     assert!(entry.last_hit.is_some_and(|ago| ago < Duration::from_millis(300)));
     let short = in_flight.name().short();
-    assert_eq!(world.guard.explain(NameQuery::Short(short), world.now), Some(explained));
-    assert_eq!(world.guard.explain(NameQuery::Short(short ^ 1), world.now), None);
+    assert_eq!(world.cache.explain(NameQuery::Short(short), world.now), Some(explained));
+    assert_eq!(world.cache.explain(NameQuery::Short(short ^ 1), world.now), None);
     let _ = world.fault(in_flight);
 }

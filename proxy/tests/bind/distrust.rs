@@ -6,7 +6,7 @@ use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, policy, verdict};
 
 fn two_servers() -> World {
     let world = World::new();
-    world.guard.set_policy(Policy { servers: Servers::Several, ..policy() });
+    world.cache.set_policy(Policy { servers: Servers::Several, ..policy() });
     world
 }
 
@@ -31,7 +31,7 @@ fn also_when_the_old_one_has_just_failed_or_a_change_has_passed_through() {
     world.succeed("cn=a", "old");
     world.fail("cn=a", "old");
     assert_eq!(world.life_after_failure("cn=a", "new"), FIRST_TTL);
-    world.guard.password_changed(b"cn=b", world.now);
+    world.cache.password_changed(b"cn=b", world.now);
     assert_eq!(world.life_after_failure("cn=b", "new"), FIRST_TTL);
     world.pass(TTL);
     assert_eq!(["cn=a", "cn=b"].map(|name| world.life_after_failure(name, "another")), [TTL, TTL]);
@@ -50,7 +50,7 @@ fn asks(world: &mut World, upstream: &str, name: &str, password: &str, code: u32
     let lease = world.lead(name, password);
     world.tick();
     let outcome = Outcome::Verdict { verdict: verdict(code, WRONG), upstream: upstream.into() };
-    world.guard.settle(lease, outcome, world.now).effects
+    world.cache.settle(lease, outcome, world.now).effects
 }
 
 fn life(effects: &[Effect]) -> Option<u64> {
@@ -83,7 +83,7 @@ fn an_upstream_that_refuses_everybody_is_not_believed() {
                 _ => None,
             })
             .collect();
-        assert_eq!(forgiven, if turns.len() == 3 { vec![world.guard.name_key(b"cn=d")] } else { vec![] });
+        assert_eq!(forgiven, if turns.len() == 3 { vec![world.cache.name_key(b"cn=d")] } else { vec![] });
     }
     assert_eq!(turns, [false, false, true]);
     // From now on nothing lives long, however often it fails; the other upstream is believed as before.

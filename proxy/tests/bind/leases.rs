@@ -18,7 +18,7 @@ fn an_answer_about_the_password_or_the_account_is_everybodys() {
         for _ in 0..3 {
             assert!(matches!(world.decide("CN=A", "p"), Decision::Wait));
         }
-        let stats = world.guard.stats();
+        let stats = world.cache.stats();
         assert_eq!((stats.in_flight, stats.waiting), (1, 3));
         let settled = world.answer(lease, code, text);
         assert_eq!(settled.class, Some(class));
@@ -27,7 +27,7 @@ fn an_answer_about_the_password_or_the_account_is_everybodys() {
             assert_eq!((verdict.code(), verdict.diagnostic()), (code, text.as_bytes()));
         }
         assert_eq!(released(settled).0, [1, 2, 3]);
-        assert_eq!(world.guard.stats().in_flight, 0);
+        assert_eq!(world.cache.stats().in_flight, 0);
     }
 }
 
@@ -69,7 +69,7 @@ fn the_conclusion_releases_others_as_the_verdict_does() {
         };
         let here = lets_go(&mut world, &|world, lease| world.answer(lease, code, text));
         let mut elsewhere = World::new();
-        let there = lets_go(&mut elsewhere, &|world, lease| world.guard.conclude(lease, here.0.clone(), world.now));
+        let there = lets_go(&mut elsewhere, &|world, lease| world.cache.conclude(lease, here.0.clone(), world.now));
         assert_eq!(here, there, "{code} {text}");
     }
 }
@@ -134,7 +134,7 @@ fn a_fault_without_waiters_leaves_nothing_behind() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     assert!(world.fault(lease).released.is_empty());
-    let stats = world.guard.stats();
+    let stats = world.cache.stats();
     assert_eq!((stats.in_flight, stats.live, stats.names), (0, 0, 0));
     assert_eq!(world.fail("cn=a", "p"), Seen::Upstream);
 }
@@ -145,7 +145,7 @@ fn after_a_purge_and_a_fault_the_waiters_join_the_newer_attempt() {
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(world.fault(before).released.is_empty(), "no second attempt beside the one in flight");
@@ -158,7 +158,7 @@ fn after_a_purge_and_a_fault_what_was_learned_meanwhile_answers() {
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     world.fail("cn=a", "p");
     assert_eq!(released(world.fault(before)).0, [1]);
 }
@@ -172,7 +172,7 @@ fn two_attempts_let_go_by_a_purge_count_as_one_failure() {
     }
     let (_, solo) = released(world.answer(lease, 0, ""));
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let newer = world.lead("cn=a", "p");
     world.tick();
@@ -180,7 +180,7 @@ fn two_attempts_let_go_by_a_purge_count_as_one_failure() {
     for (_, lease) in solo {
         assert_eq!(World::learned(&world.answer(lease, 49, WRONG)), None);
     }
-    let explained = world.guard.explain(NameQuery::Name(b"cn=a"), world.now).unwrap();
+    let explained = world.cache.explain(NameQuery::Name(b"cn=a"), world.now).unwrap();
     assert_eq!((explained.entries.len(), explained.entries[0].level), (1, 1));
 }
 
@@ -190,8 +190,8 @@ fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
     let lost = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.pass(3600);
-    world.guard.sweep(world.now, 16);
-    assert_eq!((world.guard.stats().leases_lost, world.guard.stats().waiting), (1, 0));
+    world.cache.sweep(world.now, 16);
+    assert_eq!((world.cache.stats().leases_lost, world.cache.stats().waiting), (1, 0));
     assert!(matches!(world.decide("cn=a", "p"), Decision::Lead(_)));
     // It turns up after all: what it says is learned, and nobody is let go twice.
     assert!(world.answer(lost, 49, WRONG).released.is_empty());
@@ -201,8 +201,8 @@ fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
 fn only_what_was_right_a_moment_ago_needs_nobodys_leave() {
     let mut world = World::new();
     let asks_nobody = |world: &World, password: &str| {
-        let credential = world.guard.credential(LdapVersion::V3, b"cn=a", password.as_bytes());
-        world.guard.was_right_a_moment_ago(&credential, world.now)
+        let credential = world.cache.credential(LdapVersion::V3, b"cn=a", password.as_bytes());
+        world.cache.was_right_a_moment_ago(&credential, world.now)
     };
     assert!(!asks_nobody(&world, "p"), "nothing is known of it");
     world.succeed("cn=a", "p");

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy::bind::{
-    Credential, Decision, Digest, Fact, FailureFact, Guard, LdapVersion, Lease, NameFacts, NameKey, Origin, Outcome,
-    Past, Release, Stamp, Success,
+    BindCache, Credential, Decision, Digest, Fact, FailureFact, LdapVersion, Lease, NameFacts, NameKey, Origin,
+    Outcome, Past, Release, Stamp, Success,
 };
 use bindproxy::clock::Tick;
 use proptest::prelude::{Just, Strategy, TestCaseError, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -97,21 +97,21 @@ fn facts_in_two_orders() -> impl Strategy<Value = (Vec<Fact>, Vec<Fact>)> {
     })
 }
 
-pub(super) fn empty() -> Guard<u64> {
-    Guard::new(10_000, policy())
+pub(super) fn empty() -> BindCache<u64> {
+    BindCache::new(10_000, policy())
 }
 
-fn merged(facts: &[Fact]) -> Guard<u64> {
-    let guard = empty();
-    facts.iter().for_each(|fact| drop(guard.merge(fact, NOW)));
-    guard
+fn merged(facts: &[Fact]) -> BindCache<u64> {
+    let cache = empty();
+    facts.iter().for_each(|fact| drop(cache.merge(fact, NOW)));
+    cache
 }
 
-pub(super) fn everything(guard: &Guard<u64>, limit: usize, now: Tick) -> Vec<Fact> {
+pub(super) fn everything(cache: &BindCache<u64>, limit: usize, now: Tick) -> Vec<Fact> {
     let mut all = Vec::new();
     let mut cursor = Some(0);
     while let Some(at) = cursor {
-        let part = guard.export(at, limit, now);
+        let part = cache.export(at, limit, now);
         assert!(part.facts.len() <= limit.max(2), "{} facts", part.facts.len());
         all.extend(part.facts);
         cursor = part.next;
@@ -122,14 +122,14 @@ pub(super) fn everything(guard: &Guard<u64>, limit: usize, now: Tick) -> Vec<Fac
 /// How a failure shows: whose, of which password, its stamp, its level, and its end if it lives.
 type Shown = ([u8; 16], [u8; 16], u64, u8, Option<Tick>);
 
-fn failures(guard: &Guard<u64>, now: Tick) -> BTreeSet<Shown> {
+fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
     let failure = |fact: Fact| match fact {
         Fact::Failure(FailureFact { name, digest, stamp, expires, level, state: _, verdict: _ }) => {
             Some((name.0, digest.0, stamp.bits(), level, Some(expires).filter(|&expires| expires > now)))
         }
         Fact::Name(_) | Fact::FlushedAll(_) => None,
     };
-    everything(guard, 7, now).into_iter().filter_map(failure).collect()
+    everything(cache, 7, now).into_iter().filter_map(failure).collect()
 }
 
 /// Whether `fact` makes a failure worthless, written down a second time.
@@ -147,7 +147,7 @@ fn forgives(fact: &Fact, name: &NameKey, password: &Digest, sent: Tick) -> bool 
     }
 }
 
-fn exchange(one: &Guard<u64>, other: &Guard<u64>, now: Tick) -> bool {
+fn exchange(one: &BindCache<u64>, other: &BindCache<u64>, now: Tick) -> bool {
     let mut changed = false;
     for (from, to) in [(one, other), (other, one)] {
         for fact in everything(from, 5, now) {
@@ -157,7 +157,7 @@ fn exchange(one: &Guard<u64>, other: &Guard<u64>, now: Tick) -> bool {
     changed
 }
 
-fn same(one: &Guard<u64>, other: &Guard<u64>, now: Tick) -> Result<(), TestCaseError> {
+fn same(one: &BindCache<u64>, other: &BindCache<u64>, now: Tick) -> Result<(), TestCaseError> {
     prop_assert_eq!(failures(one, now), failures(other, now));
     prop_assert_eq!(one.tree(now, now), other.tree(now, now));
     Ok(())
@@ -166,27 +166,27 @@ fn same(one: &Guard<u64>, other: &Guard<u64>, now: Tick) -> Result<(), TestCaseE
 proptest! {
     #[test]
     fn order_and_repetition_do_not_matter((facts, shuffled) in facts_in_two_orders()) {
-        let guard = merged(&facts);
-        same(&guard, &merged(&shuffled), NOW)?;
+        let cache = merged(&facts);
+        same(&cache, &merged(&shuffled), NOW)?;
         for fact in &shuffled {
-            let again = guard.merge(fact, NOW);
+            let again = cache.merge(fact, NOW);
             prop_assert!(!again.changed && again.effects.is_empty(), "{:?}", fact);
         }
     }
 
     #[test]
     fn what_is_forgiven_never_lives((facts, shuffled) in facts_in_two_orders()) {
-        let guard = empty();
+        let cache = empty();
         for fact in &shuffled {
-            let _ = guard.merge(fact, NOW);
+            let _ = cache.merge(fact, NOW);
         }
         let forgiven = |fact: &FailureFact| {
             facts.iter().any(|by| forgives(by, &fact.name, &fact.digest, fact.stamp.at()))
         };
         for fact in &facts {
             let Fact::Failure(fact) = fact else { continue };
-            let decision = guard.decide(&Credential::of(fact.name, fact.digest), host(1), NOW, || 0);
-            let stored = guard.failure(&fact.name, &fact.digest, NOW);
+            let decision = cache.decide(&Credential::of(fact.name, fact.digest), host(1), NOW, || 0);
+            let stored = cache.failure(&fact.name, &fact.digest, NOW);
             if let Decision::Answer(_) = decision {
                 let stored = stored.unwrap();
                 prop_assert!(stored.expires > NOW && stored.stamp >= fact.stamp);
@@ -219,19 +219,19 @@ proptest! {
     fn whoever_tells_what_is_forgiven_hears_what_forgives_it(
         known in prop::collection::vec(a_fact(), 1..16), fact in a_fact(),
     ) {
-        let guard = merged(&known);
+        let cache = merged(&known);
         let sender = merged(std::slice::from_ref(&fact));
-        let answer = guard.merge(&fact, NOW);
+        let answer = cache.merge(&fact, NOW);
         if let Some(newer) = answer.newer {
             let _ = sender.merge(&newer, NOW);
             if let Fact::Failure(FailureFact { name, digest, stamp, .. }) = fact {
-                let lives = |guard: &Guard<u64>| {
-                    guard.failure(&name, &digest, NOW).is_some_and(|fact| fact.expires > NOW && fact.stamp == stamp)
+                let lives = |cache: &BindCache<u64>| {
+                    cache.failure(&name, &digest, NOW).is_some_and(|fact| fact.expires > NOW && fact.stamp == stamp)
                 };
-                prop_assert!(!lives(&guard) && !lives(&sender));
+                prop_assert!(!lives(&cache) && !lives(&sender));
             }
         } else if let Fact::Failure(FailureFact { name, digest, stamp, expires, .. }) = fact {
-            let stored = guard.failure(&name, &digest, NOW);
+            let stored = cache.failure(&name, &digest, NOW);
             prop_assert_eq!(stored.map(|fact| (fact.stamp, fact.expires)), Some((stamp, expires)));
         }
     }
@@ -278,7 +278,7 @@ fn a_step() -> impl Strategy<Value = Step> {
 
 /// Two members with one name, and a network that delivers late, twice and in any order.
 struct Pair {
-    guards: [Guard<u64>; 2],
+    caches: [BindCache<u64>; 2],
     now: Tick,
     /// What each member was told or said itself.
     known: [Vec<Fact>; 2],
@@ -288,21 +288,21 @@ struct Pair {
 
 impl Pair {
     fn new() -> Self {
-        let guards = [empty(), empty()];
-        guards[1].set_origin(Origin::new(1));
+        let caches = [empty(), empty()];
+        caches[1].set_origin(Origin::new(1));
         let (known, on_the_way, flying) = <_>::default();
-        Self { guards, now: NOW, known, on_the_way, flying }
+        Self { caches, now: NOW, known, on_the_way, flying }
     }
 
     fn credential(&self, password: u8) -> Credential {
-        self.guards[0].credential(LdapVersion::V3, b"cn=a", &[password])
+        self.caches[0].credential(LdapVersion::V3, b"cn=a", &[password])
     }
 
     fn step(&mut self, step: Step) -> Result<(), TestCaseError> {
         match step {
             Step::Present { at, password } => {
                 let credential = self.credential(password);
-                match self.guards[at].decide(&credential, host(1), self.now, || 0) {
+                match self.caches[at].decide(&credential, host(1), self.now, || 0) {
                     Decision::Answer(_) => self.check_answer(at, &credential)?,
                     Decision::Wait => {}
                     Decision::Lead(lease) => self.flying.push((at, lease)),
@@ -318,7 +318,7 @@ impl Pair {
                 self.settle(at, lease, Outcome::Fault);
             }
             Step::Changed { at } => {
-                let effects = self.guards[at].password_changed(b"cn=a", self.now);
+                let effects = self.caches[at].password_changed(b"cn=a", self.now);
                 self.tell(at, &effects);
             }
             Step::Deliver { .. } if self.on_the_way.is_empty() => {}
@@ -334,7 +334,7 @@ impl Pair {
     }
 
     fn settle(&mut self, at: usize, lease: Lease, outcome: Outcome) {
-        let settled = self.guards[at].settle(lease, outcome, self.now);
+        let settled = self.caches[at].settle(lease, outcome, self.now);
         self.tell(at, &settled.effects);
         for (_, release) in settled.released {
             if let Release::Forward(lease) = release {
@@ -348,9 +348,9 @@ impl Pair {
         for effect in effects {
             let fact = match effect {
                 bindproxy::bind::Effect::Learned { name, digest, .. } => {
-                    self.guards[at].failure(name, digest, self.now).map(Fact::Failure)
+                    self.caches[at].failure(name, digest, self.now).map(Fact::Failure)
                 }
-                effect => effect.name_to_tell().and_then(|name| self.guards[at].name_facts(&name)).map(Fact::Name),
+                effect => effect.name_to_tell().and_then(|name| self.caches[at].name_facts(&name)).map(Fact::Name),
             };
             if let Some(fact) = fact {
                 self.known[at].push(fact.clone());
@@ -360,7 +360,7 @@ impl Pair {
     }
 
     fn deliver(&mut self, to: usize, fact: Fact) {
-        let answer = self.guards[to].merge(&fact, self.now);
+        let answer = self.caches[to].merge(&fact, self.now);
         self.known[to].push(fact);
         if let Some(newer) = answer.newer {
             self.on_the_way.push((1 - to, newer));
@@ -370,7 +370,7 @@ impl Pair {
     /// I2: nobody is refused by what a fact that this member has makes worthless.
     fn check_answer(&self, at: usize, credential: &Credential) -> Result<(), TestCaseError> {
         let Credential { name, digest, previous: _ } = credential;
-        let Some(fact) = self.guards[at].failure(name, digest, self.now) else {
+        let Some(fact) = self.caches[at].failure(name, digest, self.now) else {
             return Err(TestCaseError::fail("an answer out of nothing"));
         };
         prop_assert!(fact.expires > self.now && fact.expires <= self.now.after(Duration::from_secs(MAX_TTL)));
@@ -381,9 +381,9 @@ impl Pair {
 }
 
 /// All that is compared, in an order of its own.
-fn all_on_leaves(guard: &Guard<u64>, now: Tick) -> Vec<(u16, u64, Fact)> {
+fn all_on_leaves(cache: &BindCache<u64>, now: Tick) -> Vec<(u16, u64, Fact)> {
     let leaves: Vec<u16> = (0..=u16::MAX).collect();
-    let mut all = guard.on_leaves(&leaves, now, now);
+    let mut all = cache.on_leaves(&leaves, now, now);
     all.sort_by_key(|(leaf, fingerprint, _)| (*leaf, *fingerprint));
     all
 }
@@ -407,7 +407,7 @@ proptest! {
             deliveries += 1;
             prop_assert!(deliveries < 1000, "they tell each other for ever");
         }
-        let [one, other] = &pair.guards;
+        let [one, other] = &pair.caches;
         prop_assert_eq!(all_on_leaves(one, pair.now), all_on_leaves(other, pair.now));
         prop_assert_eq!(one.tree(pair.now, pair.now).root(), other.tree(pair.now, pair.now).root());
         prop_assert!(one.stats().waiting + other.stats().waiting + one.stats().in_flight + other.stats().in_flight == 0);
@@ -423,15 +423,15 @@ mod slow {
         fn leaves_hold_what_the_tree_sums(
             facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
         ) {
-            let guard = merged(&facts);
+            let cache = merged(&facts);
             let cut = Tick(NOW.0 - SPAN + cut);
-            let tree = guard.tree(cut, NOW);
+            let tree = cache.tree(cut, NOW);
             let all: Vec<u16> = (0..=u16::MAX).collect();
             let mut sums: HashMap<u16, u64> = HashMap::new();
-            for (leaf, fingerprint, fact) in guard.on_leaves(&all, cut, NOW) {
+            for (leaf, fingerprint, fact) in cache.on_leaves(&all, cut, NOW) {
                 let sum = sums.entry(leaf).or_default();
                 *sum = sum.wrapping_add(fingerprint);
-                // Another guard with this fact alone sums the same.
+                // Another cache with this fact alone sums the same.
                 prop_assert_eq!(merged(std::slice::from_ref(&fact)).tree(cut, NOW).leaf(leaf), fingerprint);
             }
             for leaf in all {
@@ -440,7 +440,7 @@ mod slow {
             let branches = (0..=u8::MAX).fold(0_u64, |sum, branch| sum.wrapping_add(tree.branch(branch)));
             prop_assert_eq!(tree.root(), branches);
             let leaf = u16::from_be_bytes([leaf, leaf]);
-            let one = guard.on_leaves(&[leaf], cut, NOW);
+            let one = cache.on_leaves(&[leaf], cut, NOW);
             prop_assert!(one.iter().all(|(of, _, _)| *of == leaf));
             prop_assert_eq!(one.iter().fold(0_u64, |sum, (_, of, _)| sum.wrapping_add(*of)), tree.leaf(leaf));
         }

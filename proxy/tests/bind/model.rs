@@ -234,19 +234,19 @@ impl Run {
             Step::PasswordChanged { name } => {
                 self.model.forget(name, now);
                 self.model.last_good.remove(&name);
-                self.world.guard.password_changed(text(name).as_bytes(), self.world.now);
+                self.world.cache.password_changed(text(name).as_bytes(), self.world.now);
             }
             Step::Flush { name } => {
                 self.model.forget(name, now);
-                self.world.guard.flush(FlushScope::Name(text(name).as_bytes()), self.world.now);
+                self.world.cache.flush(FlushScope::Name(text(name).as_bytes()), self.world.now);
             }
             Step::FlushAll => {
                 (0..2).for_each(|name| self.model.forget(name, now));
-                self.world.guard.flush(FlushScope::All, self.world.now);
+                self.world.cache.flush(FlushScope::All, self.world.now);
             }
             Step::Sweep => {
                 self.model.sweep(now);
-                self.world.guard.sweep(self.world.now, 4096);
+                self.world.cache.sweep(self.world.now, 4096);
             }
             Step::Pass { milliseconds } => {
                 // Half an hour in flight is a lost lease; no attempt here is.
@@ -329,7 +329,7 @@ impl Run {
     fn agree(&self) -> Result<(), TestCaseError> {
         let now = self.now();
         for name in 0..2 {
-            let explained = self.world.guard.explain(NameQuery::Name(text(name).as_bytes()), self.world.now);
+            let explained = self.world.cache.explain(NameQuery::Name(text(name).as_bytes()), self.world.now);
             let mut stored: Vec<(u64, u32)> = explained
                 .iter()
                 .flat_map(|explained| &explained.entries)
@@ -347,7 +347,7 @@ impl Run {
             let last_good = explained.and_then(|explained| explained.last_good);
             prop_assert_eq!(last_good.is_some(), self.model.last_good.contains_key(&name));
         }
-        prop_assert_eq!(self.world.guard.stats().waiting, self.waiting.len());
+        prop_assert_eq!(self.world.cache.stats().waiting, self.waiting.len());
         Ok(())
     }
 }
@@ -372,6 +372,6 @@ proptest! {
             run.settle(pair, lease, Answer::Fault)?;
         }
         prop_assert!(run.waiting.is_empty());
-        prop_assert_eq!(run.world.guard.stats().in_flight, 0);
+        prop_assert_eq!(run.world.cache.stats().in_flight, 0);
     }
 }

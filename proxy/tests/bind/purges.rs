@@ -16,7 +16,7 @@ fn a_password_change_lets_everything_through_and_forgets_levels() {
     world.fail("cn=a", "p");
     world.fail("cn=a", "q");
     world.fail("cn=b", "p");
-    let effects = world.guard.password_changed(b"CN=a", world.now);
+    let effects = world.cache.password_changed(b"CN=a", world.now);
     assert!(
         matches!(effects[..], [Effect::Purged { cause: PurgeCause::PasswordChanged, removed: 2, .. }]),
         "{effects:?}"
@@ -30,7 +30,7 @@ fn a_password_change_lets_everything_through_and_forgets_levels() {
 fn after_a_password_change_the_old_password_is_wrong_like_any_other() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     assert_eq!(world.life_after_failure("cn=a", "old"), TTL);
 }
 
@@ -38,9 +38,9 @@ fn after_a_password_change_the_old_password_is_wrong_like_any_other() {
 fn a_verdict_from_before_a_purge_is_not_recorded() {
     type Purge = fn(&World);
     let purges: [Purge; 3] = [
-        |world| drop(world.guard.password_changed(b"cn=a", world.now)),
-        |world| drop(world.guard.flush(FlushScope::Name(b"cn=a"), world.now)),
-        |world| drop(world.guard.flush(FlushScope::All, world.now)),
+        |world| drop(world.cache.password_changed(b"cn=a", world.now)),
+        |world| drop(world.cache.flush(FlushScope::Name(b"cn=a"), world.now)),
+        |world| drop(world.cache.flush(FlushScope::All, world.now)),
     ];
     for purge in purges {
         let mut world = World::new();
@@ -61,7 +61,7 @@ fn nobody_joins_an_attempt_from_before_a_purge() {
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -77,7 +77,7 @@ fn a_success_from_before_a_password_change_is_the_old_passwords() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "old");
     world.tick();
-    world.guard.password_changed(b"cn=a", world.now);
+    world.cache.password_changed(b"cn=a", world.now);
     world.tick();
     let _ = world.answer(lease, 0, "");
     assert_eq!(world.life_after_failure("cn=a", "old"), TTL, "not the last good one");
@@ -178,11 +178,11 @@ fn a_flush_forgets_failures_and_nothing_else() {
     world.succeed("cn=a", "good");
     world.fail("cn=a", "p");
     world.fail("cn=b", "p");
-    assert_eq!(world.guard.flush(FlushScope::Name(b"cn=a"), world.now).removed, 1);
+    assert_eq!(world.cache.flush(FlushScope::Name(b"cn=a"), world.now).removed, 1);
     assert_eq!(world.life_after_failure("cn=a", "p"), TTL);
     assert_eq!(world.life_after_failure("cn=a", "good"), FIRST_TTL);
     assert_eq!(world.fail("cn=b", "p"), Seen::Cached);
-    assert_eq!(world.guard.flush(FlushScope::All, world.now).removed, 2, "the last good one's failure ended the other");
-    assert_eq!(world.guard.stats().live, 0);
+    assert_eq!(world.cache.flush(FlushScope::All, world.now).removed, 2, "the last good one's failure ended the other");
+    assert_eq!(world.cache.stats().live, 0);
     assert_eq!(world.fail("cn=b", "p"), Seen::Upstream);
 }

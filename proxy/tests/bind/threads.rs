@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use bindproxy::bind::{Credential, Decision, Guard, LdapVersion, Lease, Outcome, Release, Verdict};
+use bindproxy::bind::{BindCache, Credential, Decision, LdapVersion, Lease, Outcome, Release, Verdict};
 use bindproxy::clock::Tick;
 
 use super::world::{WRONG, host, policy, verdict};
@@ -14,7 +14,7 @@ const ROUNDS: u64 = 3000;
 const NAMES: usize = 3;
 
 struct Stage {
-    guard: Guard<mpsc::Sender<Release>>,
+    cache: BindCache<mpsc::Sender<Release>>,
     credentials: Vec<Credential>,
     /// Shared attempts under way, for each credential.
     in_flight: Vec<AtomicU32>,
@@ -32,7 +32,7 @@ impl Stage {
 
     fn bind(&self, which: usize, dice: u64) {
         let (sender, receiver) = mpsc::channel();
-        match self.guard.decide(&self.credentials[which], host(1), self.now(), || sender) {
+        match self.cache.decide(&self.credentials[which], host(1), self.now(), || sender) {
             Decision::Answer(_) => {}
             Decision::Lead(lease) => self.attempt(which, lease, dice),
             Decision::Wait => {
@@ -61,7 +61,7 @@ impl Stage {
         if shared {
             self.in_flight[which].fetch_sub(1, Ordering::SeqCst);
         }
-        for (waiter, release) in self.guard.settle(lease, outcome, self.now()).released {
+        for (waiter, release) in self.cache.settle(lease, outcome, self.now()).released {
             waiter.send(release).expect("the waiter is there");
         }
     }
@@ -69,11 +69,11 @@ impl Stage {
 
 #[test]
 fn identical_attempts_of_many_threads_are_one_at_a_time_and_nobody_is_left_behind() {
-    let guard = Guard::new(1000, policy());
+    let cache = BindCache::new(1000, policy());
     let credentials =
-        (0..NAMES).map(|name| guard.credential(LdapVersion::V3, format!("cn={name}").as_bytes(), b"p")).collect();
+        (0..NAMES).map(|name| cache.credential(LdapVersion::V3, format!("cn={name}").as_bytes(), b"p")).collect();
     let stage = Stage {
-        guard,
+        cache,
         credentials,
         in_flight: (0..NAMES).map(|_| AtomicU32::new(0)).collect(),
         clock: AtomicU64::new(3_600_000),
@@ -95,7 +95,7 @@ fn identical_attempts_of_many_threads_are_one_at_a_time_and_nobody_is_left_behin
     });
     let waited = stage.waited.load(Ordering::Relaxed);
     assert!(waited > 20, "only {waited} had to wait: nothing was tested");
-    let stats = stage.guard.stats();
+    let stats = stage.cache.stats();
     assert_eq!((stats.in_flight, stats.waiting), (0, 0));
     assert!(stats.live + stats.dormant <= NAMES);
 }

@@ -1,9 +1,9 @@
-//! A guard, a clock and a directory that answers what the test says.
+//! A cache, a clock and a directory that answers what the test says.
 
 use std::time::Duration;
 
 use bindproxy::bind::{
-    Class, Decision, Effect, Guard, HashKey, Keys, LdapVersion, Lease, Outcome, Policy, Release, Servers, Settled,
+    BindCache, Class, Decision, Effect, HashKey, Keys, LdapVersion, Lease, Outcome, Policy, Release, Servers, Settled,
     Source, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
@@ -57,7 +57,7 @@ pub(crate) enum Seen {
 }
 
 pub(crate) struct World {
-    pub(crate) guard: Guard<u64>,
+    pub(crate) cache: BindCache<u64>,
     pub(crate) now: Tick,
     waiters: u64,
 }
@@ -68,7 +68,7 @@ impl World {
     }
 
     pub(crate) fn with_capacity(max_entries: u32) -> Self {
-        Self { guard: Guard::new(max_entries, policy()), now: Tick(3_600_000), waiters: 0 }
+        Self { cache: BindCache::new(max_entries, policy()), now: Tick(3_600_000), waiters: 0 }
     }
 
     /// The waiter of the last [`Decision::Wait`].
@@ -94,9 +94,9 @@ impl World {
     }
 
     pub(crate) fn decide_in(&mut self, version: LdapVersion, name: &str, password: &str, source: Source) -> Decision {
-        let credential = self.guard.credential(version, name.as_bytes(), password.as_bytes());
+        let credential = self.cache.credential(version, name.as_bytes(), password.as_bytes());
         let waiter = self.waiters + 1;
-        let decision = self.guard.decide(&credential, source, self.now, || waiter);
+        let decision = self.cache.decide(&credential, source, self.now, || waiter);
         if matches!(decision, Decision::Wait) {
             self.waiters = waiter;
         }
@@ -111,11 +111,11 @@ impl World {
     }
 
     pub(crate) fn answer(&mut self, lease: Lease, code: u32, diagnostic: &str) -> Settled<u64> {
-        self.guard.settle(lease, answered(code, diagnostic), self.now)
+        self.cache.settle(lease, answered(code, diagnostic), self.now)
     }
 
     pub(crate) fn fault(&mut self, lease: Lease) -> Settled<u64> {
-        self.guard.settle(lease, Outcome::Fault, self.now)
+        self.cache.settle(lease, Outcome::Fault, self.now)
     }
 
     /// One bind from beginning to end, a millisecond after the last step; the directory gives

@@ -5,7 +5,7 @@ use std::collections::{BinaryHeap, HashMap};
 use std::time::Duration;
 
 use bindproxy::bind::{
-    Class, Credential, Decision, Effect, FlushScope, Guard, HashKey, Keys, Lease, NotRecorded, Outcome, Policy,
+    BindCache, Class, Credential, Decision, Effect, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome, Policy,
     PurgeCause, Release, Servers, Source, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
@@ -92,7 +92,7 @@ pub(super) struct Simulation {
     queue: BinaryHeap<Reverse<(Tick, u64)>>,
     events: HashMap<u64, Event>,
     numbers: u64,
-    guard: Guard<u64>,
+    cache: BindCache<u64>,
     lives: Lives,
     directory: Directory,
     oracle: Oracle,
@@ -143,7 +143,7 @@ impl Simulation {
             queue: BinaryHeap::new(),
             events: HashMap::new(),
             numbers: 0,
-            guard: Guard::new(2048, policy(lives, 3, None)),
+            cache: BindCache::new(2048, policy(lives, 3, None)),
             lives,
             oracle: Oracle::new(lives, names, !rotates),
             clients: Vec::new(),
@@ -266,7 +266,7 @@ impl Simulation {
             }
             Event::ChangeSeen { name } => {
                 self.oracle.changed_through(name, self.now);
-                let effects = self.guard.password_changed(spelling(name, true).as_bytes(), self.now);
+                let effects = self.cache.password_changed(spelling(name, true).as_bytes(), self.now);
                 if effects.is_empty() { Err("a purge without an effect".into()) } else { Ok(()) }
             }
             Event::Unlock { name } => {
@@ -275,11 +275,11 @@ impl Simulation {
             }
             Event::Flush { name } => {
                 self.oracle.flushed(name, self.now);
-                let _ = self.guard.flush(FlushScope::Name(spelling(name, false).as_bytes()), self.now);
+                let _ = self.cache.flush(FlushScope::Name(spelling(name, false).as_bytes()), self.now);
                 Ok(())
             }
             Event::Rotate => {
-                self.guard.set_policy(policy(self.lives, 4, Some(3)));
+                self.cache.set_policy(policy(self.lives, 4, Some(3)));
                 self.credentials.clear();
                 Ok(())
             }
@@ -292,7 +292,7 @@ impl Simulation {
                 Ok(())
             }
             Event::Sweep => {
-                self.guard.sweep(self.now, 256);
+                self.cache.sweep(self.now, 256);
                 let pause = self.duration / 20;
                 self.after(pause.max(1000), Event::Sweep);
                 Ok(())
@@ -304,7 +304,7 @@ impl Simulation {
         self.report.presented += 1;
         let credential = self.credential(pair);
         let waiter = self.number();
-        let decision = self.guard.decide(&credential, Source::local(), self.now, || waiter);
+        let decision = self.cache.decide(&credential, Source::local(), self.now, || waiter);
         let refuses = self.oracle.refuses(pair, self.now);
         match decision {
             Decision::Answer(answer) => {
@@ -388,7 +388,7 @@ impl Simulation {
             verdict: verdict(self.directory.words(check)),
             upstream: upstream.into(),
         });
-        let settled = self.guard.settle(lease, outcome, self.now);
+        let settled = self.cache.settle(lease, outcome, self.now);
         let mut noticed = Noticed::default();
         for effect in &settled.effects {
             match effect {
@@ -451,7 +451,7 @@ impl Simulation {
             Release::Forward(lease) if gone => {
                 // The client hung up while it waited: what it held goes to the next.
                 let solo = !lease.is_shared();
-                let settled = self.guard.settle(lease, Outcome::Fault, self.now);
+                let settled = self.cache.settle(lease, Outcome::Fault, self.now);
                 if solo && !settled.released.is_empty() {
                     return Err("a lease for one lets others go".into());
                 }
@@ -462,7 +462,7 @@ impl Simulation {
     }
 
     fn finish(&mut self) -> Result<(), String> {
-        let stats = self.guard.stats();
+        let stats = self.cache.stats();
         if stats.in_flight + stats.waiting + self.parked.len() + self.leases.len() != 0 {
             return Err(format!("somebody waits for ever: {stats:?}"));
         }
@@ -470,9 +470,9 @@ impl Simulation {
     }
 
     fn credential(&mut self, pair: Pair) -> Credential {
-        let Self { credentials, guard, .. } = self;
+        let Self { credentials, cache, .. } = self;
         *credentials.entry(pair).or_insert_with(|| {
-            guard.credential(
+            cache.credential(
                 version(pair),
                 spelling(pair.0, pair.1.is_multiple_of(2)).as_bytes(),
                 format!("password {}", password(pair)).as_bytes(),

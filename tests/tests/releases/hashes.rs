@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy::account::directory::Domain;
 use bindproxy::account::{Directory, DirectoryTime, Kind, read};
 use bindproxy::bind::{
-    Credential, Fact, FailureFact, Guard, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Passwords,
+    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Passwords,
     Past, Policy, Servers, Stamp, Success, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
@@ -123,12 +123,12 @@ fn tree() -> String {
         rules: VerdictRules::new(&config::Verdicts::default()),
         keys: keys(true),
     };
-    let (guard, now) = (Guard::<u64>::new(1_000, policy), Tick(100_000));
+    let (cache, now) = (BindCache::<u64>::new(1_000, policy), Tick(100_000));
     let answer = build::bind_response(1, 49, "");
     let verdict = Verdict::from_response(&answer, &frame::peek(&answer, 100).unwrap().unwrap()).unwrap();
     let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
     let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(ttl), verdict.into());
-    guard.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
+    cache.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
     let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: Past::at(Tick(at)) };
     let facts = NameFacts {
         name: good.name,
@@ -138,8 +138,8 @@ fn tree() -> String {
         others_purged: Past::NEVER,
         others_except: PasswordDigest::NONE,
     };
-    guard.merge(&Fact::Name(facts), now);
-    let tree = guard.tree(now, now);
+    cache.merge(&Fact::Name(facts), now);
+    let tree = cache.tree(now, now);
     let leaves: Vec<_> = (0..=u16::MAX).filter(|leaf| tree.leaf(*leaf) != 0).collect();
     format!("{} on the leaves {leaves:?}", tree.root())
 }

@@ -39,7 +39,7 @@ impl Api {
 
         let last_login = cached.and_then(|cached| cached.last_good);
         let is_after_flush =
-            names.iter().all(|name| self.shared.gate.is_after_flush(&self.shared.gate.guard.name_key(name.as_bytes())));
+            names.iter().all(|name| self.shared.gate.is_after_flush(&self.shared.gate.cache.name_key(name.as_bytes())));
         let may_have_held_back_right_one = has_held_back && last_login.is_none();
         let protection = Protection { is_after_flush, may_have_held_back_right_one, ..self.protection() };
         let (account, directories) = accounts::evidence(&asked, protection, was_searched);
@@ -58,7 +58,7 @@ impl Api {
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
         // The name of a device may be cut or escaped, and is then another one.
-        let is_whole = |name: &&String| self.shared.gate.guard.name_key(name.as_bytes()).short() == short.0;
+        let is_whole = |name: &&String| self.shared.gate.cache.name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
                 Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, was_searched }) => {
@@ -119,7 +119,7 @@ impl Api {
     }
 
     fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
-        self.shared.gate.guard.explain(query, self.shared.gate.time.now())
+        self.shared.gate.cache.explain(query, self.shared.gate.time.now())
     }
 
     /// Returns the soft lockout as the configuration has it. Listeners in shadow mode hold nothing back.
@@ -134,7 +134,7 @@ impl Api {
     /// earlier version read only a few.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
-        let keys = names.iter().map(|name| gate.guard.name_keys(name.as_bytes()));
+        let keys = names.iter().map(|name| gate.cache.name_keys(name.as_bytes()));
         let (current, previous): (Vec<_>, Vec<_>) =
             keys.map(|NameKeys { current, previous }| (current, previous)).unzip();
         let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key);

@@ -14,10 +14,11 @@ use crate::admin::api::{
 };
 use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
-use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash, offenders};
+use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
+use crate::stats::offenders;
 use crate::status::rfc3339;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
@@ -114,12 +115,12 @@ impl Api {
         let own = offending_view(&self.shared, offending::MAX_PAIRS);
         let query = Query::Offenders { limit: offending::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
-        offending::merged(&views, missing, |name| self.shared.gate.guard.name_key(name), limit)
+        offending::merged(&views, missing, |name| self.shared.gate.cache.name_key(name), limit)
     }
 
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
-        let key_of = |name: &[u8]| self.shared.gate.guard.name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
         self.owners.fill_in(devices, &self.inquirer(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {
@@ -175,7 +176,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
     let short = |text: String| text.parse::<ShortHash>().map_err(|_| QueryError::Malformed);
     let now = shared.gate.time.now();
     let explained = |query| {
-        let known = shared.gate.guard.explain(query, now);
+        let known = shared.gate.cache.explain(query, now);
         query::encoded(&explained::View::of(known.as_ref()).bounded())
     };
     Ok(match query {
@@ -209,7 +210,7 @@ const MAX_KEYS: usize = 64;
 impl AdminApi for Api {
     fn status(&self) -> StatusReport {
         let settings = self.settings.load();
-        let stats = self.shared.gate.guard.stats();
+        let stats = self.shared.gate.cache.stats();
         let config = self.shared.status.config();
         StatusReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -310,7 +311,7 @@ impl AdminApi for Api {
     }
 
     fn before_scrape(&self) {
-        let live = self.shared.gate.guard.stats().live;
+        let live = self.shared.gate.cache.stats().live;
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
         for upstream in self.settings.load().targets.upstreams() {
             upstreams::set_gauges(&self.shared, upstream);

@@ -1,18 +1,19 @@
 //! Merges the members' rankings of devices that keep sending wrong passwords.
 //!
 //! A member that does not list a pair may have suppressed up to `unlisted` of its binds, as with the sketches of
-//! workers. So the total keeps the guarantee of [`crate::bind::offenders`].
+//! workers. So the total keeps the guarantee of [`crate::stats::offenders`].
 
 use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::admin::api::{Offender, Offenders};
-use crate::bind::offenders::{MAX_NAME, Ranking};
-use crate::bind::{NameKey, Passwords, ShortHash};
+use crate::bind::{NameKey, ShortHash};
 use crate::clock::Tick;
 use crate::cluster::wire::MAX_QUERY_OCTETS;
 use crate::logging::Escaped;
+use crate::stats::PasswordCounter;
+use crate::stats::offenders::{MAX_NAME, Ranking};
 
 use super::query::{self, Hex, milliseconds};
 
@@ -62,7 +63,7 @@ struct Pair {
     forwarded: u64,
     /// Earlier versions send `passwords`, in another form.
     #[serde(default, rename = "passwordBits")]
-    passwords: Passwords,
+    passwords: PasswordCounter,
     overcount: u64,
     first_seen_milliseconds_ago: u64,
     last_seen_milliseconds_ago: u64,
@@ -155,7 +156,7 @@ struct Sum<'a> {
     listener: &'a str,
     failures: u64,
     forwarded: u64,
-    passwords: Passwords,
+    passwords: PasswordCounter,
     overcount: u64,
     first_milliseconds: u64,
     last_milliseconds: u64,
@@ -171,7 +172,7 @@ impl<'a> Sum<'a> {
             listener: &pair.listener,
             failures: 0,
             forwarded: 0,
-            passwords: Passwords::default(),
+            passwords: PasswordCounter::default(),
             overcount: 0,
             first_milliseconds: 0,
             last_milliseconds: u64::MAX,
@@ -230,12 +231,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::bind::offenders::{Device, Failed, merge};
-    use crate::bind::{self, HashKey, Keys, Source};
+    use crate::bind::{HashKey, Keys, Source};
+    use crate::stats;
+    use crate::stats::offenders::{Device, Failed, merge};
 
-    fn send(sketch: &mut bind::Offenders, key: NameKey, name: &[u8], host: u32, now: u64) {
+    fn send(sketch: &mut stats::Offenders, key: NameKey, name: &[u8], host: u32, now: u64) {
         let device = Device { key, name, source: source(host), listener: &Arc::from("ldap") };
-        sketch.record(&device, Failed::Here(Passwords::default()), Tick(now));
+        sketch.record(&device, Failed::Here(PasswordCounter::default()), Tick(now));
     }
 
     fn keys(octet: u8) -> Keys {
@@ -250,12 +252,12 @@ mod tests {
         Source::from(IpAddr::V4(Ipv4Addr::from_bits(0x0A00_0000 + host)))
     }
 
-    fn record(sketch: &mut bind::Offenders, keys: &Keys, name: &str, host: u32, now: u64) {
+    fn record(sketch: &mut stats::Offenders, keys: &Keys, name: &str, host: u32, now: u64) {
         let key = keys.name_keys(name.as_bytes()).current;
         send(sketch, key, name.as_bytes(), host, now);
     }
 
-    fn view(sketch: &bind::Offenders) -> View {
+    fn view(sketch: &stats::Offenders) -> View {
         View::of(&merge([sketch], MAX_PAIRS), Tick(60_000))
     }
 
@@ -272,7 +274,7 @@ mod tests {
     #[test]
     fn members_views_of_a_pair_add_up() {
         let keys = keys(1);
-        let [mut one, mut two] = [(); 2].map(|()| bind::Offenders::new(10));
+        let [mut one, mut two] = [(); 2].map(|()| stats::Offenders::new(10));
         (0..5).for_each(|now| record(&mut one, &keys, &name(1), 1, now * 1000));
         record(&mut two, &keys, "CN=User 1, DC=example", 1, 50_000);
         (0..9).for_each(|now| record(&mut two, &keys, &name(2), 2, now * 1000));
@@ -294,7 +296,7 @@ mod tests {
     #[test]
     fn a_name_under_different_hashing_keys_is_one() {
         let [one, other] = [keys(1), keys(2)];
-        let [mut at_one, mut at_other] = [(); 2].map(|()| bind::Offenders::new(10));
+        let [mut at_one, mut at_other] = [(); 2].map(|()| stats::Offenders::new(10));
         record(&mut at_one, &one, &name(1), 1, 0);
         record(&mut at_other, &other, &name(1), 1, 0);
         let whole = whole(&[("one", view(&at_one)), ("other", travelled(view(&at_other)))], &one);
@@ -304,7 +306,7 @@ mod tests {
     #[test]
     fn a_name_that_is_not_utf_8_keeps_its_key() {
         let keys = keys(1);
-        let mut sketch = bind::Offenders::new(10);
+        let mut sketch = stats::Offenders::new(10);
         let names = [&b"cn=M\xfcller"[..], b"cn=M\xf6ller"].map(|name| (name, keys.name_keys(name).current));
         for (name, key) in names {
             send(&mut sketch, key, name, 1, 0);
@@ -330,7 +332,7 @@ mod tests {
     #[test]
     fn a_reply_is_bounded_and_says_what_was_cut() {
         let keys = keys(1);
-        let mut sketch = bind::Offenders::new(2000);
+        let mut sketch = stats::Offenders::new(2000);
         for number in 0..1500 {
             let long = format!("{}{number}", "x".repeat(600));
             let times = if number < 50 { 3 } else { 1 };
@@ -344,7 +346,7 @@ mod tests {
     }
 
     proptest! {
-        /// The guarantee of [`crate::bind::offenders`] for the workers of one member also holds for all members, even
+        /// The guarantee of [`crate::stats::offenders`] for the workers of one member also holds for all members, even
         /// if each of them shortened its ranking.
         #[test]
         fn counts_are_right_to_within_the_stated_error(
@@ -354,7 +356,7 @@ mod tests {
             let mut truth: HashMap<(String, String), u64> = HashMap::new();
             let mut views = Vec::new();
             for (capacity, told, stream) in &streams {
-                let mut sketch = bind::Offenders::new(*capacity);
+                let mut sketch = stats::Offenders::new(*capacity);
                 for (number, host) in stream {
                     let name = name(number * number / 16);
                     record(&mut sketch, &keys, &name, *host, 0);

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::bind::days::Day;
 use crate::cluster::wire::MAX_QUERY_OCTETS;
+use crate::stats::days::Day;
 
 /// The longest accepted query, in octets.
 pub(super) const MAX_QUERY: usize = 16 * 1024;

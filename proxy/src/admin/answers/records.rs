@@ -11,8 +11,9 @@ use super::{Answers, Api};
 use crate::account::AccountId;
 use crate::admin::api::Offender;
 use crate::admin::finding::Record;
-use crate::bind::{NameKey, ShortHash, offenders};
+use crate::bind::{NameKey, ShortHash};
 use crate::metrics::{BindDecision, BindResult};
+use crate::stats::offenders;
 use crate::worker::Shared;
 
 /// With the keys of all their names, so many accounts fit into one query.
@@ -51,7 +52,7 @@ impl Api {
         let own = view(&self.shared, &wanted);
         let Answers { views, missing } =
             self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.guard.name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
         let devices = offending::merged(&views, Vec::new(), key_of, usize::MAX).offenders;
         Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
     }

@@ -5,9 +5,9 @@ use super::{Answers, Api, Query, offending};
 use crate::account::Lockout;
 use crate::admin::api::Report;
 use crate::admin::report::ShadowReport;
-use crate::bind::days::Day;
 use crate::config::CacheMode;
 use crate::gate::Event;
+use crate::stats::days::Day;
 use crate::status::rfc3339;
 
 impl Api {

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::query::{self, Hex};
 use crate::account::LockoutPolicy;
 use crate::admin::report::{DayReport, ShadowLockouts};
-use crate::bind::days::{Counts, Day};
-use crate::bind::lockouts;
-use crate::gate::{Event, Gate, Noted};
+use crate::gate::{Event, Gate, RecordedEvent};
+use crate::stats::days::{Counts, Day};
+use crate::stats::lockouts;
 use crate::status::rfc3339;
 
 /// Two members that see one lockout in shadow mode see it within this time.
@@ -34,7 +34,7 @@ impl View {
             worker.since(first).for_each(|(day, counts)| days.entry(day).or_default().add(counts));
         }
         let recent = gate.events().into_iter().filter(|noted| Day::of_unix(noted.at) >= first);
-        let events = recent.map(|Noted { event, name, at }| (event, Hex(name.0), at)).collect();
+        let events = recent.map(|RecordedEvent { event, name, at }| (event, Hex(name.0), at)).collect();
         Self { since: gate.counted_since(), days: days.into_iter().collect(), events }
     }
 

@@ -76,5 +76,5 @@ pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
     metrics.endpoints_down.set(down);
     metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.slots.is_exhausted())));
     metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.is_sharing())));
-    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.guard.distrusts(&target.name))));
+    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.cache.distrusts(&target.name))));
 }

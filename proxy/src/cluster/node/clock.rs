@@ -36,7 +36,7 @@ impl Node {
             // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Facts
             // that forgive stay and count as made now. Failures are dropped, which costs additional attempts but never
             // refuses a right password.
-            if step.guard.leap(theirs) > 0 {
+            if step.cache.leap(theirs) > 0 {
                 step.count(Count::ClockJumped);
             }
             self.sync_with_everybody();

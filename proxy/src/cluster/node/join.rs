@@ -17,7 +17,7 @@ const PATIENCE: u64 = 20;
 pub(super) const DIALLED_BACK: u64 = 4;
 /// Beats that a node which has joined waits for others that are joining: 2 s.
 const TOGETHER: u64 = 4;
-/// The most facts that are taken from the guard at once.
+/// The most facts that are taken from the cache at once.
 const EXPORT: usize = 512;
 /// Octets of one fact in a snapshot, estimated generously. The verdict of a failure is added.
 const FACT_OCTETS: usize = 128;
@@ -157,7 +157,7 @@ impl Node {
         let mut octets = 0;
         let mut next = Some(cursor);
         while let Some(cursor) = next {
-            let slice = step.guard.export(cursor, EXPORT, step.now);
+            let slice = step.cache.export(cursor, EXPORT, step.now);
             let more: usize = slice.facts.iter().map(reckoned).sum();
             if !facts.is_empty() && octets + more > PART_OCTETS {
                 break;

@@ -1,6 +1,6 @@
 //! Lets only one of all members at a time try a password at the directory: the owner of the name grants a lease.
 //!
-//! The owner uses the single flight of its guard: another member's attempt leads or waits there like a session's. The
+//! The owner uses the single flight of its cache: another member's attempt leads or waits there like a session's. The
 //! outcome spreads as facts; the conclusion only releases the waiters.
 
 use std::collections::{BTreeMap, HashSet};
@@ -23,7 +23,7 @@ pub(super) struct Leases {
     asked: BTreeMap<AskId, Asked>,
     /// Leases that other members hold from this node.
     granted: BTreeMap<Holder, Grant>,
-    /// Attempts of other members that wait in this node's guard.
+    /// Attempts of other members that wait in this node's cache.
     parked: HashSet<PeerWaiter>,
 }
 
@@ -70,7 +70,7 @@ impl Node {
     /// Asks the owner of the name on behalf of a session.
     pub(super) fn ask<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, credential: &Credential) {
         let permission = match self.owners.owner_of(credential) {
-            // This node owns the name by now, and the session already holds a lease of this node's guard.
+            // This node owns the name by now, and the session already holds a lease of this node's cache.
             Owner::Myself => Permission::Free,
             Owner::Other(owner) => match self.members.get(owner).and_then(|member| member.dialled) {
                 None => Permission::Unable,
@@ -154,12 +154,12 @@ impl Node {
             return self.say(step, vec![link], Message::Answer { ask, answer: LeaseAnswer::Unable });
         }
         let waiter = PeerWaiter { node, ask };
-        let decision = step.guard.decide(&credential, Source::local(), step.now, || Waiter::Peer(waiter));
+        let decision = step.cache.decide(&credential, Source::local(), step.now, || Waiter::Peer(waiter));
         let answer = match decision {
             Decision::Answer(verdict) => {
                 // The member would not ask if it had this failure, so the push was lost. It needs the failure to tell
                 // whether the verdict is outdated, so this message must not be lost again.
-                if let Some(failure) = step.guard.failure(&name, &digest, step.now) {
+                if let Some(failure) = step.cache.failure(&name, &digest, step.now) {
                     let facts = vec![Fact::Failure(failure)];
                     self.say(step, vec![link], Message::Facts { sent: step.now, facts });
                 }
@@ -174,7 +174,7 @@ impl Node {
         self.say(step, vec![link], Message::Answer { ask, answer });
     }
 
-    /// Hands a lease of this node's guard to another member.
+    /// Hands a lease of this node's cache to another member.
     fn grant(&mut self, holder: Holder, lease: Lease) -> LeaseAnswer {
         if !lease.is_shared() {
             return LeaseAnswer::Free;
@@ -240,13 +240,13 @@ impl Node {
         None
     }
 
-    /// Ends an attempt in this node's guard, and releases those that waited for it. Members that wait no longer pass
+    /// Ends an attempt in this node's cache, and releases those that waited for it. Members that wait no longer pass
     /// their turn on, however many they are.
     fn let_go<S>(&mut self, step: &mut Step<'_, S>, lease: Lease, conclusion: Conclusion) {
         let mut sessions = Vec::new();
         let mut ended = vec![(lease, conclusion)];
         while let Some((lease, conclusion)) = ended.pop() {
-            for (waiter, release) in step.guard.conclude(lease, conclusion, step.now).released {
+            for (waiter, release) in step.cache.conclude(lease, conclusion, step.now).released {
                 match waiter {
                     Waiter::Peer(peer) => {
                         let returned = self.pass_on(step, peer, release);

@@ -17,7 +17,7 @@ mod tests;
 
 use std::time::Duration;
 
-use crate::bind::Guard;
+use crate::bind::BindCache;
 use crate::clock::Tick;
 
 use super::event::{Count, Direction, Effect, Event, LinkId};
@@ -63,7 +63,7 @@ pub struct Node {
 
 /// The inputs of one step, and the effects that it produces.
 struct Step<'a, S> {
-    guard: &'a Guard<Waiter<S>>,
+    cache: &'a BindCache<Waiter<S>>,
     now: Tick,
     effects: Vec<Effect<S>>,
 }
@@ -98,12 +98,12 @@ impl Node {
     /// Processes one event. `now` is cluster time. Call [`Self::flush`] after the last event of a batch.
     pub fn handle<S>(
         &mut self,
-        guard: &Guard<Waiter<S>>,
+        cache: &BindCache<Waiter<S>>,
         event: Event,
         now: Tick,
         random: &mut impl rand::Rng,
     ) -> Vec<Effect<S>> {
-        let mut step = Step { guard, now, effects: Vec::new() };
+        let mut step = Step { cache, now, effects: Vec::new() };
         match event {
             Event::Linked { link, direction, hello } => self.linked(&mut step, link, direction, &hello),
             Event::Received { link, message } => self.received(&mut step, link, message),
@@ -132,15 +132,15 @@ impl Node {
     }
 
     /// Sends the facts that were collected since the last flush.
-    pub fn flush<S>(&mut self, guard: &Guard<Waiter<S>>, now: Tick) -> Vec<Effect<S>> {
-        let mut step = Step { guard, now, effects: Vec::new() };
+    pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<Effect<S>> {
+        let mut step = Step { cache, now, effects: Vec::new() };
         self.post(&mut step);
         step.effects
     }
 
     /// Returns this node's greeting for a new connection.
     #[must_use]
-    pub fn hello<S>(&self, guard: &Guard<Waiter<S>>, now: Tick) -> Hello {
+    pub fn hello<S>(&self, cache: &BindCache<Waiter<S>>, now: Tick) -> Hello {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
@@ -151,7 +151,7 @@ impl Node {
             keys: self.settings.keys,
             now,
             standing: self.standing,
-            entries: live(guard),
+            entries: live(cache),
             port: self.settings.port,
         }
     }
@@ -266,7 +266,7 @@ impl Node {
             Message::Reply { number, body } => self.replied(step, link, number, body),
             Message::Ping { now, number } => {
                 self.align(step, standing, now);
-                let (now, entries) = (step.now, live(step.guard));
+                let (now, entries) = (step.now, live(step.cache));
                 self.say(step, vec![link], Message::Pong { now, number, entries });
             }
             Message::Pong { now, number: _, entries } => {
@@ -318,7 +318,7 @@ impl Node {
             lacks && member.state() != members::State::Left
         };
         let by_previous = self.members.iter().any(lags);
-        step.guard.set_by_previous(by_previous);
+        step.cache.set_by_previous(by_previous);
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, by_previous);
         step.effects.push(Effect::OwnersChanged);
     }
@@ -355,7 +355,7 @@ impl Node {
     }
 }
 
-/// Returns the number of failed binds that a guard holds.
-fn live<S>(guard: &Guard<Waiter<S>>) -> u32 {
-    u32::try_from(guard.stats().live).unwrap_or(u32::MAX)
+/// Returns the number of failed binds that a cache holds.
+fn live<S>(cache: &BindCache<Waiter<S>>) -> u32 {
+    u32::try_from(cache.stats().live).unwrap_or(u32::MAX)
 }

@@ -17,9 +17,9 @@ pub(super) struct Outbox {
 }
 
 impl Node {
-    /// Collects what this node's guard learned, for the other members.
+    /// Collects what this node's cache learned, for the other members.
     pub(super) fn learned<S>(&mut self, step: &mut Step<'_, S>, effects: Vec<BindEffect>) {
-        self.outbox.facts.extend(effects.iter().filter_map(|effect| step.guard.fact_of(effect, step.now)));
+        self.outbox.facts.extend(effects.iter().filter_map(|effect| step.cache.fact_of(effect, step.now)));
     }
 
     /// Sends the collected facts to all members that share a hashing key.
@@ -60,7 +60,7 @@ impl Node {
                 step.count(Count::RefusedFuture);
                 continue;
             }
-            let merged = step.guard.merge(fact, step.now);
+            let merged = step.cache.merge(fact, step.now);
             changed |= merged.changed;
             seen.extend(merged.effects);
             if let (Fact::Failure(failure), Some(_)) = (fact, &merged.newer) {

@@ -67,13 +67,13 @@ mod tests {
     use super::super::super::waiter::Waiter;
     use super::super::NodeSettings;
     use super::*;
-    use crate::bind::Guard;
+    use crate::bind::BindCache;
     use crate::clock::Tick;
 
     /// Returns how many of these members get answers, and how many get changes.
     fn told(others: &[(u64, KeyId)]) -> (usize, usize) {
         let keys = |current| KeyIds { current, previous: None };
-        let guard = Guard::<Waiter<()>>::new(1, super::super::tests::policy());
+        let cache = BindCache::<Waiter<()>>::new(1, super::super::tests::policy());
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         let mut node = Node::new(NodeSettings {
             cluster: "corp".into(),
@@ -84,11 +84,11 @@ mod tests {
             lease_life: Duration::ZERO,
         });
         for (number, &(features, key)) in (1..).zip(others) {
-            let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&guard, Tick(1)) };
+            let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
             node.members.linked(LinkId(number), Direction::Dialled, &hello);
         }
         let event = Event::Searches(News::Changed(Change::of_everything(Tick(1))));
-        let effects = node.handle(&guard, event, Tick(1), &mut random);
+        let effects = node.handle(&cache, event, Tick(1), &mut random);
         let [Effect::Send { links, repairable: false, .. }] = &effects[..] else { panic!("{effects:?}") };
         (node.sharing_links().len(), links.len())
     }

@@ -38,7 +38,7 @@ pub(super) struct Syncs {
     /// Sums for comparisons that other members began.
     lent: HashMap<LinkId, Lent>,
     last_id: u32,
-    /// The guard's count of evicted entries at the last check.
+    /// The cache's count of evicted entries at the last check.
     evicted: u64,
 }
 
@@ -108,7 +108,7 @@ impl Node {
         if !beat.0.is_multiple_of(EVERY) || self.standing != Standing::Joined {
             return;
         }
-        let evicted = step.guard.stats().evicted;
+        let evicted = step.cache.stats().evicted;
         if std::mem::replace(&mut self.syncs.evicted, evicted) != evicted {
             // A full store evicts entries that others keep. Fetching them back would evict something else.
             return;
@@ -139,7 +139,7 @@ impl Node {
                 Extent::All => step.now.after(BOUND),
                 Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(YOUNG.as_millis()).unwrap_or(0))),
             };
-            let tree = step.guard.tree(cut, step.now);
+            let tree = step.cache.tree(cut, step.now);
             let root = tree.root();
             let since = self.beat;
             self.syncs.active =
@@ -150,7 +150,7 @@ impl Node {
 
     /// Answers a comparison that another member begins.
     pub(super) fn compare<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, root: u64) {
-        let tree = step.guard.tree(cut, step.now);
+        let tree = step.cache.tree(cut, step.now);
         if tree.root() == root {
             return self.say(step, vec![link], Message::Same { sync });
         }
@@ -189,7 +189,7 @@ impl Node {
     ) {
         let tree = match self.syncs.lent.remove(&link) {
             Some(Lent { sync: lent, tree, since: _ }) if lent == sync => tree,
-            _ => step.guard.tree(cut, step.now),
+            _ => step.cache.tree(cut, step.now),
         };
         for (place, &branch) in branches.iter().enumerate() {
             let leaf = |low: u8| u16::from(branch) << 8 | u16::from(low);
@@ -218,7 +218,7 @@ impl Node {
             return;
         }
         let mut leaves: HashMap<u16, Vec<u64>> = HashMap::new();
-        for (leaf, fingerprint, _) in step.guard.on_leaves(&active.differing, active.cut, step.now) {
+        for (leaf, fingerprint, _) in step.cache.on_leaves(&active.differing, active.cut, step.now) {
             leaves.entry(leaf).or_default().push(fingerprint);
         }
         active.to_show = active
@@ -241,7 +241,7 @@ impl Node {
             return;
         }
         // As many leaves as should yield one batch of facts, if the other side holds as much as this one.
-        let stats = step.guard.stats();
+        let stats = step.cache.stats();
         let on_each = (stats.live + stats.names) / LEAVES + 1;
         let most = (BATCH / on_each).max(1);
         let mut octets = 0;
@@ -260,7 +260,7 @@ impl Node {
     pub(super) fn leaves<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, leaves: &[Leaf]) {
         let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
         let mut mine: HashMap<u16, Vec<(u64, Fact)>> = HashMap::new();
-        for (leaf, fingerprint, fact) in step.guard.on_leaves(&indexes, cut, step.now) {
+        for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, cut, step.now) {
             mine.entry(leaf).or_default().push((fingerprint, fact));
         }
         let mut lacking = Vec::new();
@@ -287,7 +287,7 @@ impl Node {
         if !leaves.is_empty() {
             let wanted: HashSet<u64> = leaves.iter().flat_map(|leaf| &leaf.fingerprints).copied().collect();
             let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
-            let held = step.guard.on_leaves(&indexes, active.cut, step.now).into_iter();
+            let held = step.cache.on_leaves(&indexes, active.cut, step.now).into_iter();
             let facts = held.filter(|(_, print, _)| wanted.contains(print)).map(|(_, _, fact)| fact).collect();
             send_facts(step, &[link], facts);
         }

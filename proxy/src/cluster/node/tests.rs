@@ -15,8 +15,8 @@ use super::join::DIALLED_BACK;
 use super::{Node, NodeSettings};
 use crate::bind::verdict::tests::verdict;
 use crate::bind::{
-    Conclusion, Credential, Decision, FlushScope, Guard, HashKey, Keys, LdapVersion, Lease, Origin, Outcome, Policy,
-    Release, Servers, Source, VerdictRules,
+    BindCache, Conclusion, Credential, Decision, FlushScope, HashKey, Keys, LdapVersion, Lease, Origin, Outcome,
+    Policy, Release, Servers, Source, VerdictRules,
 };
 use crate::clock::Tick;
 use crate::config::Verdicts;
@@ -27,7 +27,7 @@ type Waiter = super::super::waiter::Waiter<u32>;
 
 struct Pod {
     node: Node,
-    guard: Guard<Waiter>,
+    cache: BindCache<Waiter>,
     now: Tick,
     permits: Vec<(AskId, Permission)>,
     sessions: Vec<(Waiter, Release)>,
@@ -103,12 +103,12 @@ impl Network {
             keys: KeyIds { current: KeyId(1), previous: None },
             lease_life: Duration::from_secs(12),
         };
-        let guard = Guard::new(10_000, policy());
-        guard.set_origin(Origin::new(number as u64 + 1));
+        let cache = BindCache::new(10_000, policy());
+        cache.set_origin(Origin::new(number as u64 + 1));
         let now = Tick(START + skew);
         self.pods.push(Pod {
             node: Node::new(settings),
-            guard,
+            cache,
             now,
             permits: Vec::new(),
             sessions: Vec::new(),
@@ -134,7 +134,7 @@ impl Network {
         self.links += 2;
         self.ends.insert((from, out), End { pod: to, link: inn });
         self.ends.insert((to, inn), End { pod: from, link: out });
-        let hello = |pod: &Pod| pod.node.hello(&pod.guard, pod.now);
+        let hello = |pod: &Pod| pod.node.hello(&pod.cache, pod.now);
         let (theirs, mine) = (hello(&self.pods[to]), hello(&self.pods[from]));
         self.handle(from, Event::Linked { link: out, direction: Direction::Dialled, hello: theirs });
         self.handle(to, Event::Linked { link: inn, direction: Direction::Accepted, hello: mine });
@@ -158,11 +158,11 @@ impl Network {
 
     fn handle(&mut self, at: usize, event: Event) {
         let pod = &mut self.pods[at];
-        let mut effects = pod.node.handle(&pod.guard, event, pod.now, &mut self.random);
+        let mut effects = pod.node.handle(&pod.cache, event, pod.now, &mut self.random);
         // Like the event loop, sets the clock before the next call.
         self.perform(at, std::mem::take(&mut effects));
         let pod = &mut self.pods[at];
-        let effects = pod.node.flush(&pod.guard, pod.now);
+        let effects = pod.node.flush(&pod.cache, pod.now);
         self.perform(at, effects);
     }
 
@@ -223,11 +223,11 @@ impl Network {
     }
 
     fn credential(&self, name: &str, password: &str) -> Credential {
-        self.pods[0].guard.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
+        self.pods[0].cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
     }
 
     fn lead(&self, at: usize, credential: &Credential) -> Lease {
-        match self.pods[at].guard.decide(credential, Source::local(), self.pods[at].now, || Waiter::Session(0)) {
+        match self.pods[at].cache.decide(credential, Source::local(), self.pods[at].now, || Waiter::Session(0)) {
             Decision::Lead(lease) => lease,
             other => panic!("{other:?}"),
         }
@@ -237,7 +237,7 @@ impl Network {
         let pod = &mut self.pods[at];
         pod.now.0 += 1;
         let outcome = Outcome::Verdict { verdict: verdict(code, b""), upstream: "dc1".into() };
-        let settled = pod.guard.settle(lease, outcome, pod.now);
+        let settled = pod.cache.settle(lease, outcome, pod.now);
         pod.sessions.extend(settled.released.into_iter().filter(|(waiter, _)| matches!(waiter, Waiter::Session(_))));
         self.handle(at, Event::Learned(settled.effects));
     }
@@ -251,11 +251,11 @@ impl Network {
     fn refuses(&self, at: usize, name: &str, password: &str) -> bool {
         let credential = self.credential(name, password);
         let pod = &self.pods[at];
-        match pod.guard.decide(&credential, Source::local(), pod.now, || Waiter::Session(0)) {
+        match pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(0)) {
             Decision::Answer(_) => true,
             Decision::Wait => false,
             Decision::Lead(lease) => {
-                let _ = pod.guard.conclude(lease, Conclusion::Fault, pod.now);
+                let _ = pod.cache.conclude(lease, Conclusion::Fault, pod.now);
                 false
             }
         }
@@ -288,7 +288,7 @@ fn what_one_learns_all_know() {
     assert!((0..5).all(|at| network.refuses(at, "cn=alice", "old") && !network.refuses(at, "cn=alice", "new")));
     // A password change seen by another member ends that everywhere.
     let pod = &network.pods[4];
-    let effects = pod.guard.password_changed(b"cn=alice", Tick(pod.now.0 + 50));
+    let effects = pod.cache.password_changed(b"cn=alice", Tick(pod.now.0 + 50));
     network.handle(4, Event::Learned(effects));
     network.run();
     assert!((0..5).all(|at| !network.refuses(at, "cn=alice", "old")));
@@ -308,7 +308,7 @@ fn a_joiner_has_everything_before_it_serves() {
     network.run();
     let pod = &network.pods[late];
     assert_eq!((pod.joined, pod.node.standing()), (Some(true), Standing::Joined));
-    assert_eq!(pod.guard.stats().live, 3_000);
+    assert_eq!(pod.cache.stats().live, 3_000);
     assert_eq!(pod.now, network.pods[0].now, "a joiner goes by the time of those whom it joins");
 }
 
@@ -357,14 +357,14 @@ fn what_push_lost_a_comparison_finds() {
         network.fails(number % 2, &format!("cn=lost{number}"), "old");
     }
     network.run();
-    assert_eq!(network.pods[0].guard.stats().live, 600);
+    assert_eq!(network.pods[0].cache.stats().live, 600);
     network.lose_facts = false;
     network.beat(10);
     network.said.clear();
     let links = network.pods[0].node.members.dialled_links();
     network.handle(0, Event::Drained { link: links[0] });
     network.run();
-    assert_eq!([0, 1].map(|at| network.pods[at].guard.stats().live), [700, 700]);
+    assert_eq!([0, 1].map(|at| network.pods[at].cache.stats().live), [700, 700]);
     let told: usize = network
         .said
         .iter()
@@ -407,7 +407,7 @@ fn a_healed_partition_does_not_wait_for_the_next_comparison_of_all() {
     network.connect(1, 0);
     network.run();
     network.beat(9);
-    assert_eq!([0, 1].map(|at| network.pods[at].guard.stats().live), [4, 4]);
+    assert_eq!([0, 1].map(|at| network.pods[at].cache.stats().live), [4, 4]);
 }
 
 /// A member without a connection to a new one would let its clients' binds go beside the new one's.
@@ -440,7 +440,7 @@ fn the_owner_grants_one_and_answers_the_rest() {
     assert_eq!(network.permits(2), [(8, Permission::Waiting)]);
     // A session at the owner itself waits with them.
     let pod = &network.pods[0];
-    let parked = pod.guard.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
+    let parked = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
     assert!(matches!(parked, Decision::Wait));
     network.settle(1, one, 49);
     network.handle(1, Event::Concluded { ask: AskId(7), conclusion: Conclusion::Verdict(Arc::new(verdict(49, b""))) });
@@ -448,8 +448,8 @@ fn the_owner_grants_one_and_answers_the_rest() {
     assert!(matches!(network.permits(2)[..], [(8, Permission::Verdict(_))]));
     assert!(matches!(network.pods[0].sessions[..], [(Waiter::Session(5), Release::Answer(_))]));
     let pod = &network.pods[2];
-    let _ = pod.guard.conclude(two, Conclusion::Fault, pod.now);
-    assert!(network.pods.iter().all(|pod| pod.guard.stats().in_flight == 0));
+    let _ = pod.cache.conclude(two, Conclusion::Fault, pod.now);
+    assert!(network.pods.iter().all(|pod| pod.cache.stats().in_flight == 0));
     assert!(network.pods[0].node.leases_are_empty());
 }
 
@@ -465,7 +465,7 @@ fn a_holder_that_dies_frees_its_lease() {
     assert_eq!(network.permits(2), [(8, Permission::Granted)]);
     network.handle(2, Event::Concluded { ask: AskId(8), conclusion: Conclusion::Success });
     network.run();
-    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].guard.stats().in_flight == 0);
+    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].cache.stats().in_flight == 0);
 }
 
 #[test]
@@ -474,7 +474,7 @@ fn a_holder_that_hangs_frees_its_lease_too() {
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
     network.beat(26);
-    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].guard.stats().in_flight == 0);
+    assert!(network.pods[0].node.leases_are_empty() && network.pods[0].cache.stats().in_flight == 0);
 }
 
 #[test]
@@ -533,7 +533,7 @@ fn those_who_waited_for_an_owner_that_dies_share_one_attempt() {
 
     let pod = &network.pods[2];
     let settled =
-        pod.guard.settle(two, Outcome::Verdict { verdict: verdict(49, b""), upstream: "dc1".into() }, pod.now);
+        pod.cache.settle(two, Outcome::Verdict { verdict: verdict(49, b""), upstream: "dc1".into() }, pod.now);
     for (waiter, release) in settled.released {
         let Waiter::Peer(waiter) = waiter else { panic!("no session waits") };
         network.handle(2, Event::Released { waiter, release });
@@ -550,7 +550,7 @@ fn an_owner_that_does_not_know_yet_that_it_is_one_grants_all_the_same() {
     network.ask(1, 7, credential);
     assert_eq!(network.permits(1), [(7, Permission::Granted)]);
     let pod = &network.pods[2];
-    let own = pod.guard.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
+    let own = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
     assert!(matches!(own, Decision::Wait), "its own sessions wait for that attempt");
 }
 
@@ -610,7 +610,7 @@ fn a_flush_is_acknowledged_after_it_was_taken_in() {
     network.fails(1, "cn=alice", "old");
     network.run();
     network.pods[0].now.0 += 10;
-    let flushed = network.pods[0].guard.flush(FlushScope::All, network.pods[0].now);
+    let flushed = network.pods[0].cache.flush(FlushScope::All, network.pods[0].now);
     network.handle(0, Event::Learned(flushed.effects));
     network.handle(0, Event::Gather { number: 4, query: None });
     network.run();
@@ -631,7 +631,7 @@ fn clusters_an_hour_apart_that_meet_forgive_rather_than_refuse() {
     // In real time this is later: the password is changed to the one that was wrong before.
     network.pods[0].now.0 += 60_000;
     let pod = &network.pods[0];
-    let effects = pod.guard.password_changed(b"cn=alice", pod.now);
+    let effects = pod.cache.password_changed(b"cn=alice", pod.now);
     network.handle(0, Event::Learned(effects));
     network.connect(0, 1);
     network.connect(1, 0);
@@ -649,7 +649,7 @@ fn members_with_another_key_exchange_nothing() {
     network.connect_all(other);
     network.run();
     network.beat(25);
-    assert_eq!(network.pods[other].guard.stats().live, 0);
+    assert_eq!(network.pods[other].cache.stats().live, 0);
     // A member that asks anyway gets nothing.
     let link = network.pods[0].node.members().find_map(|member| member.accepted).expect("a connection from it");
     for message in [
@@ -657,9 +657,9 @@ fn members_with_another_key_exchange_nothing() {
         Message::Compare { sync: SyncId(1), cut: Tick(u64::MAX), root: 1 },
         Message::Descend { sync: SyncId(1), cut: Tick(u64::MAX), branches: (0..=255).collect() },
     ] {
-        let Pod { node, guard, now, .. } = &mut network.pods[0];
+        let Pod { node, cache, now, .. } = &mut network.pods[0];
         let random = &mut ChaCha8Rng::seed_from_u64(1);
-        let effects = node.handle(guard, Event::Received { link, message }, *now, random);
+        let effects = node.handle(cache, Event::Received { link, message }, *now, random);
         assert!(effects.iter().any(|effect| matches!(effect, Effect::Count(Count::RefusedKey))), "{effects:?}");
         assert!(!effects.iter().any(|effect| matches!(effect, Effect::Send { .. })), "{effects:?}");
     }
@@ -667,5 +667,5 @@ fn members_with_another_key_exchange_nothing() {
     network.handle(other, Event::Rotated(KeyIds { current: KeyId(9), previous: Some(KeyId(1)) }));
     network.run();
     network.beat(25);
-    assert_eq!(network.pods[other].guard.stats().live, 1);
+    assert_eq!(network.pods[other].cache.stats().live, 1);
 }

@@ -154,12 +154,12 @@ impl StateFile {
     }
 
     fn restore(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<(), ReadError> {
-        let (guard, now) = (&self.gate.guard, self.gate.time.now());
+        let (cache, now) = (&self.gate.cache, self.gate.time.now());
         let facts = format::open(&std::fs::read(file)?, keys, now)?;
         for fact in &facts {
-            guard.merge(fact, now);
+            cache.merge(fact, now);
         }
-        let entries = guard.stats().live;
+        let entries = cache.stats().live;
         tracing::info!(file = %file.display(), facts = facts.len(), entries, "failed binds restored");
         Ok(())
     }
@@ -168,7 +168,7 @@ impl StateFile {
         let (key, now) = (read_key(key_file)?, self.gate.time.now());
         let (mut facts, mut cursor) = (Vec::new(), Some(0));
         while let Some(from) = cursor {
-            let export = self.gate.guard.export(from, CHUNK, now);
+            let export = self.gate.cache.export(from, CHUNK, now);
             facts.extend(export.facts);
             cursor = export.next;
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy::account::AccountState;
-use bindproxy::account::decide::{self, Budget, Lesson};
+use bindproxy::account::decide::{self, Budget, Retention};
 use bindproxy::bind::{Conclusion, Decision, Effect, Lease, Outcome, Release, Source, Verdict};
 use bindproxy::gate::until_slice;
 use tokio::sync::oneshot;
@@ -51,7 +51,7 @@ impl World {
         match told {
             Told::Directory(Check::Right) => {
                 // A third password within a short time is not remembered.
-                if self.members[member].guard.is_last_good(&self.credential(member, name, password)) {
+                if self.members[member].cache.is_last_good(&self.credential(member, name, password)) {
                     self.let_in.borrow_mut().insert(name, (password, self.now()));
                 }
             }
@@ -61,13 +61,13 @@ impl World {
     }
 
     async fn bind(&self, member: usize, name: Name, password: u32) -> Told {
-        let Member { guard, accounts } = &self.members[member];
+        let Member { cache, accounts } = &self.members[member];
         let (credential, now) = (self.credential(member, name, password), self.now());
         let (waiter, waiting) = oneshot::channel();
         let is_same = |state| Some(accounts.seen(&credential.name, CHECK, now) == Some(state));
-        let decision = guard.decide_by_state(&credential, Source::local(), is_same, now, || waiter);
+        let decision = cache.decide_by_state(&credential, Source::local(), is_same, now, || waiter);
         self.note(name.account, || {
-            let remembered = guard.remembered(&credential, now).map(|remembered| remembered.failure);
+            let remembered = cache.remembered(&credential, now).map(|remembered| remembered.failure);
             format!("member {member}, {name:?}: presents {password}: {decision:?}, {remembered:?}")
         });
         let lease = match decision {
@@ -76,7 +76,7 @@ impl World {
                 Ok(Release::Forward(lease)) => lease,
                 Ok(Release::Answer(_)) | Err(_) => return Told::Waited,
             },
-            Decision::Lead(lease) => match guard.remembered(&credential, now) {
+            Decision::Lead(lease) => match cache.remembered(&credential, now) {
                 None => lease,
                 Some(remembered) => {
                     let state = self.read(member, self.server_of(name), name).await;
@@ -85,19 +85,19 @@ impl World {
                         format!("member {member}: {decision:?}, {:?}, {state:?}", remembered.failure)
                     });
                     if decision == decide::Decision::Refuse || self.fault == Some(Fault::ChangesAreIgnored) {
-                        guard.confirm(&credential, self.now());
+                        cache.confirm(&credential, self.now());
                         self.conclude(member, lease, remembered.verdict);
                         return Told::Remembered;
                     }
                     self.pardoned.borrow_mut().insert(name, self.now());
-                    let changed = guard.account_changed(&credential, self.now());
+                    let changed = cache.account_changed(&credential, self.now());
                     self.publish(member, changed.into_iter().collect()).await;
                     lease
                 }
             },
         };
         let _owner = self.turn(member, Turn::Password(name, password)).await;
-        if let Some(verdict) = guard.heard_of(&credential, self.now()) {
+        if let Some(verdict) = cache.heard_of(&credential, self.now()) {
             self.conclude(member, lease, verdict);
             return Told::Waited;
         }
@@ -105,9 +105,9 @@ impl World {
     }
 
     async fn ask_directory(&self, member: usize, name: Name, password: u32, lease: Lease) -> Told {
-        let Member { guard, accounts } = &self.members[member];
+        let Member { cache, accounts } = &self.members[member];
         let credential = self.credential(member, name, password);
-        let was_last_good = guard.is_last_good(&credential) && self.fault != Some(Fault::LastGoodIsHeldBack);
+        let was_last_good = cache.is_last_good(&credential) && self.fault != Some(Fault::LastGoodIsHeldBack);
         let mut turn = None;
         let mut server = self.server_of(name);
         let mut before = None;
@@ -125,14 +125,14 @@ impl World {
             server = self.server_of(name);
             let state = self.read(member, server, name).await;
             let budget = Budget { max_failures: self.plan.settings.threshold as u32, reserve };
-            let is_known = guard.has_failed(&credential, self.now()) || accounts.has_held_back(&credential);
+            let is_known = cache.has_failed(&credential, self.now()) || accounts.has_held_back(&credential);
             if decide::unproven(&state, budget, is_known) == decide::Decision::Refuse {
                 if self.report.borrow().held_back.is_multiple_of(ASKED_EVERY) {
                     self.must_not_be_called_open(member, server, name, password);
                 }
                 accounts.hold_back(&credential);
                 drop(turn);
-                let latest = guard.latest_answer(&credential.name);
+                let latest = cache.latest_answer(&credential.name);
                 self.conclude(member, lease, latest.unwrap_or_else(|| Arc::new(Verdict::invalid_credentials())));
                 return Told::HeldBack;
             }
@@ -141,7 +141,7 @@ impl World {
             before = Some(self.read(member, server, name).await);
         }
         // The first decision may rest on another server, to which a change came earlier.
-        if let (Some(remembered), Some(state)) = (guard.remembered(&credential, self.now()), &before)
+        if let (Some(remembered), Some(state)) = (cache.remembered(&credential, self.now()), &before)
             && decide::repeated(&remembered.failure, Some(state)) == decide::Decision::Refuse
         {
             drop(turn);
@@ -159,13 +159,13 @@ impl World {
         } else {
             None
         };
-        let lesson = match check {
-            Check::Locked | Check::Unchecked(_) if words != WRONG => Lesson::Nothing,
-            _ => self.lesson(before.as_ref(), after.as_ref(), was_last_good),
+        let retention = match check {
+            Check::Locked | Check::Unchecked(_) if words != WRONG => Retention::Nothing,
+            _ => self.retention(before.as_ref(), after.as_ref(), was_last_good),
         };
         let outcome = Outcome::Verdict { verdict: verdict(words), upstream: format!("dc{server}").into() };
-        let settled = guard.settle_by_state(lease, outcome, lesson, self.now());
-        self.note(name.account, || format!("member {member}: {lesson:?}, {:?}", settled.effects));
+        let settled = cache.settle_by_state(lease, outcome, retention, self.now());
+        self.note(name.account, || format!("member {member}: {retention:?}, {:?}", settled.effects));
         if settled.effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })) {
             self.pardoned.borrow_mut().insert(name, self.now());
         }
@@ -174,10 +174,10 @@ impl World {
         }
         // What a server says that is not believed is remembered for a short time only.
         let is_brief = settled.effects.iter().any(|effect| matches!(effect, Effect::Learned { state: None, .. }));
-        let lesson = if is_brief && lesson != Lesson::AsWithoutState { Lesson::Briefly } else { lesson };
+        let retention = if is_brief && retention != Retention::AsWithoutState { Retention::Briefly } else { retention };
         // Another member purged the name meanwhile.
         let is_late = settled.effects.iter().any(|effect| matches!(effect, Effect::NotRecorded { .. }));
-        let lesson = if is_late { Lesson::Nothing } else { lesson };
+        let retention = if is_late { Retention::Nothing } else { retention };
         if words.0 == 0 {
             self.tried.borrow_mut().remove(&(name, password));
         } else {
@@ -186,25 +186,26 @@ impl World {
             let number = self.failures_of(name) + 1;
             self.failures.borrow_mut().insert(name, number);
             // Unless something else is known, the next read shows a change.
-            let lasts = match lesson {
-                Lesson::UntilChange(_) if failures == 1 => Duration::ZERO,
-                Lesson::Nothing => Duration::ZERO,
-                Lesson::Briefly => LIVES.first_ttl,
-                Lesson::UntilChange(_) | Lesson::AsWithoutState => LIVES.max_ttl,
+            let lasts = match retention {
+                Retention::UntilChange(_) if failures == 1 => Duration::ZERO,
+                Retention::Nothing => Duration::ZERO,
+                Retention::Briefly => LIVES.first_ttl,
+                Retention::UntilChange(_) | Retention::AsWithoutState => LIVES.max_ttl,
             };
             // An attempt that teaches nothing leaves the earlier failure in place.
-            let earlier = tried.get(&(name, password)).filter(|_| lesson == Lesson::Nothing);
+            let earlier = tried.get(&(name, password)).filter(|_| retention == Retention::Nothing);
             let refused_until = earlier.map_or(self.now().after(lasts), |tried| tried.refused_until.max(self.now()));
-            tried.insert((name, password), Tried { server, at: self.now(), failures, number, lesson, refused_until });
+            tried
+                .insert((name, password), Tried { server, at: self.now(), failures, number, retention, refused_until });
         }
         self.publish(member, settled.effects).await;
         self.release(member, settled.released);
         Told::Directory(check)
     }
 
-    fn lesson(&self, before: Option<&AccountState>, after: Option<&AccountState>, was_last_good: bool) -> Lesson {
+    fn retention(&self, before: Option<&AccountState>, after: Option<&AccountState>, was_last_good: bool) -> Retention {
         match (self.fault, after) {
-            (Some(Fault::NotReadBefore), Some(after)) => Lesson::UntilChange(after.credential),
+            (Some(Fault::NotReadBefore), Some(after)) => Retention::UntilChange(after.credential),
             _ => decide::refused(before, after, was_last_good),
         }
     }
@@ -249,7 +250,7 @@ impl World {
     fn must_be_new(&self, server: usize, name: Name, password: u32) {
         let Some(tried) = self.tried.borrow().get(&(name, password)).copied() else { return };
         let history = self.histories.borrow().get(&(server, name.account)).copied().unwrap_or_default();
-        let is_known = matches!(tried.lesson, Lesson::UntilChange(_)) && tried.server == server;
+        let is_known = matches!(tried.retention, Retention::UntilChange(_)) && tried.server == server;
         // Guesses may displace it at members that never refused it.
         let is_known = is_known && self.failures_of(name) < tried.number + KEPT;
         // A change gives all earlier failures of the name a new chance, and so does the end of the last good password.
@@ -299,7 +300,7 @@ impl World {
         if why {
             let tried = self.tried.borrow().get(&(name, password)).copied();
             let facts =
-                |member: usize| self.members[member].guard.name_facts(&self.credential(member, name, password).name);
+                |member: usize| self.members[member].cache.name_facts(&self.credential(member, name, password).name);
             let facts: Vec<_> = (0..self.members.len()).map(facts).collect();
             let what = format!("{password} of {name:?} is right since {known:?}, but {told:?}: {tried:?}, {facts:?}");
             self.violated(name.account, what);
@@ -307,14 +308,14 @@ impl World {
     }
 
     fn conclude(&self, member: usize, lease: Lease, verdict: Arc<Verdict>) {
-        let settled = self.members[member].guard.conclude(lease, Conclusion::Verdict(verdict), self.now());
+        let settled = self.members[member].cache.conclude(lease, Conclusion::Verdict(verdict), self.now());
         self.release(member, settled.released);
     }
 
     fn release(&self, member: usize, released: Vec<(Waiter, Release)>) {
         for (waiter, release) in released {
             if let Err(Release::Forward(lease)) = waiter.send(release) {
-                let settled = self.members[member].guard.settle(lease, Outcome::Fault, self.now());
+                let settled = self.members[member].cache.settle(lease, Outcome::Fault, self.now());
                 self.release(member, settled.released);
             }
         }

@@ -76,9 +76,9 @@ impl World {
 
     /// A password is about to be held back. If it could be the owner's new one, she cannot log in.
     pub(super) fn must_not_be_called_open(&self, member: usize, server: usize, name: Name, password: u32) {
-        let Member { guard, accounts } = &self.members[member];
+        let Member { cache, accounts } = &self.members[member];
         let credential = self.credential(member, name, password);
-        if guard.has_failed(&credential, self.now()) || accounts.has_held_back(&credential) {
+        if cache.has_failed(&credential, self.now()) || accounts.has_held_back(&credential) {
             return;
         }
         let sentence = self.sentence(member, server, name.account, Knows::All);
@@ -117,7 +117,7 @@ impl World {
     fn failures_at(&self, member: usize, account: usize, record: Record) -> Failures {
         let now = self.now();
         let keys = [false, true].map(|is_second| self.credential(member, Name { account, is_second }, 0).name);
-        let cached = self.members[member].guard.explain(NameQuery::Keys(&keys), now);
+        let cached = self.members[member].cache.explain(NameQuery::Keys(&keys), now);
         let devices = self.devices.borrow();
         let device = devices.get(&account).map(|device| Offender {
             forwarded: device.forwarded,

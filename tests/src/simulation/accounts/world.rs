@@ -6,9 +6,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy::account::decide::Lesson;
+use bindproxy::account::decide::Retention;
 use bindproxy::account::{AccountId, AccountState};
-use bindproxy::bind::{Credential, Effect, Fact, Guard, LdapVersion, Release, Servers};
+use bindproxy::bind::{BindCache, Credential, Effect, Fact, LdapVersion, Release, Servers};
 use bindproxy::clock::Tick;
 use bindproxy::gate::Accounts;
 use rand::{RngExt, SeedableRng};
@@ -40,7 +40,7 @@ const HISTORY: usize = 40;
 const NEWS: Duration = Duration::from_millis(20);
 
 pub(super) struct Member {
-    pub(super) guard: Guard<Waiter>,
+    pub(super) cache: BindCache<Waiter>,
     pub(super) accounts: Accounts,
 }
 
@@ -60,7 +60,7 @@ pub(super) struct Tried {
     pub(super) failures: u32,
     /// Its number among the failures of the name.
     pub(super) number: u32,
-    pub(super) lesson: Lesson,
+    pub(super) retention: Retention,
     /// The members may refuse the password until then, although it has become right.
     pub(super) refused_until: Tick,
 }
@@ -110,7 +110,7 @@ pub(super) struct World {
 pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Report, Violation> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let plan = Plan::new(&mut random);
-    let member = |_| Member { guard: Guard::new(1 << 20, policy(LIVES, 3, None)), accounts: Accounts::default() };
+    let member = |_| Member { cache: BindCache::new(1 << 20, policy(LIVES, 3, None)), accounts: Accounts::default() };
     let world = Rc::new(World {
         fault,
         time: Timeline::starting(START),
@@ -217,7 +217,7 @@ impl World {
         let Name { account, is_second } = name;
         let spelling = if is_second { format!("user{account}@example") } else { format!("uid=user{account}") };
         let password = format!("password {password}");
-        self.members[member].guard.credential(LdapVersion::V3, spelling.as_bytes(), password.as_bytes())
+        self.members[member].cache.credential(LdapVersion::V3, spelling.as_bytes(), password.as_bytes())
     }
 
     pub(super) fn is_parted(&self) -> bool {
@@ -241,7 +241,7 @@ impl World {
     pub(super) async fn read(&self, member: usize, server: usize, name: Name) -> AccountState {
         self.time.sleep(self.pick_time(Duration::from_micros(500)..Duration::from_millis(3))).await;
         let state = self.servers.borrow()[server].read(name.account, self.now());
-        let Member { guard: _, accounts } = &self.members[member];
+        let Member { cache: _, accounts } = &self.members[member];
         accounts.read(self.credential(member, name, 0).name, state.clone(), self.now());
         state
     }
@@ -249,14 +249,14 @@ impl World {
     /// Tells the other members what one learned.
     pub(super) async fn publish(&self, from: usize, effects: Vec<Effect>) {
         let now = self.now();
-        let facts: Vec<_> = effects.iter().filter_map(|effect| self.members[from].guard.fact_of(effect, now)).collect();
+        let facts: Vec<_> = effects.iter().filter_map(|effect| self.members[from].cache.fact_of(effect, now)).collect();
         if facts.is_empty() || self.is_parted() {
             return;
         }
         self.time.sleep(self.pick_time(Duration::from_millis(1)..NEWS)).await;
         let merge = |facts: &[Fact], except: Option<usize>| -> Vec<Fact> {
             let others = self.members.iter().enumerate().filter(|(member, _)| Some(*member) != except);
-            let merged = others.flat_map(|(_, member)| facts.iter().map(|fact| member.guard.merge(fact, self.now())));
+            let merged = others.flat_map(|(_, member)| facts.iter().map(|fact| member.cache.merge(fact, self.now())));
             merged.filter_map(|merged| merged.newer).collect()
         };
         // A member that knows better says so. The others hear of it in the next comparison.
@@ -268,10 +268,10 @@ impl World {
         self.time.sleep(self.plan.parted.end.since(START)).await;
         let now = self.now();
         let all: Vec<_> =
-            self.members.iter().flat_map(|member| member.guard.export(0, usize::MAX, now).facts).collect();
+            self.members.iter().flat_map(|member| member.cache.export(0, usize::MAX, now).facts).collect();
         for fact in &all {
             self.members.iter().for_each(|member| {
-                member.guard.merge(fact, now);
+                member.cache.merge(fact, now);
             });
         }
     }

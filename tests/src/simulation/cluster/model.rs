@@ -25,7 +25,7 @@ pub(super) struct Attempt {
     pub(super) run: Run,
     /// When the owner was asked, or would have been.
     pub(super) asked: Micros,
-    /// When it began, in virtual time and as its node's guard stamped it.
+    /// When it began, in virtual time and as its node's cache stamped it.
     pub(super) began: Micros,
     pub(super) tick: Tick,
     /// Whether identical ones must wait for it.

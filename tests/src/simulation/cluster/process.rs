@@ -1,8 +1,8 @@
-//! One run of a process: its guard, its node, its clock, and what its sessions are waiting for.
+//! One run of a process: its cache, its node, its clock, and what its sessions are waiting for.
 
 use std::collections::BTreeMap;
 
-use bindproxy::bind::{Guard, HashKey, Keys, Lease, Origin, Policy, VerdictRules};
+use bindproxy::bind::{BindCache, HashKey, Keys, Lease, Origin, Policy, VerdictRules};
 use bindproxy::clock::Tick;
 use bindproxy::cluster::event::{Direction, Event as NodeEvent, LinkId};
 use bindproxy::cluster::message::{AskId, Hello, KeyId, KeyIds, Message, NodeId};
@@ -17,7 +17,7 @@ use super::super::oracle::{Lives, Pair};
 use super::model::{FactId, Run};
 use super::plan::{Deed, Micros};
 
-/// Whoever is parked in a guard: a session by its number, or another member.
+/// Whoever is parked in a cache: a session by its number, or another member.
 pub(super) type Waiter = bindproxy::cluster::waiter::Waiter<u64>;
 
 /// Something that a process takes in, late if it hangs.
@@ -119,7 +119,7 @@ impl Clock {
 /// Where a session's bind is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// In this process's guard.
+    /// In this process's cache.
     Parked,
     /// With the owner.
     Asking(AskId),
@@ -167,7 +167,7 @@ pub(super) enum Dial {
 pub(super) struct Process {
     pub(super) run: Run,
     pub(super) node: Node,
-    pub(super) guard: Guard<Waiter>,
+    pub(super) cache: BindCache<Waiter>,
     pub(super) clock: Clock,
     pub(super) stage: u8,
     pub(super) started: Micros,
@@ -205,8 +205,8 @@ pub(super) struct Start {
 impl Process {
     pub(super) fn new(start: Start) -> Self {
         let Start { slot, run, node, stage, clock, lives, now, lease_life } = start;
-        let guard = Guard::new(2048, policy(lives, stage));
-        guard.set_origin(Origin::new(node));
+        let cache = BindCache::new(2048, policy(lives, stage));
+        cache.set_origin(Origin::new(node));
         let settings = NodeSettings {
             cluster: "simulation".to_owned(),
             node: NodeId(node),
@@ -218,7 +218,7 @@ impl Process {
         Self {
             run,
             node: Node::new(settings),
-            guard,
+            cache,
             clock,
             stage,
             started: now,

@@ -46,7 +46,7 @@ enum Told {
 /// The hashes of a name and a password under a process's keys.
 pub(super) fn credential(process: &Process, pair: Pair) -> Credential {
     let name = spelling(pair.0, pair.1.is_multiple_of(2));
-    process.guard.credential(version(pair), name.as_bytes(), format!("password {}", password(pair)).as_bytes())
+    process.cache.credential(version(pair), name.as_bytes(), format!("password {}", password(pair)).as_bytes())
 }
 
 impl World {
@@ -89,7 +89,7 @@ impl World {
             _ => pair,
         };
         let credential = credential(process, asked);
-        let decision = process.guard.decide(&credential, Source::local(), tick, || Waiter::Session(session));
+        let decision = process.cache.decide(&credential, Source::local(), tick, || Waiter::Session(session));
         process.sessions.insert(session, Session { pair, since: now, phase: Phase::Parked, leads: now, gone: false });
         self.note(|| format!("run {run} (node {slot}): session {session} presents {pair:?}: {decision:?}"));
         match decision {
@@ -125,7 +125,7 @@ impl World {
         let asks = self.plan.coordination != Coordination::Local
             && self.fault != Some(Fault::NobodyAsks)
             && process.node.owners().owner_of(lease.credential()) != Owner::Myself
-            && !process.guard.was_right_a_moment_ago(lease.credential(), tick);
+            && !process.cache.was_right_a_moment_ago(lease.credential(), tick);
         if !asks {
             return self.send(slot, session, lease, None);
         }
@@ -184,7 +184,7 @@ impl World {
                 self.report.waited_elsewhere += 1;
                 let (tick, code) = (self.tick(slot), verdict.code());
                 let Some(process) = &mut self.processes[slot] else { return Ok(()) };
-                let settled = process.guard.conclude(lease, Conclusion::Verdict(verdict), tick);
+                let settled = process.cache.conclude(lease, Conclusion::Verdict(verdict), tick);
                 for (waiter, release) in settled.released {
                     self.release(slot, waiter, release)?;
                 }
@@ -204,12 +204,12 @@ impl World {
     fn go_on(&mut self, slot: usize, session: u64, lease: Lease, granted: Option<AskId>) -> Result<(), String> {
         let tick = self.tick(slot);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
-        let Some(verdict) = process.guard.heard_of(lease.credential(), tick) else {
+        let Some(verdict) = process.cache.heard_of(lease.credential(), tick) else {
             return self.send(slot, session, lease, granted);
         };
         let code = verdict.code();
         let conclusion = Conclusion::Verdict(verdict);
-        let settled = process.guard.conclude(lease, conclusion.clone(), tick);
+        let settled = process.cache.conclude(lease, conclusion.clone(), tick);
         if let Some(ask) = granted {
             self.tell_node(slot, NodeEvent::Concluded { ask, conclusion });
         }
@@ -232,7 +232,7 @@ impl World {
         state.phase = Phase::Upstream;
         let (pair, asked) = (state.pair, state.leads);
         // One that waited while the key rolled goes by another key than those who come now, who do not find it.
-        let by_this_key = lease.name() == process.guard.name_key(spelling(pair.0, true).as_bytes());
+        let by_this_key = lease.name() == process.cache.name_key(spelling(pair.0, true).as_bytes());
         let shared = lease.is_shared() && by_this_key;
         process.upstream.insert(id, Upstream { session, lease, granted });
         self.note(|| format!("run {run} (node {slot}): attempt {id} of {pair:?} for session {session}, {granted:?}"));
@@ -311,7 +311,7 @@ impl World {
         });
         self.report.faults += u64::from(check.is_none());
         let pair = self.model.attempt(attempt).map_or((0, 0), |attempt| attempt.pair);
-        let Settled { class, conclusion, released, effects } = process.guard.settle(lease, outcome, tick);
+        let Settled { class, conclusion, released, effects } = process.cache.settle(lease, outcome, tick);
         let run = process.run;
         self.note(|| format!("run {run} (node {slot}): attempt {attempt} is over: {check:?} {effects:?}"));
         self.learned(slot, attempt, pair, class, &effects)?;
@@ -367,7 +367,7 @@ impl World {
         }
         let keys = |name: &usize| {
             let process = self.processes[slot].as_ref();
-            process.map(|process| process.guard.name_keys(spelling(*name, true).as_bytes()))
+            process.map(|process| process.cache.name_keys(spelling(*name, true).as_bytes()))
         };
         let is_forgiven = |name: &usize| {
             keys(name).is_some_and(|keys| {
@@ -391,7 +391,7 @@ impl World {
         fact
     }
 
-    /// Hands what the guard did to the node's thread.
+    /// Hands what the cache did to the node's thread.
     fn publish(&mut self, slot: usize, effects: Vec<BindEffect>) {
         if !effects.is_empty() {
             self.tell_node(slot, NodeEvent::Learned(effects));
@@ -423,7 +423,7 @@ impl World {
             (None, Release::Answer(_)) => Ok(()),
             (None, Release::Forward(lease)) => {
                 // The client hung up while it waited: what it held goes to the next.
-                let settled = process.guard.settle(lease, Outcome::Fault, tick);
+                let settled = process.cache.settle(lease, Outcome::Fault, tick);
                 settled.released.into_iter().try_for_each(|(waiter, release)| self.release(slot, waiter, release))
             }
             (Some(_), Release::Answer(verdict)) => self.told(slot, session, Told::Waited(verdict.code())),
@@ -457,7 +457,7 @@ impl World {
     fn give_back(&mut self, slot: usize, lease: Lease) -> Result<(), String> {
         let tick = self.tick(slot);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
-        let settled = process.guard.settle(lease, Outcome::Fault, tick);
+        let settled = process.cache.settle(lease, Outcome::Fault, tick);
         settled.released.into_iter().try_for_each(|(waiter, release)| self.release(slot, waiter, release))
     }
 
@@ -627,7 +627,7 @@ impl World {
             Input::Flush => {
                 process.flush_due = false;
                 let tick = process.clock.tick(self.now);
-                let effects = process.node.flush(&process.guard, tick);
+                let effects = process.node.flush(&process.cache, tick);
                 self.apply(slot, effects)
             }
             Input::Linked { link, direction, hello } => self.link_is_up(slot, link, direction, hello),
@@ -649,7 +649,7 @@ impl World {
             Input::Gone { session } => self.impatient(slot, session, true),
             Input::Changed { name } => {
                 let tick = process.clock.tick(self.now);
-                let effects = process.guard.password_changed(spelling(name, true).as_bytes(), tick);
+                let effects = process.cache.password_changed(spelling(name, true).as_bytes(), tick);
                 self.pardon(slot, Some(name), "a password change passed through after that");
                 self.note(|| format!("run {run} (node {slot}): the password of {name} was changed through it"));
                 self.publish(slot, effects);
@@ -658,7 +658,7 @@ impl World {
             Input::Wish { name, deed } => self.wish(slot, name, deed),
             Input::Rotate => {
                 process.stage = 1;
-                process.guard.set_policy(policy(self.plan.lives, 1));
+                process.cache.set_policy(policy(self.plan.lives, 1));
                 self.note(|| format!("run {run} (node {slot}): has the new key"));
                 self.disturb_all(slot);
                 self.tell_node(slot, NodeEvent::Rotated(key_ids(1)));
@@ -671,7 +671,7 @@ impl World {
             }
             Input::Sweep => {
                 let tick = process.clock.tick(self.now);
-                process.guard.sweep(tick, 256);
+                process.cache.sweep(tick, 256);
                 self.later(slot, 3 * SECOND, Input::Sweep);
                 Ok(())
             }
@@ -691,7 +691,7 @@ impl World {
         let (now, batch) = (self.now, self.plan.batch);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         let tick = process.clock.tick(now);
-        let effects = process.node.handle(&process.guard, event, tick, &mut self.random);
+        let effects = process.node.handle(&process.cache, event, tick, &mut self.random);
         if !std::mem::replace(&mut process.flush_due, true) {
             self.later(slot, batch, Input::Flush);
         }
@@ -706,7 +706,7 @@ impl World {
             _ => (FlushScope::Name(spelled.as_bytes()), Some(name), "it was flushed after that"),
         };
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
-        let flushed = process.guard.flush(scope, tick);
+        let flushed = process.cache.flush(scope, tick);
         let run = process.run;
         self.note(|| format!("run {run} (node {slot}): flushes {of:?}"));
         let fact = self.pardon(slot, of, what);

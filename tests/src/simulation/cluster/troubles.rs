@@ -156,7 +156,7 @@ impl World {
             now: self.now,
             lease_life: Duration::from_micros(REQUEST_TIMEOUT + 2 * SECOND),
         });
-        let hello = process.node.hello(&process.guard, clock.tick(self.now));
+        let hello = process.node.hello(&process.cache, clock.tick(self.now));
         self.note(|| format!("run {run} begins as node {slot}, {hello:?}"));
         self.processes[slot] = Some(process);
         self.listed[slot] = true;
@@ -310,7 +310,7 @@ impl World {
     /// What a process that answers says of itself.
     fn hello(&self, slot: usize) -> Option<Hello> {
         let process = self.processes[slot].as_ref().filter(|process| !process.hung)?;
-        Some(process.node.hello(&process.guard, process.clock.tick(self.now)))
+        Some(process.node.hello(&process.cache, process.clock.tick(self.now)))
     }
 
     pub(super) fn link_is_up(

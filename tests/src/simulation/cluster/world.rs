@@ -419,7 +419,7 @@ impl World {
         };
         let group = sees(one);
         // While a key rolls, members agree after some time by which one they find an owner.
-        let hashes = |slot: usize| self.processes[slot].as_ref().map(|process| process.guard.name_key(b"probe"));
+        let hashes = |slot: usize| self.processes[slot].as_ref().map(|process| process.cache.name_key(b"probe"));
         let by = hashes(one);
         let stays =
             |slot: usize| hashes(slot) == by && self.processes[slot].as_ref().is_some_and(|process| !process.leaving);
@@ -445,7 +445,7 @@ impl World {
 
     fn settled(&self, slot: usize) -> Result<(), String> {
         let Some(process) = &self.processes[slot] else { return Ok(()) };
-        let stats = process.guard.stats();
+        let stats = process.cache.stats();
         if !process.joined {
             return Err(format!("node {slot} never joined"));
         }
@@ -497,7 +497,7 @@ impl World {
         let roots: Vec<u64> = alive
             .iter()
             .filter_map(|&slot| self.processes[slot].as_ref())
-            .map(|process| process.guard.tree(cut, now).root())
+            .map(|process| process.cache.tree(cut, now).root())
             .collect();
         if roots.windows(2).any(|pair| pair[0] != pair[1]) {
             return Err(format!("nodes {alive:?} do not hold the same: {}", self.differences(alive, cut, now)));
@@ -510,7 +510,7 @@ impl World {
         let mut text = String::new();
         for &slot in alive {
             if let Some(process) = &self.processes[slot] {
-                let facts = process.guard.on_leaves(&leaves, cut, now);
+                let facts = process.cache.on_leaves(&leaves, cut, now);
                 text += &format!("\n  node {slot} (run {}) at {now:?}: {facts:?}", process.run);
             }
         }
@@ -540,11 +540,11 @@ impl World {
     fn refuses(&self, slot: usize, pair: Pair, now: Tick) -> bool {
         let Some(process) = &self.processes[slot] else { return false };
         let credential = super::sessions::credential(process, pair);
-        match process.guard.decide(&credential, Source::local(), now, || super::process::Waiter::Session(0)) {
+        match process.cache.decide(&credential, Source::local(), now, || super::process::Waiter::Session(0)) {
             Decision::Answer(_) => true,
             Decision::Wait => false,
             Decision::Lead(lease) => {
-                let settled = process.guard.settle(lease, Outcome::Fault, now);
+                let settled = process.cache.settle(lease, Outcome::Fault, now);
                 debug_assert!(settled.released.is_empty());
                 false
             }

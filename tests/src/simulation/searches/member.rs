@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bindproxy::bind::{Guard, HashKey, Keys, Policy, Servers, VerdictRules};
+use bindproxy::bind::{BindCache, HashKey, Keys, Policy, Servers, VerdictRules};
 use bindproxy::clock::Tick;
 use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
 use bindproxy::cluster::node::{Node, NodeSettings};
@@ -47,7 +47,7 @@ impl Surroundings for Outside {
 pub(super) struct Member {
     pub(super) cache: Arc<SearchCache>,
     pub(super) node: Node,
-    pub(super) guard: Guard<Waiter<()>>,
+    pub(super) binds: BindCache<Waiter<()>>,
     pub(super) outside: Outside,
     /// What the writes through this member have made.
     pub(super) written: Versions,
@@ -78,7 +78,7 @@ impl Member {
                 keys: KeyIds { current: KeyId(1), previous: None },
                 lease_life: life,
             }),
-            guard: Guard::new(1, policy),
+            binds: BindCache::new(1, policy),
             outside,
             written: Versions::default(),
             promised: Versions::default(),

@@ -103,7 +103,7 @@ impl World {
         for (own, other, direction) in [(ends[0], ends[1], Direction::Dialled), (ends[1], ends[0], Direction::Accepted)]
         {
             let other = &self.members[other];
-            let mut hello = other.node.hello(&other.guard, other.outside.now());
+            let mut hello = other.node.hello(&other.binds, other.outside.now());
             hello.now.0 -= self.random.random_range(0..10);
             self.handle(own, Event::Linked { link, direction, hello });
         }
@@ -128,7 +128,7 @@ impl World {
             _ => self.fault == Some(Fault::WritesAreNotTold),
         };
         let member = &mut self.members[number];
-        for effect in member.node.handle(&member.guard, event, member.outside.now(), &mut self.random) {
+        for effect in member.node.handle(&member.binds, event, member.outside.now(), &mut self.random) {
             match effect {
                 Effect::Send { message: Message::Searches { news: News::Changed(_), .. }, .. } if loses_changes => {}
                 Effect::Send { repairable: true, .. } if self.random.random_ratio(1, 10) => {}

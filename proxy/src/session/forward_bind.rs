@@ -6,13 +6,14 @@ use super::Session;
 use super::attach::code_of;
 use super::state::Login;
 use crate::account::{AccountState, decide};
-use crate::bind::{Failed, Outcome, PolicyError, Verdict};
+use crate::bind::{Outcome, PolicyError, Verdict};
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
 use crate::gate::Attempt;
 use crate::logging::LoggedName;
 use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult, Would};
 use crate::net::stream::Liveness;
+use crate::stats::Failed;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::CheckoutError;
@@ -75,7 +76,7 @@ impl Session {
             let passwords = attempt.password();
             let would = attempt.settle(outcome, lesson);
             if refused {
-                let name = self.worker.shared.gate.guard.name_key(bind.name());
+                let name = self.worker.shared.gate.cache.name_key(bind.name());
                 let failed = match would {
                     None => Failed::Forwarded(passwords),
                     Some(would) => Failed::InShadow { passwords, avoidable: would == Would::Refuse },
@@ -217,7 +218,7 @@ impl Session {
         if !tracing::enabled!(tracing::Level::DEBUG) || bind.method() == Method::Unreadable {
             return;
         }
-        let key = self.worker.shared.gate.guard.name_key(bind.name());
+        let key = self.worker.shared.gate.cache.name_key(bind.name());
         let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);
         tracing::debug!(
             name = %LoggedName::new(bind.name(), key.short(), redact),

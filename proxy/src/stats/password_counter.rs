@@ -2,16 +2,16 @@
 
 use std::array;
 
-use super::key::Digest;
+use crate::bind::Digest;
 
 /// A set of different passwords, of which only the approximate number is known.
 ///
 /// A password sets one bit in each word, and the fullest word counts. Three passwords tell guesses from an old password,
 /// and with one word they would look like two in 5 % of the cases. With three words it is 0.01 %.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Passwords([u64; 3]);
+pub struct PasswordCounter([u64; 3]);
 
-impl Passwords {
+impl PasswordCounter {
     pub const NONE: Self = Self([0; _]);
 
     #[must_use]
@@ -42,8 +42,8 @@ mod tests {
     fn estimates(passwords: u32) -> impl Iterator<Item = u32> {
         let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         std::iter::repeat_with(move || {
-            let sets = (0..passwords).map(|_| Passwords::one(&Digest(random.random())));
-            sets.fold(Passwords::NONE, Passwords::and).number()
+            let sets = (0..passwords).map(|_| PasswordCounter::one(&Digest(random.random())));
+            sets.fold(PasswordCounter::NONE, PasswordCounter::and).number()
         })
     }
 
@@ -59,6 +59,6 @@ mod tests {
     fn many_are_estimated_up_to_a_limit() {
         assert!(estimates(30).take(1_000).all(|estimate| (20..=40).contains(&estimate)));
         assert_eq!(estimates(5_000).next(), Some(299));
-        assert_eq!([0, 1, 0b101, u64::MAX].map(|set| Passwords([set; _]).number()), [0, 1, 2, 299]);
+        assert_eq!([0, 1, 0b101, u64::MAX].map(|set| PasswordCounter([set; _]).number()), [0, 1, 2, 299]);
     }
 }

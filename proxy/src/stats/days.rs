@@ -91,12 +91,12 @@ impl Days {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bind::Passwords;
+    use crate::stats::PasswordCounter;
 
     #[test]
     fn a_month_is_kept() {
         let mut days = Days::default();
-        let passwords = Passwords::default();
+        let passwords = PasswordCounter::default();
         for day in 0..40 {
             days.record(Day(day), Failed::Here(passwords));
             days.record(Day(day), Failed::InShadow { passwords, avoidable: day % 2 == 0 });

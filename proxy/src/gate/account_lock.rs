@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Attempt, Gate, NoTurn, Ruling, Turn, wait};
+use super::{Attempt, Gate, WaitError, WaitFor, WaitOutcome, wait};
 use crate::account::AccountId;
 use crate::bind::{Decision, LdapVersion, Source};
 use crate::clock::Tick;
@@ -18,26 +18,26 @@ impl Gate {
     ///
     /// The turn is the lease of a password that no client sends and that is never recorded, so it passes from one
     /// session to the next as after a transport error, here and at the owner.
-    pub async fn take_turn(self: &Arc<Self>, account: AccountId, limit: Duration) -> Result<Attempt, NoTurn> {
+    pub async fn lock_account(self: &Arc<Self>, account: AccountId, limit: Duration) -> Result<Attempt, WaitError> {
         let name = [&b"\0account "[..], &account.0].concat();
-        let credential = self.guard.credential(LdapVersion::V3, &name, b"turn");
+        let credential = self.cache.credential(LdapVersion::V3, &name, b"turn");
         let mut waiting = None;
-        let decision = self.guard.decide(&credential, Source::local(), self.time.now(), || wait(&mut waiting));
+        let decision = self.cache.decide(&credential, Source::local(), self.time.now(), || wait(&mut waiting));
         let turn = match (decision, waiting) {
-            (Decision::Lead(lease), _) => Turn::Owner(Attempt::new(self.clone(), lease)),
-            (Decision::Wait, Some(turn)) => Turn::Identical(turn),
-            (Decision::Wait, None) | (Decision::Answer(_), _) => return Err(NoTurn::TimedOut),
+            (Decision::Lead(lease), _) => WaitFor::Owner(Attempt::new(self.clone(), lease)),
+            (Decision::Wait, Some(turn)) => WaitFor::Identical(turn),
+            (Decision::Wait, None) | (Decision::Answer(_), _) => return Err(WaitError::TimedOut),
         };
         match self.wait(turn, limit).await {
-            Ruling::Go(turn) => {
+            WaitOutcome::Go(turn) => {
                 let report = self.cluster.get().and_then(|cluster| cluster.report());
                 if let Some(pause) = report.and_then(|report| pause(&report, self.time.now())) {
                     tokio::time::sleep(pause).await;
                 }
                 Ok(turn)
             }
-            Ruling::NoTurn(no_turn) => Err(no_turn),
-            Ruling::Answer(_) => Err(NoTurn::TimedOut),
+            WaitOutcome::Failed(no_turn) => Err(no_turn),
+            WaitOutcome::Answer(_) => Err(WaitError::TimedOut),
         }
     }
 }

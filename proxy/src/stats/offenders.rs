@@ -7,9 +7,9 @@ use hashbrown::HashTable;
 
 use crate::clock::Tick;
 
-use super::key::NameKey;
-use super::passwords::Passwords;
-use super::source::Source;
+use super::password_counter::PasswordCounter;
+use crate::bind::NameKey;
+use crate::bind::Source;
 
 /// Maximum number of octets of a name in the report. A name of exactly this length may have been cut.
 pub const MAX_NAME: usize = 512;
@@ -18,12 +18,12 @@ pub const MAX_NAME: usize = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failed {
     /// The directory refused it.
-    Forwarded(Passwords),
+    Forwarded(PasswordCounter),
     /// It was refused here.
-    Here(Passwords),
+    Here(PasswordCounter),
     /// The directory refused it in shadow mode.
     InShadow {
-        passwords: Passwords,
+        passwords: PasswordCounter,
         /// True if `Enforce` would have kept it from the directory.
         avoidable: bool,
     },
@@ -53,7 +53,7 @@ pub struct Offender {
     pub overcount: u64,
     /// The part of the failures that reached the directory.
     pub forwarded: u64,
-    pub passwords: Passwords,
+    pub passwords: PasswordCounter,
     /// Time of the first bind since the pair was added to the table.
     pub first_seen: Tick,
     pub last_seen: Tick,
@@ -91,7 +91,7 @@ struct Pair {
     listener: Arc<str>,
     overcount: u64,
     forwarded: u64,
-    passwords: Passwords,
+    passwords: PasswordCounter,
     first_seen: Tick,
     last_seen: Tick,
 }
@@ -270,14 +270,14 @@ fn hash(key: &NameKey, source: Source) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::key::Digest;
     use super::*;
+    use crate::bind::Digest;
     use std::net::Ipv4Addr;
 
     use proptest::collection::vec;
     use proptest::prelude::*;
 
-    const HERE: Failed = Failed::Here(Passwords::NONE);
+    const HERE: Failed = Failed::Here(PasswordCounter::NONE);
 
     fn key(number: u32) -> NameKey {
         let mut octets = *blake3::hash(&number.to_le_bytes()).as_bytes();
@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn passwords_are_counted_and_repeated_ones_are_not() {
         let mut sketch = Offenders::new(10);
-        let password = |number: u32| Passwords::one(&Digest(key(number).0));
+        let password = |number: u32| PasswordCounter::one(&Digest(key(number).0));
         for number in 0..600_u32 {
             let failed =
                 if number < 30 { Failed::Forwarded(password(number)) } else { Failed::Here(password(number % 30)) };

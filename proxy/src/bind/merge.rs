@@ -4,7 +4,7 @@ use crate::clock::Tick;
 
 use super::fact::{NameFacts, Success};
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::life::Past;
+use super::ttl::Past;
 
 /// The effect of a name's facts on one of its failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

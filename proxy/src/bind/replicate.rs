@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use crate::clock::Tick;
 
+use super::cache::{BindCache, Settled};
 use super::effect::{Effect, PurgeCause};
 use super::entries::Entry;
 use super::fact::{Fact, FailureFact, NameFacts};
 use super::flight::{Conclusion, Lease};
-use super::guard::{Guard, Settled};
 use super::key::{Credential, Digest, NameKey};
-use super::life::Past;
 use super::shard::Merged;
 use super::tree::{self, Selection, Tree};
+use super::ttl::Past;
 use super::verdict::Verdict;
 
 /// Slots read while a shard is locked once; this takes about ten microseconds.
@@ -37,19 +37,19 @@ enum Held<'a> {
     Name(&'a NameFacts),
 }
 
-impl<W> Guard<W> {
+impl<W> BindCache<W> {
     /// Merges a fact from a peer. Repeated facts change nothing, and their order does not matter. Binds that wait for
     /// an attempt of this node keep waiting.
     pub fn merge(&self, fact: &Fact, now: Tick) -> Merged {
-        let lives = self.policy.load().lives();
+        let ttls = self.policy.load().ttls();
         match fact {
             Fact::Failure(fact) => {
                 // This node cannot store the answer. That is not the peer's fault, so ignore the fact.
                 let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict) else { return Merged::default() };
                 let fact = FailureFact { verdict, ..*fact };
-                self.shard(&fact.name).merge_failure(&fact, &lives, now)
+                self.shard(&fact.name).merge_failure(&fact, &ttls, now)
             }
-            Fact::Name(facts) => self.shard(&facts.name).merge_name(facts, &lives),
+            Fact::Name(facts) => self.shard(&facts.name).merge_name(facts, &ttls),
             Fact::FlushedAll(until) => {
                 let known = self.flushed_all();
                 if known >= *until {
@@ -57,7 +57,7 @@ impl<W> Guard<W> {
                     return Merged { newer, ..Merged::default() };
                 }
                 let removed = self.shards.iter().map(|shard| shard.lock().purge_all(*until)).sum();
-                let (cause, life) = (PurgeCause::Flush, lives.max_ttl);
+                let (cause, life) = (PurgeCause::Flush, ttls.max_ttl);
                 let effects = vec![Effect::Purged { name: None, except: None, cause, removed, life }];
                 Merged { changed: true, effects, newer: None }
             }
@@ -80,7 +80,7 @@ impl<W> Guard<W> {
     /// Returns all facts about a name except its failures, for peers.
     #[must_use]
     pub fn name_facts(&self, name: &NameKey) -> Option<NameFacts> {
-        self.shard(name).memory.tell(name)
+        self.shard(name).names.tell(name)
     }
 
     /// Returns a failed bind for peers, or `None` if it is too old to count.
@@ -93,7 +93,7 @@ impl<W> Guard<W> {
     /// Returns the time of the last flush of everything.
     #[must_use]
     pub fn flushed_all(&self) -> Past {
-        self.shards.first().map_or(Past::NEVER, |shard| shard.lock().memory.flushed_all())
+        self.shards.first().map_or(Past::NEVER, |shard| shard.lock().names.flushed_all())
     }
 
     /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
@@ -119,7 +119,7 @@ impl<W> Guard<W> {
     #[must_use]
     pub fn was_right_a_moment_ago(&self, credential: &Credential, now: Tick) -> bool {
         let Credential { name, digest, previous } = *credential;
-        let was = |(name, digest)| self.shard(&name).memory.was_right_within(&name, &digest, A_MOMENT, now);
+        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, A_MOMENT, now);
         was((name, digest)) || previous.is_some_and(was)
     }
 
@@ -142,10 +142,10 @@ impl<W> Guard<W> {
             let shard = shard.lock();
             let room = u32::try_from(limit.saturating_sub(facts.len())).unwrap_or(SLICE).clamp(1, SLICE);
             let end = place.slot.saturating_add(room);
-            let slots = if place.names { shard.memory.slots() } else { shard.entries.slab.slots() };
+            let slots = if place.names { shard.names.slots() } else { shard.entries.slab.slots() };
             for slot in place.slot..end.min(slots) {
                 if place.names {
-                    facts.extend(shard.memory.at(slot).map(|known| Fact::Name(known.facts)));
+                    facts.extend(shard.names.at(slot).map(|known| Fact::Name(known.facts)));
                 } else {
                     let entry = shard.entries.slab.get(slot).filter(|entry| now < entry.expires.after(max_ttl));
                     facts.extend(entry.map(|entry| Fact::Failure(entry.fact())));
@@ -205,10 +205,10 @@ impl<W> Guard<W> {
         while let Some(shard) = self.shards.get(place.shard) {
             let shard = shard.lock();
             let end = place.slot.saturating_add(SLICE);
-            let slots = if place.names { shard.memory.slots() } else { shard.entries.slab.slots() };
+            let slots = if place.names { shard.names.slots() } else { shard.entries.slab.slots() };
             for slot in place.slot..end.min(slots) {
                 if place.names {
-                    if let Some(known) = shard.memory.at(slot).filter(|known| selection.has_name(&known.facts)) {
+                    if let Some(known) = shard.names.at(slot).filter(|known| selection.has_name(&known.facts)) {
                         let facts = &known.facts;
                         each(tree::leaf_of(&facts.name), tree::of_name(facts), Held::Name(facts));
                     }

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use zeroize::Zeroizing;
 
 use crate::account::StateMark;
-use crate::account::decide::{self, Lesson};
+use crate::account::decide::{self, Retention};
 use crate::clock::Tick;
 
 use super::effect::{Effect, PurgeCause};
@@ -18,12 +18,12 @@ use super::fact::{Origin, Stamp};
 use super::flight::{Conclusion, Decision, Lease, Release};
 use super::intern::Interner;
 use super::key::{Credential, Keys, LdapVersion, NameKey, NameKeys};
-use super::life::{Lives, Past, Servers};
-use super::memo::NameMemo;
+use super::name_hash_cache::NameHashCache;
 use super::rules::{Class, VerdictRules};
 use super::shard::{Inherited, Right, SWEEP_BATCH, Shard, Wrong};
 use super::source::Source;
 use super::trust::{Turn, Upstreams};
+use super::ttl::{Past, Servers, Ttls};
 use super::verdict::Verdict;
 
 /// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
@@ -31,11 +31,11 @@ const MAX_SHARDS: usize = 64;
 /// Minimum number of entries per shard.
 const MIN_QUOTA: usize = 64;
 
-/// Slots per shard for each call of [`Guard::sweep`], once a second. One call covers a store of 30,000 entries, and a
+/// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
 /// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
 pub const SWEEP_SLOTS: usize = 512;
 
-/// Settings that can change while the guard runs.
+/// Settings that can change while the cache runs.
 #[derive(Clone, Debug)]
 pub struct Policy {
     /// TTL of a password's first failure.
@@ -53,8 +53,8 @@ pub struct Policy {
 }
 
 impl Policy {
-    pub(super) fn lives(&self) -> Lives {
-        Lives { ttl: self.ttl, max_ttl: self.max_ttl, first_ttl: self.first_ttl, servers: self.servers }
+    pub(super) fn ttls(&self) -> Ttls {
+        Ttls { ttl: self.ttl, max_ttl: self.max_ttl, first_ttl: self.first_ttl, servers: self.servers }
     }
 }
 
@@ -132,7 +132,7 @@ pub struct Stats {
 }
 
 /// The failed-bind cache. `W` is the caller's handle for a waiting client.
-pub struct Guard<W> {
+pub struct BindCache<W> {
     pub(super) shards: Box<[Mutex<Shard<W>>]>,
     pub(super) policy: ArcSwap<Policy>,
     pub(super) verdicts: Mutex<Interner>,
@@ -142,7 +142,7 @@ pub struct Guard<W> {
     by_previous: AtomicBool,
 }
 
-impl<W> Guard<W> {
+impl<W> BindCache<W> {
     /// Creates an empty store for at most `max_entries` failed binds. With 0 it stores nothing, but identical attempts
     /// still wait for each other.
     #[must_use]
@@ -200,7 +200,7 @@ impl<W> Guard<W> {
     #[must_use]
     pub fn credential_with(
         &self,
-        memo: &mut NameMemo,
+        memo: &mut NameHashCache,
         version: LdapVersion,
         name: &[u8],
         password: &[u8],
@@ -278,15 +278,15 @@ impl<W> Guard<W> {
     /// Returns the failure of this password if it is tied to a state of the account.
     #[must_use]
     pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<Remembered> {
-        let lives = self.policy.load().lives();
+        let ttls = self.policy.load().ttls();
         let fact =
-            self.shard(&credential.name).entries.fact(&credential.name, &credential.digest, lives.max_ttl, now)?;
+            self.shard(&credential.name).entries.fact(&credential.name, &credential.digest, ttls.max_ttl, now)?;
         let sent = fact.stamp.at();
         Some(Remembered {
             verdict: fact.verdict,
             failure: decide::Remembered {
                 credential: Some(fact.state?),
-                expired: now >= sent.after(lives.of_level(fact.level)),
+                expired: now >= sent.after(ttls.of_level(fact.level)),
                 survived_a_change: fact.level > 1,
                 age: now.since(sent),
             },
@@ -301,8 +301,8 @@ impl<W> Guard<W> {
 
     /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
     pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<Effect> {
-        let lives = self.policy.load().lives();
-        self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &lives, now)
+        let ttls = self.policy.load().ttls();
+        self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &ttls, now)
     }
 
     /// Returns whether this password failed before.
@@ -317,7 +317,7 @@ impl<W> Guard<W> {
     #[must_use]
     pub fn is_fresh(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
         let shard = self.shard(name);
-        let purged = shard.memory.purged_at(name);
+        let purged = shard.names.purged_at(name);
         purged.is_some_and(|purged| now < purged.after(time) && shard.entries.latest(name) < Some(purged))
     }
 
@@ -331,51 +331,53 @@ impl<W> Guard<W> {
     #[must_use]
     pub fn is_last_good(&self, credential: &Credential) -> bool {
         let Credential { name, digest, previous } = *credential;
-        let is = |(name, digest)| self.shard(&name).memory.is_last_good(&name, &digest);
+        let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
         is((name, digest)) || previous.is_some_and(is)
     }
 
     /// Returns true if a password of this name was right since it is remembered.
     #[must_use]
     pub fn has_logged_in(&self, name: &NameKey) -> bool {
-        self.shard(name).memory.had_a_good_one(name)
+        self.shard(name).names.had_a_good_one(name)
     }
 
     /// Returns how many failures of this name the members sent to a directory within `window`, as far as they are
     /// remembered. Repetitions in shadow mode do not count.
     #[must_use]
     pub fn attempts_within(&self, name: &NameKey, window: Option<Duration>, now: Tick) -> u32 {
-        let lives = self.policy.load().lives();
-        self.shard(name).entries.attempts_within(name, window, &lives, now)
+        let ttls = self.policy.load().ttls();
+        self.shard(name).entries.attempts_within(name, window, &ttls, now)
     }
 
     /// Learns from the outcome of an attempt, and releases the binds that wait for it.
     pub fn settle(&self, lease: Lease, outcome: Outcome, now: Tick) -> Settled<W> {
-        self.settle_by_state(lease, outcome, Lesson::AsWithoutState, now)
+        self.settle_by_state(lease, outcome, Retention::AsWithoutState, now)
     }
 
-    /// Like [`Self::settle`]. If the directory refused the password, `lesson` says for how long to remember that.
-    pub fn settle_by_state(&self, lease: Lease, outcome: Outcome, lesson: Lesson, now: Tick) -> Settled<W> {
+    /// Like [`Self::settle`]. If the directory refused the password, `retention` says for how long to remember that.
+    pub fn settle_by_state(&self, lease: Lease, outcome: Outcome, retention: Retention, now: Tick) -> Settled<W> {
         let Outcome::Verdict { verdict, upstream } = outcome else {
             return self.conclude(lease, Conclusion::Fault, now);
         };
         let verdict = Arc::new(verdict);
         let policy = self.policy.load();
-        let lives = policy.lives();
-        let class = match (policy.rules.classify(&verdict), lesson) {
-            (Class::WrongPassword | Class::WrongPasswordShort, Lesson::Nothing) => Class::NotAboutPassword,
-            (Class::WrongPassword, Lesson::Briefly) => Class::WrongPasswordShort,
+        let ttls = policy.ttls();
+        let class = match (policy.rules.classify(&verdict), retention) {
+            (Class::WrongPassword | Class::WrongPasswordShort, Retention::Nothing) => Class::NotAboutPassword,
+            (Class::WrongPassword, Retention::Briefly) => Class::WrongPasswordShort,
             (class, _) => class,
         };
         let effects = match class {
             Class::WrongPassword | Class::WrongPasswordShort => {
-                let state = match lesson {
-                    Lesson::UntilChange(state) if class == Class::WrongPassword => Some(state),
-                    Lesson::UntilChange(_) | Lesson::Nothing | Lesson::Briefly | Lesson::AsWithoutState => None,
+                let state = match retention {
+                    Retention::UntilChange(state) if class == Class::WrongPassword => Some(state),
+                    Retention::UntilChange(_) | Retention::Nothing | Retention::Briefly | Retention::AsWithoutState => {
+                        None
+                    }
                 };
-                self.learn_wrong(&lease, (class, state), &verdict, &upstream, &lives, now)
+                self.learn_wrong(&lease, (class, state), &verdict, &upstream, &ttls, now)
             }
-            Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &lives, now),
+            Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
             Class::NotAboutPassword => Vec::new(),
         };
         let conclusion = Conclusion::of(class, verdict);
@@ -392,20 +394,20 @@ impl<W> Guard<W> {
         }
     }
 
-    fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, lives: &Lives, now: Tick) -> Vec<Effect> {
+    fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, ttls: &Ttls, now: Tick) -> Vec<Effect> {
         let Credential { name, digest, previous } = lease.credential;
         let effect = |name, digest, Right { removed, told }| match class {
-            Class::Success => Effect::Succeeded { name, digest, removed, told, life: lives.max_ttl },
-            _ => Effect::PasswordWasRight { name, digest, removed, told, life: lives.max_ttl },
+            Class::Success => Effect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
+            _ => Effect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
         };
         let mut effects = Vec::new();
         if let Some((name, digest)) = previous {
-            let right = self.shard(&name).right(&name, &digest, lease.sent_at, lives, now);
+            let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
             if right.removed || right.told {
                 effects.push(effect(name, digest, right));
             }
         }
-        let right = self.shard(&name).right(&name, &digest, lease.sent_at, lives, now);
+        let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
         effects.push(effect(name, digest, right));
         if let Some(Turn::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
             effects.push(Effect::UpstreamTrusted { upstream: Arc::clone(upstream) });
@@ -419,13 +421,13 @@ impl<W> Guard<W> {
         (class, state): (Class, Option<StateMark>),
         verdict: &Arc<Verdict>,
         upstream: &Arc<str>,
-        lives: &Lives,
+        ttls: &Ttls,
         now: Tick,
     ) -> Vec<Effect> {
         let Credential { name, digest: _, previous } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
-        let wrong = Wrong { verdict, short, state: state.filter(|_| !short), stamp, lives };
+        let wrong = Wrong { verdict, short, state: state.filter(|_| !short), stamp, ttls };
         let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
             self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
         });
@@ -436,12 +438,12 @@ impl<W> Guard<W> {
         };
         if let Some((name, digest)) = previous {
             if effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })) {
-                effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, lives));
+                effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, ttls));
             } else if inherited.last_good {
                 effects.push(Effect::LastGoodEnded { name });
             }
         }
-        self.judge(upstream, lease, &mut effects, lives, now);
+        self.judge(upstream, lease, &mut effects, ttls, now);
         effects
     }
 
@@ -457,12 +459,12 @@ impl<W> Guard<W> {
     }
 
     /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
-    fn judge(&self, upstream: &Arc<str>, lease: &Lease, effects: &mut Vec<Effect>, lives: &Lives, now: Tick) {
+    fn judge(&self, upstream: &Arc<str>, lease: &Lease, effects: &mut Vec<Effect>, ttls: &Ttls, now: Tick) {
         let name = lease.name();
         let (mut believed, mut was_good) = (false, false);
         for effect in effects.iter() {
             match effect {
-                Effect::Learned { life, .. } => believed = *life > lives.first_ttl,
+                Effect::Learned { life, .. } => believed = *life > ttls.first_ttl,
                 Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !lease.is_one_time,
                 _ => {}
             }
@@ -472,7 +474,7 @@ impl<W> Guard<W> {
                 trust.believed(name, now);
             }
             let blows = was_good && trust.refused_a_good_one(name, now) == Some(Turn::Distrusted);
-            blows.then(|| trust.take_believed_within(lives.ttl, now))
+            blows.then(|| trust.take_believed_within(ttls.ttl, now))
         });
         if let Some(names) = distrusted {
             effects.push(Effect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
@@ -579,7 +581,7 @@ impl<W> Guard<W> {
             stats.live += shard.entries.live();
             stats.dormant += shard.entries.len() - shard.entries.live();
             stats.capacity += shard.entries.quota();
-            stats.names += shard.memory.len();
+            stats.names += shard.names.len();
             stats.in_flight += shard.flights.len();
             stats.waiting += shard.flights.waiting();
             stats.evicted += shard.entries.evicted();
@@ -612,7 +614,7 @@ impl<W> Guard<W> {
         let explanation = Explanation {
             name,
             entries: shard.entries.explain(&name, now),
-            last_good: shard.memory.last_good_at(&name).map(|at| now.since(at)),
+            last_good: shard.names.last_good_at(&name).map(|at| now.since(at)),
             in_flight: shard.flights.in_flight(&name),
         };
         (!explanation.is_empty()).then_some(explanation)
@@ -627,8 +629,8 @@ impl<W> Guard<W> {
     }
 }
 
-impl<W> std::fmt::Debug for Guard<W> {
+impl<W> std::fmt::Debug for BindCache<W> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Guard").field("stats", &self.stats()).finish_non_exhaustive()
+        f.debug_struct("BindCache").field("stats", &self.stats()).finish_non_exhaustive()
     }
 }

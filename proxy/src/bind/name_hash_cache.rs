@@ -9,7 +9,7 @@ const SLOTS: usize = 1_024;
 const MAX_NAME: usize = 128;
 
 #[derive(Debug, Default)]
-pub struct NameMemo {
+pub struct NameHashCache {
     /// Identifies the hashing keys in use. The cache is emptied when they change.
     generation: u64,
     slots: Vec<Option<Remembered>>,
@@ -21,7 +21,7 @@ struct Remembered {
     hash: [u8; 32],
 }
 
-impl NameMemo {
+impl NameHashCache {
     /// Returns the cached hash of `name`, or calls `compute` and caches the result.
     pub(super) fn hash_of(&mut self, name: &[u8], generation: u64, compute: impl FnOnce() -> [u8; 32]) -> [u8; 32] {
         if name.len() > MAX_NAME {
@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn only_the_same_octets_under_the_same_keys_are_remembered() {
-        let mut memo = NameMemo::default();
+        let mut memo = NameHashCache::default();
         let computed = std::cell::Cell::new(0_u8);
         let mut ask = |name: &[u8], generation| {
             memo.hash_of(name, generation, || {

@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 use crate::account::{LockoutPolicy, ROUNDING};
 use crate::clock::Tick;
 
-use super::key::NameKey;
 use super::offenders::Failed;
+use crate::bind::NameKey;
 
 /// Names that are counted at the same time: `GROUPS * GROUP`. Of the names in a full group, the one with the fewest
 /// failures makes room, so that a crowd of names does not displace one that repeats.
@@ -172,13 +172,13 @@ impl Run {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bind::Passwords;
+    use crate::stats::PasswordCounter;
 
     const MINUTE: u64 = 60_000;
     const ALICE: NameKey = NameKey([1; 16]);
     const HERE: Failed = Failed::Here(NONE);
     const FORWARDED: Failed = Failed::Forwarded(NONE);
-    const NONE: Passwords = Passwords::NONE;
+    const NONE: PasswordCounter = PasswordCounter::NONE;
 
     fn in_shadow(avoidable: bool) -> Failed {
         Failed::InShadow { passwords: NONE, avoidable }

@@ -1,4 +1,4 @@
-//! Serves one bind: answers it from the cache, waits for an identical bind, or asks the directory ([`super::ask`]).
+//! Serves one bind: answers it from the cache, waits for an identical bind, or asks the directory ([`super::forward_bind`]).
 //!
 //! Three guarantees: the session is anonymous before the client gets an answer, a bind is sent to a directory at most
 //! once, and the directory's verdict is recorded even if the client has disconnected.
@@ -9,11 +9,12 @@ use rand::RngExt;
 
 use super::bind_plan::{BindPlan, Refusal};
 use super::{Flow, Session};
-use crate::bind::{Passwords, Verdict};
+use crate::bind::Verdict;
 use crate::codec::bind::Bind;
 use crate::codec::{build, code};
-use crate::gate::{NoTurn, Ruling, Turn};
+use crate::gate::{WaitError, WaitFor, WaitOutcome};
 use crate::metrics::{BindDecision, BindResult};
+use crate::stats::PasswordCounter;
 use crate::upstream::attachment::Attachment;
 
 impl Session {
@@ -22,10 +23,10 @@ impl Session {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
             }
-            BindPlan::Check(doubt) => {
+            BindPlan::Check(recheck) => {
                 let state = self.state_of_account(&bind).await;
-                let password = doubt.password();
-                match doubt.settle(state.as_ref()) {
+                let password = recheck.password();
+                match recheck.settle(state.as_ref()) {
                     Ok(turn) => self.wait_for_turn(&bind, turn).await,
                     Err(verdict) => {
                         self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
@@ -48,7 +49,7 @@ impl Session {
         bind: &Bind,
         verdict: &Arc<Verdict>,
         decision: BindDecision,
-        password: Passwords,
+        password: PasswordCounter,
     ) {
         self.become_anonymous();
         let delay = self.worker.with_settings(|settings| settings.answer_delay);
@@ -58,11 +59,11 @@ impl Session {
             tokio::time::sleep(delay.mul_f64(jitter)).await;
         }
         verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());
-        let key = self.worker.shared.gate.guard.name_key(bind.name());
+        let key = self.worker.shared.gate.cache.name_key(bind.name());
         self.record_suppressed(key, bind.name(), password, decision, self.worker.now());
     }
 
-    async fn wait_for_turn(&mut self, bind: &Bind, turn: Turn) {
+    async fn wait_for_turn(&mut self, bind: &Bind, turn: WaitFor) {
         // The bind whose turn it is may need the connection. One with an unfinished search would only be closed, and
         // the client may go on with that search after its bind.
         self.account_for_requests();
@@ -72,18 +73,18 @@ impl Session {
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         let gate = self.worker.shared.gate.clone();
         match gate.wait(turn, limit).await {
-            Ruling::Go(attempt) => self.ask_directory(bind, Some(attempt)).await,
-            Ruling::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
-            Ruling::NoTurn(no_turn) => self.answer_without_turn(bind, no_turn),
+            WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(attempt)).await,
+            WaitOutcome::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
+            WaitOutcome::Failed(no_turn) => self.answer_without_turn(bind, no_turn),
         }
     }
 
-    pub(super) fn answer_without_turn(&mut self, bind: &Bind, no_turn: NoTurn) {
+    pub(super) fn answer_without_turn(&mut self, bind: &Bind, no_turn: WaitError) {
         let (code, text) = match no_turn {
-            NoTurn::Busy => {
+            WaitError::Busy => {
                 (code::BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again")
             }
-            NoTurn::TimedOut => (code::UNAVAILABLE, "the directory did not answer in time"),
+            WaitError::TimedOut => (code::UNAVAILABLE, "the directory did not answer in time"),
         };
         self.answer_unavailable(bind, code, text);
     }
@@ -91,7 +92,7 @@ impl Session {
     /// Answers with the verdict on an identical bind, which this process or another member forwarded.
     async fn answer_coalesced(&mut self, bind: &Bind, verdict: &Arc<Verdict>) {
         if verdict.code() == code::INVALID_CREDENTIALS {
-            self.answer_locally(bind, verdict, BindDecision::Coalesced, Passwords::default()).await;
+            self.answer_locally(bind, verdict, BindDecision::Coalesced, PasswordCounter::default()).await;
         } else {
             self.become_anonymous();
             verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());

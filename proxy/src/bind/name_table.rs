@@ -8,10 +8,10 @@ use hashbrown::HashTable;
 use crate::clock::Tick;
 
 use super::fact::{NameFacts, Success};
-use super::join::Cover;
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::life::Past;
+use super::merge::Cover;
 use super::slab::{Hand, Slab};
+use super::ttl::Past;
 
 /// Facts about a name are kept for `maxTTL` plus this time. A failure that a fact voids may be recorded a request
 /// timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about the fact.
@@ -63,7 +63,7 @@ pub(super) struct Joined {
 }
 
 #[derive(Debug)]
-pub(super) struct Memory {
+pub(super) struct NameTable {
     slab: Slab<Known>,
     by_name: HashTable<u32>,
     quota: usize,
@@ -78,7 +78,7 @@ pub(super) struct Memory {
     horizon: Past,
 }
 
-impl Memory {
+impl NameTable {
     pub(super) fn new(quota: usize) -> Self {
         Self {
             slab: Slab::new(),

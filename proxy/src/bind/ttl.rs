@@ -6,7 +6,7 @@ use crate::clock::Tick;
 
 /// The configured TTLs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lives {
+pub(super) struct Ttls {
     /// TTL at level 1.
     pub(super) ttl: Duration,
     /// Upper limit of the TTL. An expired entry keeps its level for the same time.
@@ -25,7 +25,7 @@ pub enum Servers {
     Several,
 }
 
-impl Lives {
+impl Ttls {
     /// Returns the TTL at `level`: `first_ttl` at level 0, then `ttl`, doubled with each level up to `max_ttl`.
     ///
     /// A client that keeps repeating a password causes only a logarithmic number of attempts until the limit is
@@ -101,24 +101,24 @@ mod tests {
 
     #[test]
     fn lives_double_up_to_the_ceiling() {
-        let lives = Lives {
+        let ttls = Ttls {
             ttl: Duration::from_secs(900),
             max_ttl: Duration::from_secs(86_400),
             first_ttl: Duration::from_secs(10),
             servers: Servers::One,
         };
-        let seconds: Vec<u64> = (0..=9).map(|level| lives.of_level(level).as_secs()).collect();
+        let seconds: Vec<u64> = (0..=9).map(|level| ttls.of_level(level).as_secs()).collect();
         assert_eq!(seconds, [10, 900, 1800, 3600, 7200, 14_400, 28_800, 57_600, 86_400, 86_400]);
-        assert_eq!(lives.of_level(u8::MAX).as_secs(), 86_400);
+        assert_eq!(ttls.of_level(u8::MAX).as_secs(), 86_400);
     }
 
     #[test]
     fn attempts_of_one_password_within_a_window() {
         let [ttl, max_ttl, first_ttl] = [900, 86_400, 10].map(Duration::from_secs);
-        let lives = Lives { ttl, max_ttl, first_ttl, servers: Servers::One };
+        let ttls = Ttls { ttl, max_ttl, first_ttl, servers: Servers::One };
         let within = |level, minutes: Option<u64>| {
             let window = minutes.map(|minutes| Duration::from_secs(minutes * 60));
-            lives.attempts_within(level, Tick(1_000_000_000), window, Tick(1_000_060_000))
+            ttls.attempts_within(level, Tick(1_000_000_000), window, Tick(1_000_060_000))
         };
         // The latest was a minute ago, the one before at least 15, 30 and 60 minutes earlier.
         assert_eq!([0, 1, 2, 3, 4].map(|level| within(level, Some(30))), [1, 1, 2, 1, 1]);

@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::Gate;
 use crate::account::Lockout;
-use crate::bind::days::{Day, Days};
-use crate::bind::lockouts::Lockouts;
-use crate::bind::{Device, Failed, NameKey, Offenders};
+use crate::bind::NameKey;
 use crate::clock::{Clock, Tick};
+use crate::stats::days::{Day, Days};
+use crate::stats::lockouts::Lockouts;
+use crate::stats::{Device, Failed, Offenders};
 
 /// Pairs of account name and client address that the offenders report keeps for each worker.
 const OFFENDERS_PER_WORKER: usize = 2_048;
@@ -34,7 +35,7 @@ pub enum Event {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Noted {
+pub struct RecordedEvent {
     pub event: Event,
     pub name: NameKey,
     /// Seconds since 1970.
@@ -47,20 +48,20 @@ struct Counted {
     offenders: Offenders,
 }
 
-pub(super) struct Tally {
+pub(super) struct FailureStats {
     /// One for each worker, so that they do not wait for each other.
     counted: Vec<Mutex<Counted>>,
     lockouts: Lockouts,
     /// How the directory locks accounts. `None` while that is not known.
     policy: ArcSwapOption<Lockout>,
-    events: Mutex<VecDeque<Noted>>,
+    events: Mutex<VecDeque<RecordedEvent>>,
     /// Tick 0 of this process's clock, in seconds since 1970.
     epoch: u64,
     /// The start of the counts, in seconds since 1970.
     began: u64,
 }
 
-impl Tally {
+impl FailureStats {
     pub(super) fn new(workers: usize, clock: Clock) -> Self {
         let counted = || Mutex::new(Counted { days: Days::default(), offenders: Offenders::new(OFFENDERS_PER_WORKER) });
         let began = clock.since_1970().as_secs();
@@ -83,18 +84,18 @@ impl Tally {
 impl Gate {
     /// Counts a failed bind. `now` is a tick of this process's clock.
     pub fn record_failure(&self, worker: usize, device: &Device<'_>, failed: Failed, now: Tick) {
-        if let Some(counted) = self.tally.counted.get(worker) {
+        if let Some(counted) = self.failure_stats.counted.get(worker) {
             let mut counted = counted.lock();
-            counted.days.record(Day::of_unix(self.tally.unix(now)), failed);
+            counted.days.record(Day::of_unix(self.failure_stats.unix(now)), failed);
             counted.offenders.record(device, failed, self.time.of(now));
         }
         let Some(policy) = self.lockout().and_then(Lockout::policy) else { return };
         let (name, at) = (device.key, self.time.of(now));
         let known = || {
-            let exists = self.accounts.id(&name).is_some() || self.guard.has_logged_in(&name);
-            exists.then(|| self.guard.attempts_within(&name, policy.window, at))
+            let exists = self.accounts.id(&name).is_some() || self.cache.has_logged_in(&name);
+            exists.then(|| self.cache.attempts_within(&name, policy.window, at))
         };
-        if self.tally.lockouts.failed(&name, failed, &policy, known, at) {
+        if self.failure_stats.lockouts.failed(&name, failed, &policy, known, at) {
             self.metrics.lockout_prevented();
             self.note(Event::LockoutPrevented, name);
         }
@@ -104,8 +105,8 @@ impl Gate {
     pub fn record_lockout(&self, name: NameKey) {
         let Some(policy) = self.lockout().and_then(Lockout::policy) else { return };
         let now = self.time.now();
-        let known = self.guard.attempts_within(&name, policy.window, now);
-        let event = match self.tally.lockouts.locked(&name, &policy, known, now) {
+        let known = self.cache.attempts_within(&name, policy.window, now);
+        let event = match self.failure_stats.lockouts.locked(&name, &policy, known, now) {
             Some(true) => Event::LockoutPreventable,
             Some(false) => Event::LockoutInevitable,
             None => return,
@@ -115,51 +116,51 @@ impl Gate {
 
     /// Notes that a password of this name was right.
     pub(super) fn record_success(&self, name: &NameKey) {
-        if self.tally.policy.load().is_some() {
-            self.tally.lockouts.succeeded(name, self.time.now());
+        if self.failure_stats.policy.load().is_some() {
+            self.failure_stats.lockouts.succeeded(name, self.time.now());
         }
     }
 
     pub(super) fn note(&self, event: Event, name: NameKey) {
-        let mut events = self.tally.events.lock();
+        let mut events = self.failure_stats.events.lock();
         if events.len() == MOST_EVENTS {
             events.pop_front();
         }
-        events.push_back(Noted { event, name, at: self.tally.unix(self.clock.now()) });
+        events.push_back(RecordedEvent { event, name, at: self.failure_stats.unix(self.clock.now()) });
     }
 
     /// Sets how the directory locks accounts, or `None` if that is not known.
     pub fn set_lockout(&self, lockout: Option<Lockout>) {
-        self.tally.policy.store(lockout.map(Arc::new));
+        self.failure_stats.policy.store(lockout.map(Arc::new));
     }
 
     /// Returns how the directory locks accounts, if it is known.
     #[must_use]
     pub fn lockout(&self) -> Option<Lockout> {
-        self.tally.policy.load().as_deref().copied()
+        self.failure_stats.policy.load().as_deref().copied()
     }
 
     /// Copies the sketches one at a time, so that no bind waits for the report.
     #[must_use]
     pub fn offenders(&self) -> Vec<Offenders> {
-        self.tally.counted.iter().map(|counted| counted.lock().offenders.clone()).collect()
+        self.failure_stats.counted.iter().map(|counted| counted.lock().offenders.clone()).collect()
     }
 
     /// Returns the counts of each worker by day.
     #[must_use]
     pub fn days(&self) -> Vec<Days> {
-        self.tally.counted.iter().map(|counted| counted.lock().days.clone()).collect()
+        self.failure_stats.counted.iter().map(|counted| counted.lock().days.clone()).collect()
     }
 
     /// Returns the events, the oldest first.
     #[must_use]
-    pub fn events(&self) -> Vec<Noted> {
-        self.tally.events.lock().iter().copied().collect()
+    pub fn events(&self) -> Vec<RecordedEvent> {
+        self.failure_stats.events.lock().iter().copied().collect()
     }
 
     /// Returns the start of the counts, in seconds since 1970.
     #[must_use]
     pub fn counted_since(&self) -> u64 {
-        self.tally.began
+        self.failure_stats.began
     }
 }
