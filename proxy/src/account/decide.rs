@@ -34,7 +34,7 @@ pub fn repeated(remembered: &Remembered, state: Option<&AccountState>) -> Decisi
     let Remembered { credential, expired, survived_a_change, age } = *remembered;
     let forward = match (credential, state) {
         (None, _) | (_, None) => expired,
-        (Some(known), Some(state)) if known == state.credential => age >= RETRY_INTERVAL && state.failures == 0,
+        (Some(known), Some(state)) if known == state.credential => age >= RETRY_INTERVAL && state.failures == Some(0),
         // Something may change all the time: a job that writes to every entry, or replicas that disagree.
         (Some(_), Some(_)) => !survived_a_change || expired,
     };
@@ -64,12 +64,13 @@ impl Budget {
 #[must_use]
 pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decision {
     match state.lock {
-        Lock::Open => {}
+        Lock::Open | Lock::Hidden => {}
         // The directory counts nothing then, or does not lock the account again for the next failure.
         Lock::Until(_) | Lock::ForGood | Lock::Over => return Decision::Forward,
     }
     // Otherwise a threshold that is no higher than the reserve would keep everybody out.
-    if state.failures == 0 && !is_known {
+    let failures = state.failures.unwrap_or(0);
+    if failures == 0 && !is_known {
         return Decision::Forward;
     }
     // Active Directory keeps its counter when the password is changed. The owner needs one attempt with the new one.
@@ -77,7 +78,7 @@ pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decisio
     let limit = budget.max_failures.saturating_sub(budget.reserve).saturating_add(u32::from(changed_since));
     let limit = limit.min(budget.max_failures.saturating_sub(1));
     // The last unit is for passwords never seen, so that people with several stale devices get in with their new one.
-    let spent = state.failures.saturating_add(u32::from(is_known));
+    let spent = failures.saturating_add(u32::from(is_known));
     if spent >= limit { Decision::Refuse } else { Decision::Forward }
 }
 
@@ -144,7 +145,9 @@ mod tests {
             account,
             credential: StateMark::of(account, change),
             changed: change,
-            failures,
+            dn: "cn=alice".into(),
+            failures: Some(failures),
+            policy: crate::account::AccountPolicy::Unknown,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             failures_began: None,
             lock,

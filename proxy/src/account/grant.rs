@@ -11,7 +11,9 @@ pub fn advice(kind: Kind, reader: &str) -> String {
              (olcAccess): {}",
             rule(kind, reader)
         ),
-        Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {}", rule(kind, reader)),
+        Kind::DirectoryServer389 | Kind::FreeIpa => {
+            format!("add this to the entry above the accounts: aci: {}", rule(kind, reader))
+        }
         Kind::ActiveDirectory if reader.is_empty() => {
             "Active Directory shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile"
                 .to_owned()
@@ -32,7 +34,7 @@ pub fn rule(kind: Kind, reader: &str) -> String {
                  pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd by {who} read by * break"
             )
         }
-        Kind::DirectoryServer389 => {
+        Kind::DirectoryServer389 | Kind::FreeIpa => {
             let who = if reader.is_empty() { "anyone" } else { reader };
             format!(
                 "(targetattr=\"objectClass || uid || nsUniqueId || modifyTimestamp || pwdUpdateTime || \

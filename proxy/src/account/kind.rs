@@ -4,8 +4,9 @@
 pub enum Kind {
     /// OpenLDAP with the ppolicy overlay.
     OpenLdap,
-    /// 389 Directory Server and FreeIPA.
     DirectoryServer389,
+    /// 389 Directory Server with the plugins of FreeIPA, which count and lock in the attributes of Kerberos.
+    FreeIpa,
     /// Active Directory and Samba.
     ActiveDirectory,
 }

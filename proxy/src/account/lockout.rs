@@ -22,6 +22,27 @@ pub struct LockoutPolicy {
     pub lockout: Option<Duration>,
 }
 
+/// What is known about the lockout policy of one account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccountPolicy {
+    /// It is known to apply to this account.
+    Own(Lockout),
+    /// The account's own cannot be read. This is the strictest that is known.
+    Assumed(Lockout),
+    Unknown,
+}
+
+impl AccountPolicy {
+    /// Returns `None` if the policy is unknown or locks nobody.
+    #[must_use]
+    pub fn limits(self) -> Option<LockoutPolicy> {
+        match self {
+            Self::Own(lockout) | Self::Assumed(lockout) => lockout.policy(),
+            Self::Unknown => None,
+        }
+    }
+}
+
 /// Directories count in whole seconds, so a failure counts for up to this much longer than the policy says.
 pub const ROUNDING: Duration = Duration::from_millis(1500);
 
@@ -50,6 +71,12 @@ impl Lockout {
 }
 
 impl LockoutPolicy {
+    /// Returns the reserve in force. It shrinks until two passwords can be tried, but the last failure is never spent.
+    #[must_use]
+    pub fn reserve(&self, configured: u32) -> u32 {
+        configured.min(self.max_failures.saturating_sub(2)).max(1)
+    }
+
     /// Returns whether a failure at `failed` still counts at `now`.
     pub(super) fn counts(&self, failed: DirectoryTime, now: DirectoryTime) -> bool {
         self.window.is_none_or(|window| now.since(failed) <= window + ROUNDING)

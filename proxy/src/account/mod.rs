@@ -23,6 +23,6 @@ pub mod time;
 
 pub use directory::Directory;
 pub use kind::Kind;
-pub use lockout::{Lockout, LockoutPolicy, ROUNDING};
+pub use lockout::{AccountPolicy, Lockout, LockoutPolicy, ROUNDING};
 pub use state::{AccountId, AccountState, Change, Lock, Standing, StateMark, Unreadable, Unsure};
 pub use time::DirectoryTime;

@@ -81,7 +81,7 @@ impl People {
     pub fn locked(&self, directory: &Directory) -> Vec<Search> {
         let filter = match directory.kind {
             Kind::OpenLdap => Filter::present("pwdAccountLockedTime"),
-            Kind::DirectoryServer389 => Filter::present("accountUnlockTime"),
+            Kind::DirectoryServer389 | Kind::FreeIpa => Filter::present("accountUnlockTime"),
             Kind::ActiveDirectory => Filter::at_least("lockoutTime", "1"),
         };
         self.below(directory, filter, MOST_LOCKED)

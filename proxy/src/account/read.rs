@@ -2,6 +2,7 @@
 
 use super::directory::Directory;
 use super::kind::Kind;
+use super::lockout::AccountPolicy;
 use super::state::{AccountId, AccountState, Facts, StateMark, Unreadable};
 use super::time::DirectoryTime;
 use super::{active_directory, directory_server_389, openldap};
@@ -12,7 +13,7 @@ use crate::codec::search::Entry;
 pub fn attributes(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::OpenLdap => openldap::STATE,
-        Kind::DirectoryServer389 => directory_server_389::STATE,
+        Kind::DirectoryServer389 | Kind::FreeIpa => directory_server_389::STATE,
         Kind::ActiveDirectory => active_directory::STATE,
     }
 }
@@ -21,19 +22,21 @@ pub fn attributes(kind: Kind) -> &'static [&'static str] {
 pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
     let Facts { id, change, failures, last_failure, failures_began, lock, standing } = match directory.kind {
         Kind::OpenLdap => openldap::facts(entry, directory, now),
-        Kind::DirectoryServer389 => directory_server_389::facts(entry, directory, now),
+        Kind::DirectoryServer389 | Kind::FreeIpa => directory_server_389::facts(entry, directory, now),
         Kind::ActiveDirectory => active_directory::facts(entry, directory, now),
     }?;
     let account = AccountId::of(id);
     Ok(AccountState {
         account,
+        dn: entry.dn.as_str().into(),
         credential: StateMark::of(account, change),
         changed: change,
-        failures,
+        failures: Some(failures),
         last_failure,
         failures_began,
         lock,
         standing,
+        policy: directory.lockout.map_or(AccountPolicy::Unknown, AccountPolicy::Own),
         directory: directory.kind,
         read_at: now,
     })
@@ -79,7 +82,7 @@ mod tests {
 
     fn read(kind: Kind, attributes: &[(&str, &[&str])]) -> Result<(Change, u32, Lock), Unreadable> {
         let state = state(&entry(attributes), &directory(kind), at(NOW))?;
-        Ok((state.changed, state.failures, state.lock))
+        Ok((state.changed, state.failures.unwrap(), state.lock))
     }
 
     #[test]
@@ -106,7 +109,7 @@ mod tests {
         let hidden = Directory { readable: Err(Unreadable::NoEntry), ..directory(Kind::OpenLdap) };
         assert_eq!(state(&entry(&[id]), &hidden, at(NOW)).err(), Some(Unreadable::Hidden("pwdChangedTime")));
         let unknown = Directory { lockout: None, ..directory(Kind::OpenLdap) };
-        assert_eq!(state(&entry(&[id, changed, failures]), &unknown, at(NOW)).unwrap().failures, 2);
+        assert_eq!(state(&entry(&[id, changed, failures]), &unknown, at(NOW)).unwrap().failures, Some(2));
     }
 
     #[test]

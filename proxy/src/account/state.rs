@@ -1,10 +1,12 @@
 //! The state of an account, in the same form for every directory.
 
 use std::num::NonZeroU64;
+use std::sync::Arc;
 
 use thiserror::Error;
 
 use super::kind::Kind;
+use super::lockout::AccountPolicy;
 use super::time::DirectoryTime;
 
 /// The reason why an entry does not tell the state of its account.
@@ -35,17 +37,20 @@ pub(super) struct Facts<'e> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountState {
     pub account: AccountId,
+    /// The DN of the entry in which the directory counts.
+    pub dn: Arc<str>,
     /// Changes whenever the password may have changed. Failed binds, locks and unlocks do not change it.
     pub credential: StateMark,
     pub changed: Change,
-    /// Failed binds that count towards a lockout now.
-    pub failures: u32,
+    /// The failed binds to which the next one would be added. `None`: the counter is hidden.
+    pub failures: Option<u32>,
     /// `None` if there is none, or the directory does not tell (389 DS).
     pub last_failure: Option<DirectoryTime>,
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
     pub failures_began: Option<DirectoryTime>,
     pub lock: Lock,
     pub standing: Standing,
+    pub policy: AccountPolicy,
     pub directory: Kind,
     /// The time of the read, by the directory's clock.
     pub read_at: DirectoryTime,
@@ -67,6 +72,8 @@ pub enum Change {
     Password(DirectoryTime),
     /// A change of the entry. 389 DS tells no more without `passwordTrackUpdateTime`.
     Entry(DirectoryTime),
+    /// The reading account may not see it, so the mark stays the same whatever happens.
+    Hidden,
 }
 
 /// What keeps the right password out, besides a lock.
@@ -108,6 +115,8 @@ pub enum Lock {
     /// OpenLDAP: the time is over, but the lock stays in the entry until the next bind. The next failure does not lock
     /// the account again, whatever the number of earlier ones.
     Over,
+    /// The reading account may not see it.
+    Hidden,
 }
 
 impl AccountId {
@@ -124,6 +133,7 @@ impl StateMark {
             Change::Never => (0, 0),
             Change::Password(time) => (1, time.0),
             Change::Entry(time) => (2, time.0),
+            Change::Hidden => (3, 0),
         };
         let mut hasher = blake3::Hasher::new();
         hasher.update(&account.0).update(&[kind]).update(&time.to_be_bytes());
@@ -150,18 +160,18 @@ impl Change {
     #[must_use]
     pub fn time(self) -> Option<DirectoryTime> {
         match self {
-            Self::Never => None,
+            Self::Never | Self::Hidden => None,
             Self::Password(time) | Self::Entry(time) => Some(time),
         }
     }
 }
 
 impl Lock {
-    /// Returns whether the directory refuses every password.
+    /// Returns whether the directory is known to refuse every password.
     #[must_use]
     pub fn is_in_force(self) -> bool {
         match self {
-            Self::Open | Self::Over => false,
+            Self::Open | Self::Over | Self::Hidden => false,
             Self::Until(_) | Self::ForGood => true,
         }
     }

@@ -105,7 +105,7 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)>
     };
     let account = match directory.kind {
         Kind::OpenLdap => Filter::present("pwdChangedTime"),
-        Kind::DirectoryServer389 => Filter::equals("objectClass", "person"),
+        Kind::DirectoryServer389 | Kind::FreeIpa => Filter::equals("objectClass", "person"),
         Kind::ActiveDirectory => Filter::equals("sAMAccountType", NORMAL_USER),
     };
     let samples = below(account, read::attributes(directory.kind), 1);
@@ -125,7 +125,7 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)>
             let time = Search::of_entry("cn=Current,cn=Time,cn=Monitor", &["monitorTimestamp"]);
             questions.push((Question::Time, time));
         }
-        Kind::DirectoryServer389 => {
+        Kind::DirectoryServer389 | Kind::FreeIpa => {
             let changed = below(Filter::present("pwdUpdateTime"), read::attributes(directory.kind), 1);
             questions.extend(changed.map(|search| (Question::Sample, search)));
             questions.push((Question::Policy, Search::of_entry("cn=config", directory_server_389::POLICY)));
@@ -158,7 +158,7 @@ pub fn learn(directory: &mut Directory, question: Question, entries: &[Entry], a
         Question::Policy => {
             let read = match directory.kind {
                 Kind::OpenLdap => openldap::lockout(entries),
-                Kind::DirectoryServer389 => directory_server_389::lockout(first),
+                Kind::DirectoryServer389 | Kind::FreeIpa => directory_server_389::lockout(first),
                 Kind::ActiveDirectory => active_directory::lockout(first),
             };
             directory.lockout = match (directory.lockout, read) {

@@ -74,11 +74,30 @@ pub struct SoftLockout {
     /// How many failed binds before a lockout are left to others.
     /// The directory never counts more than its threshold less this number.
     pub reserve: u32,
+    /// What happens to a bind name for which no account is found.
+    #[serde(skip_serializing_if = "UnresolvedNames::is_default")]
+    pub unresolved_names: UnresolvedNames,
+}
+
+/// What happens to a bind name for which no account is found.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum UnresolvedNames {
+    /// The name gets the budget of an account, which the proxies count themselves.
+    #[default]
+    Limit,
+    /// Its passwords are refused without the directory.
+    Refuse,
+}
+
+impl UnresolvedNames {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl Default for SoftLockout {
     fn default() -> Self {
-        Self { reserve: 2 }
+        Self { reserve: 2, unresolved_names: UnresolvedNames::default() }
     }
 }
 

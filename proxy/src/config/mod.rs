@@ -50,7 +50,7 @@ pub use audit::{Audit, AuditFormat, AuditOutput, SyslogServer};
 pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};
 pub use cluster::{Cluster, Coordination, Discovery, Peers};
-pub use directory::{Directory, LockoutPolicy, People, SoftLockout};
+pub use directory::{Directory, LockoutPolicy, People, SoftLockout, UnresolvedNames};
 pub use discover::Discover;
 pub use hash::ConfigHash;
 pub use host_port::{HostPort, HostPortError};

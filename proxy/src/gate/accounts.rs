@@ -62,7 +62,7 @@ impl Accounts {
     pub fn read(&self, name: NameKey, state: AccountState, now: Tick) {
         let mut slot = self.slot(&name).lock();
         let (logged, held_back) = match &*slot {
-            Some(seen) if seen.name == name => (seen.logged && state.failures > 0, seen.held_back),
+            Some(seen) if seen.name == name => (seen.logged && state.failures > Some(0), seen.held_back),
             Some(_) | None => (false, [0; HELD_BACK]),
         };
         *slot = Some(Seen { name, state, at: now, logged, held_back });

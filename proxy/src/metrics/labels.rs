@@ -110,6 +110,20 @@ closed_label! {
 }
 
 closed_label! {
+    /// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
+    Unprotected {
+        /// No account was found for the name.
+        UnresolvedName = "unresolved_name",
+        /// The account could not be read at all.
+        Unreadable = "unreadable",
+        HiddenCounter = "hidden_counter",
+        HiddenLock = "hidden_lock",
+        HiddenChange = "hidden_change",
+        UnknownPolicy = "unknown_policy",
+    }
+}
+
+closed_label! {
     /// The reason for the end of a client connection.
     CloseReason {
         /// The client sent an unbind or closed the connection.

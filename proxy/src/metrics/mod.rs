@@ -26,7 +26,7 @@ pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{
     AccountRead, AuditResult, BindDecision, BindResult, CloseReason, ConnectFailure, Operation, OwnReason, RelayResult,
-    Removal, RequestResult, UpstreamResult, Would,
+    Removal, RequestResult, Unprotected, UpstreamResult, Would,
 };
 use labels::{AnswerPath, Lookup, Origin, Reload, TimedOperation};
 use listener::ListenerFamilies;
@@ -109,6 +109,7 @@ pub struct Metrics {
     queue: PoolQueueMetrics,
     pub sharing: SharingMetrics,
     account_reads: AccountReads,
+    unprotected: Vec<IntCounter>,
     lockout_safe: IntGauge,
     audited: Vec<IntCounter>,
     unexpected: IntCounter,
@@ -187,6 +188,7 @@ impl Metrics {
             },
             sharing: SharingMetrics::new(&registrar),
             account_reads: AccountReads(each(&table::ACCOUNT_READS, AccountRead::LABELS)),
+            unprotected: each(&table::UNPROTECTED_ATTEMPTS, Unprotected::LABELS),
             lockout_safe: gauge(&table::LOCKOUT_SAFE),
             audited: each(&table::AUDIT_EVENTS, AuditResult::LABELS),
             unexpected: counter(&table::UPSTREAM_UNEXPECTED),
@@ -369,6 +371,11 @@ impl Metrics {
     #[must_use]
     pub fn account_reads(&self) -> AccountReads {
         self.account_reads.clone()
+    }
+
+    /// Counts a forwarded password that the soft lockout could not fully protect.
+    pub fn unprotected_attempt(&self, reason: Unprotected) {
+        self.unprotected[reason as usize].inc();
     }
 
     /// Sets whether one old password cannot lock its owner's account.

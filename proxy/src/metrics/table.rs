@@ -6,7 +6,7 @@ use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
     ConnectFailure, EndpointState, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
     PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SearchRemoval, StreamDirection,
-    SyncResult, TimedOperation, UpstreamResult, Would,
+    SyncResult, TimedOperation, Unprotected, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -171,6 +171,8 @@ families! {
         "Messages from directory servers that answer no request.";
     ACCOUNT_READS = Kind::Counter, "bindproxy_account_reads_total", [closed("result", AccountRead::LABELS)],
         "Reads of an account's state in the directory (`directory`), by result.";
+    UNPROTECTED_ATTEMPTS = Kind::Counter, "bindproxy_unprotected_attempts_total", [closed("reason", Unprotected::LABELS)],
+        "Forwarded passwords for which the soft lockout could not make sure that they lock nobody, by reason.";
     LOCKOUT_SAFE = Kind::Gauge, "bindproxy_lockout_safe", [],
         "1 if one old password cannot lock its owner's account. 0 if it can, or if the directory's lockout policy is not known.";
     QUEUE_WAITING = Kind::Gauge, "bindproxy_upstream_queue_waiting", [],

@@ -138,7 +138,7 @@ impl Session {
 
     /// Returns true if a failure of this password could bring the account too close to a lockout.
     fn is_held_back(&self, settings: &SoftLockout, state: &AccountState, attempt: &Attempt) -> bool {
-        let &SoftLockout { reserve } = settings;
+        let &SoftLockout { reserve, unresolved_names: _ } = settings;
         self.failures_that_lock().is_some_and(|max_failures| {
             let budget = Budget { max_failures, reserve };
             let (budget, is_known) = if attempt.is_first_after_flush() {

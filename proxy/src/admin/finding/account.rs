@@ -125,13 +125,13 @@ impl AccountReport {
         let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
         let age = |time: DirectoryTime| state.read_at.since(time).as_secs();
         let (password_changed, entry_changed) = match state.changed {
-            Change::Never => (None, None),
+            Change::Never | Change::Hidden => (None, None),
             Change::Password(time) => (Some(text(time)), None),
             Change::Entry(time) => (None, Some(text(time))),
         };
         let until = match state.lock {
             Lock::Until(time) => Some(time),
-            Lock::Open | Lock::Over | Lock::ForGood => None,
+            Lock::Open | Lock::Over | Lock::ForGood | Lock::Hidden => None,
         };
         let Protection { max_failures, reserve, .. } = protection;
         let usable = Self {
@@ -140,7 +140,7 @@ impl AccountReport {
             locked_for_seconds: until.map(|until| until.since(state.read_at).as_secs()),
             password_changed,
             entry_changed,
-            failures: state.failures,
+            failures: state.failures.unwrap_or(0),
             held_back_from: max_failures.zip(reserve).map(|(most, reserve)| most.saturating_sub(reserve)),
             held_back: protection.held_back(state),
             max_failures,
