@@ -6,8 +6,8 @@ use std::time::Duration;
 use bindproxy::account::directory::Domain;
 use bindproxy::account::{Directory, DirectoryTime, Kind, read};
 use bindproxy::bind::{
-    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Passwords,
-    Past, Policy, Servers, Stamp, Success, Verdict, VerdictRules,
+    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Past,
+    Policy, Servers, Stamp, Success, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
 use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
@@ -15,6 +15,7 @@ use bindproxy::cluster::owners::Owners;
 use bindproxy::codec::search::Entry;
 use bindproxy::codec::{build, frame};
 use bindproxy::config;
+use bindproxy::stats::PasswordCounter;
 use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
 use bindproxy::upstream::target::mark::CheckMark;
 
@@ -63,7 +64,9 @@ pub(crate) fn answers() -> String {
     for password in (0..8).map(|number| "pässword".repeat(1 + number * number)) {
         for version in [LdapVersion::V2, LdapVersion::V3] {
             let digest = keys(true).credential(version, names()[0].as_bytes(), password.as_bytes()).digest;
-            let all = format!("{} {} {:?}", hex(&digest.0), hex(digest.password().octets()), Passwords::one(&digest));
+            // The answers of the releases have the type's former name.
+            let counter = format!("{:?}", PasswordCounter::one(&digest)).replace("PasswordCounter", "Passwords");
+            let all = format!("{} {} {counter}", hex(&digest.0), hex(digest.password().octets()));
             say(format!("password of {} bytes, {version:?}", password.len()), all);
         }
     }
