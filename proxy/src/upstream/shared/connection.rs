@@ -25,6 +25,9 @@ pub const TURN_BYTES: usize = 64 * 1024;
 /// A longer request is counted against the memory of the process until it is written.
 const LARGE_REQUEST_BYTES: usize = 64 * 1024;
 /// A write is put off for at most this many turns of the event loop.
+///
+/// `sched_yield` would gather more, but beside busy processes it makes the latency about ten times as long. A short
+/// sleep gains nothing.
 const GATHERING_TURNS: u8 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
