@@ -75,14 +75,17 @@ differential: ## odd but legal LDAP, directly and through the proxy, must be ans
 	exit $$status
 
 # By way of target/, so that a fault leaves the committed files as they are.
-generate: ## refreshes what is made of the BindProxy types: the CRD in both charts, and docs/reference.md
+generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md
 	@.ci/need cargo cc
-	@cargo build --locked --package bindproxy-operator
+	@cargo build --locked --package bindproxy --package bindproxy-operator
 	@mkdir -p target/generate
+	@target/debug/bindproxy schema > target/generate/bindproxy.schema.json
+	@target/debug/bindproxy schema --reference > target/generate/configuration.md
 	@target/debug/bindproxy-operator crd > target/generate/bindproxies.yaml
 	@target/debug/bindproxy-operator crd --reference > target/generate/reference.md
 	@for chart in bindproxy-crds bindproxy-operator; do cp target/generate/bindproxies.yaml charts/$$chart/manifests/; done
-	@cp target/generate/reference.md docs/
+	@cp target/generate/bindproxy.schema.json deploy/
+	@cp target/generate/{configuration,reference}.md docs/
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
 # With --workspace the dependencies have the same features as in `make test`, and are not built again.

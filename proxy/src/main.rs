@@ -83,8 +83,9 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
             cli::man(&mut out)?;
             Ok(Outcome::Done)
         }
-        Command::Schema => {
-            write!(out, "{}", bindproxy::config::schema_text())?;
+        Command::Schema { reference } => {
+            let text = if *reference { bindproxy::config::reference_text() } else { bindproxy::config::schema_text() };
+            write!(out, "{text}")?;
             Ok(Outcome::Done)
         }
     }

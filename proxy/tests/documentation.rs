@@ -38,20 +38,34 @@ fn every_file_that_the_architecture_names_exists() {
 #[test]
 fn every_metric_that_a_document_names_exists() {
     let metrics = document("docs/metrics.md");
-    for name in ["README.md", "docs/operations.md", "docs/bench.md", "docs/search-cache.md"] {
-        let text = document(name);
+    let operator = document("operator/src/metrics.rs");
+    let mut pages = documents_below(&root().join("docs"));
+    pages.extend(["README.md", "CHANGELOG.md", "deploy/examples/prometheus/alerts.yaml"].map(|name| root().join(name)));
+    for page in pages {
+        let text = fs::read_to_string(&page).expect("a page");
         let words = text.split(|c: char| !(c.is_ascii_lowercase() || c == '_'));
-        for word in words.filter(|word| word.starts_with("bindproxy_")) {
-            // `bindproxy_(binds_total|...)` of a grep is cut off at the bracket.
-            assert!(word == "bindproxy_" || metrics.contains(&format!("`{word}`")), "{name}: {word}");
+        // A word that ends with `_` is the beginning of several names.
+        for word in words.filter(|word| word.starts_with("bindproxy_") && !word.ends_with('_')) {
+            let exists = metrics.contains(&format!("`{word}`")) || operator.contains(&format!("\"{word}\""));
+            assert!(exists, "{}: {word}", page.display());
         }
     }
 }
 
 #[test]
+fn the_reference_of_the_configuration_is_current() {
+    let page = config::reference_text();
+    assert!(document("docs/configuration.md") == page, "docs/configuration.md is stale: run `make generate`");
+    for told in ["\n## relays[].targets[].tls\n", "| `ttlSeconds` | integer | `900` |", "| **`listeners`** |"] {
+        assert!(page.contains(told), "{told:?} is missing");
+    }
+    assert!(!page.lines().any(|row| row.split(" | ").nth(1) == Some("")), "a type is missing");
+}
+
+#[test]
 fn the_configuration_of_the_five_minutes_is_good() {
-    let text = document("README.md");
-    let (_, rest) = text.split_once("<<'YAML'\n").expect("the configuration in the README");
+    let text = document("docs/getting-started.md");
+    let (_, rest) = text.split_once("<<'YAML'\n").expect("the configuration on the page");
     let (yaml, _) = rest.split_once("YAML\n").expect("its end");
     let loaded = config::load_text(yaml, Path::new(".")).expect("a good configuration");
     assert_eq!(loaded.config.upstreams[0].effective_port(), 10389, "the port of docs/try/openldap.sh");
@@ -97,30 +111,38 @@ fn documents_below(folder: &Path) -> Vec<PathBuf> {
     documents
 }
 
+/// Returns the text outside the blocks of code, in which `#` begins no heading and `](` no link.
+fn prose(document: &Path) -> String {
+    let text = fs::read_to_string(document).unwrap_or_else(|error| panic!("{}: {error}", document.display()));
+    text.split("```").step_by(2).collect()
+}
+
+/// Follows a link of `document`, unless it leads out of the repository.
+fn leads_somewhere(document: &Path, link: &str) -> bool {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let own = |kind: &str| file.strip_prefix(&format!("{}/{kind}/main/", env!("CARGO_PKG_REPOSITORY")));
+    let path = match own("blob").or_else(|| own("tree")) {
+        Some(file) => root().join(file),
+        None if file.starts_with("http") => return true,
+        None if file.is_empty() => document.to_owned(),
+        None => document.with_file_name(file),
+    };
+    let is_heading = |line: &str| line.starts_with('#') && anchor_of(line.trim_start_matches('#').trim()) == anchor;
+    path.exists() && (anchor.is_empty() || prose(&path).lines().any(is_heading))
+}
+
 #[test]
-fn every_file_that_a_document_links_to_exists() {
+fn every_link_leads_to_a_file_and_a_heading() {
     let documents = documents_below(&root());
     assert!(documents.contains(&root().join("docs/applications/README.md")), "{documents:?}");
+    let mut broken = Vec::new();
     for document in documents {
-        let name = document.display();
-        let text = without_quoted(&fs::read_to_string(&document).expect("a document"));
-        let folder = document.parent().expect("a folder");
-        for target in text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target) {
-            let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
-            if target.starts_with("http") {
-                continue;
-            }
-            let path = if file.is_empty() { document.clone() } else { folder.join(file) };
-            assert!(path.exists(), "{name}: {target}");
-            if !anchor.is_empty() {
-                let linked = fs::read_to_string(&path).expect("a document");
-                let headings =
-                    linked.lines().filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#'));
-                let anchors: Vec<String> = headings.map(|heading| anchor_of(heading.trim())).collect();
-                assert!(anchors.iter().any(|known| known == anchor), "{name}: {target} is none of {anchors:?}");
-            }
-        }
+        let text = without_quoted(&prose(&document));
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(link, _)| link);
+        let links = links.filter(|link| !leads_somewhere(&document, link));
+        broken.extend(links.map(|link| format!("{}: {link}", document.display())));
     }
+    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 /// As GitHub makes it of a heading: letters, digits, `-` and `_` stay, spaces become `-`, the rest goes.

@@ -1,9 +1,13 @@
 # Scales by the number of client connections: one pod for each 2,000, but at least 3. Leave out spec.replicas, or
 # applying this file again would undo the autoscaler's changes.
 #
-# The autoscaler needs the metric bindproxy_connections_active from prometheus-adapter; see
-# docs/operations-kubernetes.md, which also explains scaling by CPU. Scaling down is slow, because the clients of
-# removed pods must reconnect.
+# The autoscaler needs the metric bindproxy_connections_active from prometheus-adapter, with this rule:
+#   - seriesQuery: 'bindproxy_connections_active{namespace!="",pod!=""}'
+#     resources: {overrides: {namespace: {resource: namespace}, pod: {resource: pod}}}
+#     name: {as: bindproxy_connections_active}
+#     metricsQuery: 'sum(<<.Series>>{<<.LabelMatchers>>}) by (<<.GroupBy>>)'
+# To scale by CPU instead, set a realistic request in spec.pod.resources, because the utilization is relative to it.
+# Scaling down is slow, because the clients of removed pods must reconnect.
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy
 metadata:

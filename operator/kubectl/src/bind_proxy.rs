@@ -66,7 +66,7 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
     text
 }
 
-/// Describes each condition in a line, as `check` describes servers. The headings of docs/troubleshooting.md have the
+/// Describes each condition in a line, as `check` describes servers. The rows of docs/troubleshooting.md have the
 /// same form as `Accepted=False/InvalidSpec`.
 pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
     let mut text = String::new();

@@ -8,20 +8,20 @@ use bindproxy_operator::reconcile::outcome::ConditionType;
 use bindproxy_operator::reconcile::status::reasons;
 
 #[test]
-fn every_reason_has_its_heading() {
+fn every_reason_has_its_row() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/troubleshooting.md");
     let page = fs::read_to_string(path).unwrap();
-    let headings: BTreeSet<(&str, &str)> = page
-        .lines()
-        .filter_map(|line| {
-            let (condition, rest) = line.strip_prefix("### ")?.split_once('=')?;
-            let (_, reason) = rest.split_once('/')?;
-            Some((condition, reason.trim()))
+    let first_cells = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
+    let explained: BTreeSet<(&str, &str)> = first_cells
+        .flat_map(|cell| cell.split('`'))
+        .filter_map(|quoted| {
+            let (condition, rest) = quoted.split_once('=')?;
+            Some((condition, rest.split_once('/')?.1))
         })
         .collect();
     let wanted = ConditionType::ALL
         .into_iter()
         .flat_map(|condition| reasons(condition).into_iter().map(move |reason| (condition.as_str(), reason)));
     let wanted: BTreeSet<_> = wanted.collect();
-    assert_eq!(headings, wanted, "docs/troubleshooting.md has a heading `### TYPE=STATUS/REASON` for each reason");
+    assert_eq!(explained, wanted, "a row of docs/troubleshooting.md begins with each `TYPE=STATUS/REASON`");
 }

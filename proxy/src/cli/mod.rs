@@ -69,7 +69,11 @@ pub enum Command {
     /// Print the manual page.
     Man,
     /// Print the JSON schema of the configuration file.
-    Schema,
+    Schema {
+        /// Print all fields as Markdown instead.
+        #[arg(long)]
+        reference: bool,
+    },
 }
 
 /// Arguments of `run`.

@@ -31,6 +31,7 @@ mod number;
 pub(crate) mod overrides;
 pub(crate) mod problem;
 mod read;
+mod reference_page;
 mod relay;
 mod restart_only;
 mod rules;
@@ -60,6 +61,7 @@ pub use load::{Loaded, Reviewed, admin_of, load, load_text, load_with, review, s
 pub use material::{CertificateExpiry, Material};
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems};
+pub use reference_page::reference_text;
 pub use relay::{Relay, RelayStrategy, RelayTarget, RelayTls, RelayTlsMode, SendProxyProtocol};
 pub use restart_only::RestartOnly;
 pub use search_cache::{SealedClients, SearchCache, SearchRule};

@@ -194,8 +194,8 @@ fn the_systemd_unit_allows_what_the_manual_configures() {
     let unit = fs::read_to_string(deploy().join("bindproxy.service")).unwrap();
     let has = |line: &str| unit.lines().any(|written| written == line);
     for (page, path, folder) in [
-        ("operations.md", "stateFile: /var/lib/bindproxy/", "StateDirectory=bindproxy"),
-        ("audit.md", "file: /var/log/bindproxy/", "LogsDirectory=bindproxy"),
+        ("failed-binds.md", "stateFile: /var/lib/bindproxy/", "StateDirectory=bindproxy"),
+        ("help-desk.md", "file: /var/log/bindproxy/", "LogsDirectory=bindproxy"),
     ] {
         assert!(fs::read_to_string(deploy().join("../docs").join(page)).unwrap().contains(path), "{path}");
         assert!(has(folder), "{folder}");

@@ -8,6 +8,7 @@ mod examples;
 mod folder;
 mod layers;
 mod limits;
+mod manual;
 mod problems;
 mod properties;
 mod relays;

@@ -1,4 +1,4 @@
-//! Acceptance H6: the command in README.md installs a release from its registry, without any values.
+//! The command in docs/install.md installs a release from its registry, without any values.
 
 use std::process::Command;
 
@@ -39,11 +39,11 @@ fn a_release_installs_from_its_registry_without_values() {
     });
 }
 
-/// Returns the `helm install` of README.md.
+/// Returns the `helm install` of docs/install.md.
 fn documented_command() -> String {
-    let text = std::fs::read_to_string(repository().join("README.md")).expect("read README.md");
+    let text = std::fs::read_to_string(repository().join("docs/install.md")).expect("read the page");
     let command = text.lines().find(|line| line.starts_with("helm install bindproxy oci://"));
-    let command = command.expect("README.md installs from a registry").to_owned();
+    let command = command.expect("the page installs from a registry").to_owned();
     assert!(!command.contains("--set") && !command.contains("--values"), "values should not be needed: {command}");
     assert!(command.contains("--wait"), "the operator has to become ready: {command}");
     command

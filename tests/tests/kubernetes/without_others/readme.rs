@@ -1,4 +1,4 @@
-//! Types the commands of docs/try/kubernetes.md, with the directory that the page starts.
+//! Types the commands of "On Kubernetes" in docs/getting-started.md, with the directory that the page starts.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{packages, ports};
 
-const PAGE: &str = "docs/try/kubernetes.md";
+const PAGE: &str = "docs/getting-started.md";
 
 /// Only names and ports are others, since a cluster of tests has more on it than the reader's: the namespace, the port
 /// of the directory and those that are forwarded.
@@ -84,10 +84,11 @@ fn follow(namespace: &Namespace) {
     );
 }
 
-/// Returns the commands of the page, without those that start a cluster.
+/// Returns the commands of the section, without those that start a cluster.
 fn commands(namespace: &Namespace, directory: std::net::SocketAddr) -> String {
     let text = std::fs::read_to_string(repository().join(PAGE)).expect("read the page");
-    let blocks = text.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let section = text.split("\n## ").find(|section| section.starts_with("On Kubernetes\n")).expect("the section");
+    let blocks = section.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let commands: String = blocks.filter(|block| !block.contains("cluster-up")).collect();
     let name = namespace.name();
     let (ldap, admin) = (ports::free_address().port(), ports::free_address().port());

@@ -1,0 +1,23 @@
+# Alerts for proxies outside Kubernetes, as one of Prometheus's rule_files. Devices with old passwords need none, because
+# the proxy handles them: look at `bindproxy offenders` from time to time.
+groups:
+- name: bindproxy
+  rules:
+  - alert: BindproxyNoUpstream            # nobody can log in
+    expr: max by (instance) (bindproxy_upstream_up) == 0
+    for: 1m
+  - alert: BindproxyUpstreamDown          # one of several is down
+    expr: bindproxy_upstream_up == 0
+    for: 10m
+  - alert: BindproxyUpstreamDistrusted   # right passwords are refused, for example because saslauthd is down
+    expr: bindproxy_upstream_distrusted == 1
+  - alert: BindproxyPoolExhausted         # clients were answered busy
+    expr: increase(bindproxy_upstream_queue_timeouts_total[10m]) > 0
+  - alert: BindproxyLockouts              # accounts are still locked: ttlSeconds may be too short
+    expr: increase(bindproxy_upstream_lockouts_seen_total[1h]) > 0
+  - alert: BindproxyConfigRefused         # a changed configuration was rejected
+    expr: bindproxy_config_last_reload_successful == 0
+  - alert: BindproxyCertificateEnds
+    expr: bindproxy_certificate_not_after_timestamp_seconds - time() < 7 * 86400
+  - alert: BindproxyPanic                 # a bug that ended one session
+    expr: increase(bindproxy_panics_total[1h]) > 0
