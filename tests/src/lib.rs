@@ -19,6 +19,9 @@ pub mod conversation;
 pub mod crowd;
 pub mod differential;
 pub mod directory_server_389;
+pub mod domain;
+pub mod free_ipa;
+pub mod front;
 pub mod group;
 pub mod idle;
 #[cfg(feature = "kubernetes")]

@@ -35,6 +35,7 @@ pub struct Samba {
     scratch: Scratch,
     address: Ipv4Addr,
     ca_file: PathBuf,
+    log_levels: &'static str,
 }
 
 impl Samba {
@@ -46,6 +47,16 @@ impl Samba {
     }
 
     pub fn start() -> Option<Self> {
+        Self::start_with(LOG_LEVELS, 0)
+    }
+
+    /// Starts one that is quicker, because it does not log what [`Samba::binds`] needs. It takes the password before
+    /// the present one for so many minutes; the default of Samba and Windows is 60.
+    pub fn start_quiet(former_password_minutes: u32) -> Option<Self> {
+        Self::start_with("0", former_password_minutes)
+    }
+
+    fn start_with(log_levels: &'static str, former_password_minutes: u32) -> Option<Self> {
         if !packages::installed(&PROGRAMS) {
             return None;
         }
@@ -56,10 +67,10 @@ impl Samba {
         // Samba refuses to start with a key that others could read.
         std::fs::set_permissions(&identity.key_file, PermissionsExt::from_mode(0o600)).expect("close the key file");
         let address = ports::free_loopback(&FIXED_PORTS);
-        provision(&scratch, address, &authority);
-        let process = launch(&scratch, address);
+        provision(&scratch, address, &authority, former_password_minutes);
+        let process = launch(&scratch, address, log_levels);
         watch.report("Samba provisioned and started");
-        Some(Self { process, scratch, address, ca_file: authority.ca_file })
+        Some(Self { process, scratch, address, ca_file: authority.ca_file, log_levels })
     }
 
     /// Ends it at once.
@@ -69,7 +80,7 @@ impl Samba {
 
     /// Starts it again after [`Samba::stop`], with what it knew.
     pub fn start_again(&mut self) {
-        self.process = launch(&self.scratch, self.address);
+        self.process = launch(&self.scratch, self.address, self.log_levels);
     }
 
     pub fn process(&self) -> &Process {
@@ -171,7 +182,7 @@ impl Samba {
     }
 }
 
-fn launch(scratch: &Scratch, address: Ipv4Addr) -> Process {
+fn launch(scratch: &Scratch, address: Ipv4Addr, log_levels: &str) -> Process {
     let configuration = scratch.join("etc/smb.conf");
     let mut process = Process::start(
         "samba",
@@ -180,7 +191,7 @@ fn launch(scratch: &Scratch, address: Ipv4Addr) -> Process {
             "-M",
             "single",
             "-d",
-            LOG_LEVELS,
+            log_levels,
             "--debug-stdout",
         ]),
         &scratch.join("log"),
@@ -205,7 +216,7 @@ fn simple_bind_account(line: &str) -> Option<String> {
     simple.then(|| authentication["clientAccount"].as_str().map(str::to_owned))?
 }
 
-fn provision(scratch: &Scratch, address: Ipv4Addr, authority: &Authority) {
+fn provision(scratch: &Scratch, address: Ipv4Addr, authority: &Authority, former_password_minutes: u32) {
     process::run(
         Command::new("/usr/bin/samba-tool")
             .args(["domain", "provision", "--realm=EXAMPLE.TEST", "--domain=EXAMPLE", "--server-role=dc"])
@@ -220,12 +231,11 @@ fn provision(scratch: &Scratch, address: Ipv4Addr, authority: &Authority) {
     let provisioned = std::fs::read_to_string(&file).expect("read what the provision wrote");
     let directory = scratch.path().display();
     let ca_file = authority.ca_file.display();
-    // Simple binds in clear text are wanted here, and a just replaced password must be wrong at
-    // once. Everything that a domain controller writes goes into our directory.
+    // Simple binds in clear text are wanted here. Everything that a domain controller writes goes into our directory.
     let global = format!(
         "[global]
     ldap server require strong auth = no
-    old password allowed period = 0
+    old password allowed period = {former_password_minutes}
     tls enabled = yes
     tls cafile = {ca_file}
     tls certfile = {directory}/tls/server.crt

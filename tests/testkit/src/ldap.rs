@@ -1,7 +1,7 @@
 //! A raw LDAP client: sends any octets, returns whole messages.
 
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -95,6 +95,15 @@ impl Endpoint {
     /// Connects, with TLS where it is asked for; panics when that fails.
     pub fn connect(&self) -> Connection {
         self.try_connect().unwrap_or_else(|error| panic!("connect to {:?}: {error}", self.address))
+    }
+
+    /// Connects in clear text from another address of the loopback network.
+    pub fn connect_from(&self, source: Ipv4Addr) -> Connection {
+        let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).expect("a socket");
+        socket.bind(&SocketAddr::from((source, 0)).into()).expect("bind to the source");
+        socket.connect(&self.socket_address().into()).expect("connect");
+        socket.set_read_timeout(Some(PATIENCE)).expect("set a read timeout");
+        Connection::over(Stream::Clear(Socket::Tcp(socket.into())))
     }
 
     /// Connects, with TLS where it is asked for.

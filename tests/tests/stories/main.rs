@@ -1,0 +1,5 @@
+//! The promises about accounts, at every directory: in stories that are drawn from a seed, and in some with a name.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
+
+mod scripted;

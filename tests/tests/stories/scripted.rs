@@ -1,0 +1,43 @@
+//! The scripted directories count and lock as their models do. What fails here says nothing about the proxy.
+
+use bindproxy_tests::domain::Domain;
+use bindproxy_tests::free_ipa::FreeIpa;
+use bindproxy_tests::front::{self, Entry};
+use bindproxy_tests::request;
+use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, Samba};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+#[test]
+fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
+    let Some(ipa) = FreeIpa::shared() else { return };
+    let (dn, front) = (ipa.add_user("scripted", "right"), ipa.endpoint());
+    front::replace(&mut ipa.admin(), &dn, &[("krbPwdPolicyReference", &ipa.add_policy("scripted", 4, 3600, 0))]);
+    let root = Entry::read(&mut front.connect(), "", &["ipaDomainLevel"]).unwrap();
+    assert_eq!(root.number("ipaDomainLevel"), 1);
+    assert_eq!(login(&front, &FreeIpa::compat_dn("scripted"), "right"), 0);
+    for (failures, name) in [&dn, &FreeIpa::compat_dn("scripted")].repeat(2).into_iter().enumerate() {
+        assert_eq!(login(&front, name, "wrong"), 49);
+        wait::until_true("the failure to count", PATIENCE, || ipa.failures(&dn) == failures + 1);
+    }
+    assert_eq!((ipa.locked(&dn), login(&front, &dn, "right")), (true, 53));
+    assert_eq!(ipa.admin().ask(&request::replace_password(&dn, "new")).code(), 0);
+    assert_eq!((ipa.failures(&dn), login(&front, &dn, "new")), (0, 0));
+}
+
+#[test]
+fn the_failures_of_three_controllers_add_up_at_the_first() {
+    let Some(samba) = Samba::start_quiet(0) else { return };
+    let domain = Domain::around(&samba);
+    let (dn, controllers) = (samba.add_user("scripted", "right"), domain.controllers());
+    let mut admins = controllers.each_ref().map(|controller| controller.connect());
+    admins.iter_mut().for_each(|admin| assert_eq!(admin.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD), 0));
+    for (controller, name) in [(1, dn.as_str()), (2, "scripted@example.test"), (2, "EXAMPLE\\scripted")] {
+        assert_eq!(login(&controllers[controller], name, "wrong"), 49);
+    }
+    let shown = |admin: &mut _| Entry::read(admin, &dn, &["badPwdCount"]).unwrap().number("badPwdCount");
+    assert_eq!(admins.each_mut().map(shown), [3, 1, 2]);
+    assert_eq!(controllers.each_ref().map(|controller| login(controller, &dn, "right")), [49; 3]);
+    front::replace(&mut admins[1], &dn, &[("lockoutTime", "0")]);
+    assert_eq!(admins.each_mut().map(shown), [0; 3]);
+}
