@@ -62,7 +62,7 @@ fn kind(below: &mut String, path: &str, schema: &Value) -> String {
         return format!("[mapping](#{anchor})");
     }
     if schema["items"].is_object() {
-        return format!("list of {}s", kind(below, &format!("{path}[]"), resolved(&schema["items"])));
+        return format!("list, each a {}", kind(below, &format!("{path}[]"), resolved(&schema["items"])));
     }
     let values = list(&schema["oneOf"]).iter().map(|choice| &choice["const"]).chain(list(&schema["enum"]));
     let values: Vec<_> = values.map(quoted).collect();
