@@ -61,6 +61,17 @@ fn from_a_trusted_network() {
     assert!(served(&front, &local_header()).is_some(), "the load balancer's own connection");
 }
 
+/// The specification says to ignore the family of such a header, so its addresses may be missing.
+#[test]
+fn a_health_check_with_a_family_and_no_addresses() {
+    let (_directory, _proxy, front) = start("127.0.0.0/8", "");
+    for family in [0x11, 0x21, 0x31] {
+        let mut header = local_header();
+        header[13] = family;
+        assert!(served(&front, &header).is_some(), "{family:#x}");
+    }
+}
+
 /// The header in pieces, and together with the first request.
 #[test]
 fn in_pieces() {

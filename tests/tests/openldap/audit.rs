@@ -45,6 +45,7 @@ fn two_devices_of_one_ipv6_network_are_told_apart() {
             "name: lb, address: \"{address}\", proxyProtocol: {{mode: V2, trustedCIDRs: [127.0.0.0/8]}}"
         ))
         .section("audit", &format!("format: OCSF, output: {{file: {}}}", file.display()))
+        .section("sources", "[{cidr: '2001:db8::6/128', name: Printer}]")
         .start();
     let dn = slapd.add_user("audited-ipv6", "right");
     let devices = ["2001:db8::5", "2001:db8::6"];
@@ -54,6 +55,9 @@ fn two_devices_of_one_ipv6_network_are_told_apart() {
         client.send(&proxy_protocol::header(Some(ends)));
         assert_eq!(client.bind(&dn, "old"), 49);
     }
+    let (_, offenders) = proxy.get("/api/v1/offenders").unwrap();
+    assert!(devices.iter().all(|device| offenders.contains(&format!("\"{device}\""))), "{offenders}");
+    assert!(offenders.contains("Printer"), "{offenders}");
     proxy.terminate();
     assert!(proxy.wait(PATIENCE).success());
     let text = std::fs::read_to_string(&file).unwrap();

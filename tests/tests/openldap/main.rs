@@ -6,6 +6,7 @@ mod accounts;
 mod affinity;
 mod audit;
 mod bind_controls;
+mod channel_binding;
 mod client_address;
 mod commands;
 mod crowd;

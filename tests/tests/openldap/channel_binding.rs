@@ -1,0 +1,31 @@
+//! A SASL login that is bound to the client's TLS connection does not pass the proxy, which ends that connection.
+
+use std::path::Path;
+use std::process::Command;
+
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::slapd::{Settings, Slapd};
+
+#[test]
+fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
+    let Some(slapd) = Slapd::start(&Settings { global: "sasl-cbinding tls-endpoint", ..Settings::default() }) else {
+        return;
+    };
+    slapd.add_user("bound", "right");
+    let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
+    let login = |server: Endpoint, ca_file: &Path, binding: &str| {
+        let mut whoami = Command::new("ldapwhoami");
+        whoami.env("LDAPTLS_CACERT", ca_file).env("LDAPSASL_CBINDING", binding);
+        whoami.args(["-H", &format!("ldaps://{}", server.socket_address()), "-N", "-U", "bound", "-w", "right"]);
+        let mechanism = if binding == "none" { "SCRAM-SHA-256" } else { "SCRAM-SHA-256-PLUS" };
+        process::outcome(whoami.args(["-Y", mechanism]))
+    };
+    let (status, output) = login(slapd.ldaps(), &slapd.authority().ca_file, "tls-endpoint");
+    assert!(status.success(), "{output}");
+    let (status, output) = login(proxy.ldaps(), &proxy.authority().ca_file, "tls-endpoint");
+    assert!(!status.success() && output.contains("binding"), "{output}");
+    let (status, output) = login(proxy.ldaps(), &proxy.authority().ca_file, "none");
+    assert!(status.success(), "{output}");
+}
