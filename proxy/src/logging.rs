@@ -186,13 +186,28 @@ pub struct Escaped<'a>(pub &'a [u8]);
 /// The most octets of an untrusted text that are shown.
 const SHOWN_OCTETS: usize = 256;
 
+/// The same for an explanation of ours that quotes such texts, and ends with the remedy.
+const EXPLANATION_OCTETS: usize = 1024;
+
+/// Escapes an explanation like [`Escaped`], but leaves room for its remedy.
+#[must_use]
+pub fn explanation(text: &str) -> String {
+    fmt::from_fn(|f| Escaped(text.as_bytes()).write(f, EXPLANATION_OCTETS)).to_string()
+}
+
 impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, SHOWN_OCTETS)
+    }
+}
+
+impl Escaped<'_> {
+    fn write(self, f: &mut fmt::Formatter<'_>, most_octets: usize) -> fmt::Result {
         let mut shown = 0;
         for chunk in self.0.utf8_chunks() {
             for character in chunk.valid().chars() {
                 shown += character.len_utf8();
-                if shown > SHOWN_OCTETS {
+                if shown > most_octets {
                     return f.write_char('…');
                 }
                 match character {
@@ -203,7 +218,7 @@ impl fmt::Display for Escaped<'_> {
             }
             for octet in chunk.invalid() {
                 shown += 1;
-                if shown > SHOWN_OCTETS {
+                if shown > most_octets {
                     return f.write_char('…');
                 }
                 write!(f, "\\x{octet:02x}")?;

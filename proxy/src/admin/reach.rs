@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
 use super::named_entries::NamedEntries;
-use crate::logging::Escaped;
+use crate::logging::explanation;
 use crate::relay::Relays;
 use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;
@@ -63,7 +63,7 @@ impl Finding {
 
     /// `error` may contain words of the server.
     fn failed(about: String, error: &str) -> Self {
-        Self { result: CheckResult::Failed, about, message: Some(Escaped(error.as_bytes()).to_string()) }
+        Self { result: CheckResult::Failed, about, message: Some(explanation(error)) }
     }
 }
 
@@ -85,7 +85,7 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
     for (place, asking) in relayed {
         findings.push(match asking.await {
             Ok(Ok(())) => Finding::good(place),
-            Ok(Err(error)) => Finding::failed(place, &error.to_string()),
+            Ok(Err(error)) => Finding::failed(place, &error.with_remedy()),
             Err(error) => broken_off(&error),
         });
     }

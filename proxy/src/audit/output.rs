@@ -33,7 +33,7 @@ pub(super) enum OutputError {
     File { path: String, cause: io::Error },
     #[error("cannot write to the standard output: {0}")]
     Stdout(io::Error),
-    #[error("cannot send to the syslog server: {0}")]
+    #[error("cannot send to the syslog server: {}", .0.with_remedy())]
     Connect(#[from] ConnectError),
     #[error("the syslog server closed the connection: {0}")]
     Lost(#[from] io::Error),

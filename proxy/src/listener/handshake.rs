@@ -129,7 +129,7 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
             let config = guest.worker.with_settings(|settings| settings.server_tls.clone());
             let config = config.ok_or(CloseReason::TlsError)?;
             let stream = tokio_rustls::TlsAcceptor::from(config).accept(stream).await.map_err(|error| {
-                tracing::debug!(listener = %guest.listener.name, %error, "TLS handshake failed");
+                tracing::debug!(listener = %guest.listener.name, error = crate::tls::in_words(&error), "TLS handshake failed");
                 CloseReason::TlsError
             })?;
             Transport::ServerTls(Box::new(stream))

@@ -89,7 +89,7 @@ impl Target {
             self.metrics.up.set(i64::from(state.health.is_up()));
             match transition {
                 Some(Transition::Up) => state.last_error = None,
-                Some(Transition::Down) => state.last_error = outcome.err().map(ToString::to_string),
+                Some(Transition::Down) => state.last_error = outcome.err().map(ConnectError::with_remedy),
                 None => {}
             }
             transition
@@ -98,7 +98,7 @@ impl Target {
         match (transition, outcome) {
             (Some(Transition::Up), _) => tracing::info!(%relay, target = %name, %endpoint, "target is up again"),
             (Some(Transition::Down), Err(error)) => {
-                tracing::warn!(%relay, target = %name, %endpoint, %error, "target is down");
+                tracing::warn!(%relay, target = %name, %endpoint, error = error.with_remedy(), "target is down");
             }
             (Some(Transition::Down), Ok(())) | (None, _) => {}
         }

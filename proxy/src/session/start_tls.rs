@@ -58,7 +58,7 @@ impl Session {
             return Err(CloseReason::TlsError);
         };
         let stream = tokio_rustls::TlsAcceptor::from(config).accept(stream).await.map_err(|error| {
-            tracing::debug!(listener = %self.listener.name, %error, "TLS handshake failed");
+            tracing::debug!(listener = %self.listener.name, error = crate::tls::in_words(&error), "TLS handshake failed");
             CloseReason::TlsError
         })?;
         self.client.transport = Transport::ServerTls(Box::new(stream));

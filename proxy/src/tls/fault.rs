@@ -1,13 +1,11 @@
 //! Explains to an administrator why TLS with a directory server failed.
 
 use std::io;
-use std::net::IpAddr;
 
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, Error, OtherError, PeerIncompatible};
-use x509_parser::extensions::GeneralName;
-use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 
+use super::algorithms::SIGN_AGAIN;
 use crate::status::rfc3339;
 
 /// A certificate may carry hundreds of names, and any text as a name.
@@ -27,6 +25,20 @@ pub enum TlsFault {
     /// A certificate without extensions, and so without host names.
     #[error("its certificate is of X.509 version 1, which has no field for host names")]
     Version1,
+    /// The server's own key, for which a pinned certificate is no help.
+    #[error("its certificate has {0}, which this proxy cannot verify")]
+    Key(String),
+    /// The algorithm or the key with which the server's certificate is signed.
+    #[error("its certificate is signed with {0}, which this proxy cannot verify")]
+    Signature(String),
+    /// The same for an intermediate authority. The signature on a certificate of `caFile` is not verified.
+    #[error("the certificate of its authority \"{subject}\" is signed with {means}, which this proxy cannot verify")]
+    AuthoritySignature { subject: String, means: String },
+    #[error("the certificate of its authority \"{subject}\" is valid only from {from} to {until}")]
+    AuthorityNotValid { subject: String, from: String, until: String },
+    /// A rule of RFC 5280 is broken.
+    #[error("its certificate {0}")]
+    Flawed(&'static str),
     /// The certificate is not in `pinnedCertificateFile`.
     #[error("it shows the certificate of \"{subject}\", valid from {not_before} on, which is not the pinned one")]
     NotPinned {
@@ -49,6 +61,9 @@ pub enum TlsFault {
     ClientCertificate,
     #[error("it speaks no version of TLS that this proxy accepts")]
     NoCommonVersion,
+    /// TLS 1.2 has one alert for all of these.
+    #[error("it has no cipher suite or kind of key in common with this proxy, or wants a certificate from it")]
+    NothingInCommon,
     #[error("it does not answer in TLS")]
     NotTls,
     #[error("it closes the connection when TLS begins")]
@@ -75,33 +90,34 @@ impl TlsFault {
         })
     }
 
-    /// Replaces the verifier's `error` if `certificate` itself explains more.
-    pub(super) fn explained(error: Error, certificate: &CertificateDer<'_>) -> Error {
-        let Ok((_, parsed)) = X509Certificate::from_der(certificate) else { return error };
-        let fault = match &error {
-            Error::InvalidCertificate(CertificateError::NotValidForNameContext { expected, presented: _ }) => {
-                Self::OtherName { wanted: expected.to_str().into_owned(), names: host_names(&parsed) }
-            }
-            // The authority has a new key under its old name.
-            Error::InvalidCertificate(CertificateError::BadSignature) => Self::signed_by_a_stranger(&parsed),
-            Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::Other(_)) => {
-                if parsed.version() == X509Version::V1 {
-                    Self::Version1
-                } else if parsed.subject() == parsed.issuer() {
-                    Self::SelfSigned
-                } else if parsed.is_ca() {
-                    Self::Authority
-                } else {
-                    Self::signed_by_a_stranger(&parsed)
-                }
-            }
-            _ => return error,
+    /// Returns what to change, in terms of the field `tls` of an upstream, a relay's target or a syslog server.
+    #[must_use]
+    pub fn remedy(&self) -> String {
+        const PIN: &str = "write that certificate as tls.pinnedCertificateFile";
+        const OFFER: &str = "let it offer ECDHE with AES-GCM or ChaCha20, and an RSA key of 2048 bits or more or a key \
+                             on P-256 or P-384";
+        let remedy = match self {
+            Self::UnknownAuthority { issuer: _ } => "write the certificate of that authority as tls.caFile",
+            Self::SelfSigned | Self::Version1 | Self::Authority => PIN,
+            Self::Key(_) => "give the server an RSA key of 2048 bits or more, or a key on P-256 or P-384",
+            Self::Signature(_) => return format!("{SIGN_AGAIN}, or {PIN}"),
+            Self::AuthoritySignature { .. } => "write the certificate of that authority itself as tls.caFile",
+            Self::AuthorityNotValid { .. } => "give the server the current certificate of that authority",
+            Self::Flawed(_) => return format!("ask the authority for another one, or {PIN}"),
+            Self::NotPinned { .. } => "if it was renewed, write the new one as tls.pinnedCertificateFile",
+            Self::Expired(_) => "renew it at the server",
+            Self::NotYetValid(_) => "correct the clock of this host or that of the server",
+            Self::OtherName { wanted: _, names } if names.is_empty() => PIN,
+            Self::OtherName { .. } => "write one of its names as tls.serverName",
+            Self::ClientCertificate => "write one that the server accepts as tls.certificateFile, with tls.keyFile",
+            Self::NoCommonVersion => "write an older tls.minVersion, or let the server speak TLS 1.2",
+            Self::NothingInCommon => return format!("{OFFER}, or write tls.certificateFile with tls.keyFile"),
+            // Windows resets the connection where other servers send an alert.
+            Self::Closed => return format!("give the server a certificate if it has none, or else {OFFER}"),
+            Self::NotTls | Self::Silent => "give the server a certificate and a key, and check its log",
+            Self::Other(_) => "check the server's log, and what `openssl s_client` says about it",
         };
-        fault.into()
-    }
-
-    fn signed_by_a_stranger(certificate: &X509Certificate<'_>) -> Self {
-        Self::UnknownAuthority { issuer: printable(&certificate.issuer().to_string()) }
+        remedy.to_owned()
     }
 }
 
@@ -139,27 +155,13 @@ impl From<&Error> for TlsFault {
                 PeerIncompatible::ServerDoesNotSupportTls12Or13
                 | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
             ) => Self::NoCommonVersion,
+            Error::AlertReceived(AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity) => {
+                Self::NothingInCommon
+            }
             Error::InvalidMessage(_) => Self::NotTls,
             other => Self::Other(other.to_string()),
         }
     }
-}
-
-/// Returns the DNS names and IP addresses of a certificate. TLS clients ignore the name in its subject.
-fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
-    let names = certificate.subject_alternative_name().ok().flatten();
-    let names = names.iter().flat_map(|extension| &extension.value.general_names);
-    let hosts = names.filter_map(|name| match name {
-        GeneralName::DNSName(name) => Some(printable(name)),
-        GeneralName::IPAddress(octets) => address(octets).map(|address| address.to_string()),
-        _ => None,
-    });
-    hosts.collect()
-}
-
-fn address(octets: &[u8]) -> Option<IpAddr> {
-    let v4 = <[u8; 4]>::try_from(octets).map(IpAddr::from);
-    v4.or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from)).ok()
 }
 
 fn listed(names: &[String]) -> String {

@@ -3,6 +3,8 @@
 //! The cryptography provider (`ring`) is always named. The process-wide default of rustls would depend on what else is
 //! linked in.
 
+mod algorithms;
+mod chain;
 mod client;
 mod der;
 mod error;
@@ -21,6 +23,7 @@ use std::sync::Arc;
 use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 
+pub use algorithms::{SIGN_AGAIN, in_words};
 pub use client::{ServerNameError, TlsVersion, client_config, server_name_of};
 pub use error::MaterialError;
 pub use fault::TlsFault;

@@ -25,6 +25,7 @@ use rustls::{
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use super::algorithms::unverifiable;
 use super::{Identity, provider};
 
 /// The application protocol (RFC 7301) of connections between members.
@@ -60,6 +61,8 @@ pub enum PeerError {
     /// The extendedKeyUsage of the certificate (RFC 5280 section 4.2.1.12) does not allow both.
     #[error("its certificate may not be used for both TLS servers and TLS clients")]
     OtherPurpose,
+    #[error("its certificate, or that of an authority above it, {0}")]
+    Unverifiable(String),
     #[error("it shows no certificate")]
     NoCertificate,
     #[error("its certificate cannot be used: {0}")]
@@ -101,7 +104,9 @@ impl From<&Error> for PeerError {
             Error::InvalidCertificate(
                 CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
             ) => Self::OtherPurpose,
-            Error::InvalidCertificate(other) => Self::BadCertificate(other.to_string()),
+            Error::InvalidCertificate(other) => {
+                unverifiable(other).map_or_else(|| Self::BadCertificate(other.to_string()), Self::Unverifiable)
+            }
             Error::NoCertificatesPresented => Self::NoCertificate,
             Error::AlertReceived(alert) => Self::RefusedByPeer(match alert {
                 AlertDescription::UnknownCA => "it does not know the authority of this member's certificate".into(),

@@ -11,6 +11,7 @@ use x509_parser::asn1_rs::{Any, FromDer as _};
 use x509_parser::prelude::X509Certificate;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
+use super::chain::{explained, explained_by_key};
 use super::fault::{TlsFault, printable};
 use super::validity::all_x509;
 use super::{MaterialError, MaterialFile, provider, validity};
@@ -36,8 +37,8 @@ impl Trust {
     pub(super) fn verifier(self) -> Result<Arc<dyn ServerCertVerifier>, MaterialError> {
         Ok(match self {
             Self::Authorities(roots) => {
-                let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
-                Arc::new(Signed(verifier.map_err(|error| MaterialError::Setup(error.to_string()))?))
+                let verifier = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build();
+                Arc::new(Signed { verifier: verifier.map_err(|error| MaterialError::Setup(error.to_string()))?, roots })
             }
             Self::Pinned(certificates) => {
                 Arc::new(Pinned { certificates, algorithms: provider().signature_verification_algorithms })
@@ -48,7 +49,10 @@ impl Trust {
 
 /// The usual verification, with errors that explain more.
 #[derive(Debug)]
-struct Signed(Arc<WebPkiServerVerifier>);
+struct Signed {
+    verifier: Arc<WebPkiServerVerifier>,
+    roots: Arc<RootCertStore>,
+}
 
 impl ServerCertVerifier for Signed {
     fn verify_server_cert(
@@ -59,8 +63,8 @@ impl ServerCertVerifier for Signed {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.0.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
-        verified.map_err(|error| TlsFault::explained(error, end_entity))
+        let verified = self.verifier.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
+        verified.map_err(|error| explained(error, end_entity, intermediates, &self.roots.roots))
     }
 
     fn verify_tls12_signature(
@@ -69,7 +73,8 @@ impl ServerCertVerifier for Signed {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signed)
+        let verified = self.verifier.verify_tls12_signature(message, certificate, signed);
+        verified.map_err(|error| explained_by_key(error, certificate))
     }
 
     fn verify_tls13_signature(
@@ -78,11 +83,12 @@ impl ServerCertVerifier for Signed {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signed)
+        let verified = self.verifier.verify_tls13_signature(message, certificate, signed);
+        verified.map_err(|error| explained_by_key(error, certificate))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.verifier.supported_verify_schemes()
     }
 }
 
@@ -130,7 +136,7 @@ impl ServerCertVerifier for Pinned {
         }) {
             Ok(HandshakeSignatureValid::assertion())
         } else {
-            Err(CertificateError::BadSignature.into())
+            Err(explained_by_key(CertificateError::BadSignature.into(), certificate))
         }
     }
 
@@ -143,6 +149,7 @@ impl ServerCertVerifier for Pinned {
         let (_, parsed) = X509Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?;
         let key = SubjectPublicKeyInfoDer::from(parsed.public_key().raw);
         verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms)
+            .map_err(|error| explained_by_key(error, certificate))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -9,6 +9,7 @@ mod bind_controls;
 mod channel_binding;
 mod client_address;
 mod commands;
+mod company_authorities;
 mod crowd;
 mod devices;
 #[path = "../every_directory/mod.rs"]

@@ -28,7 +28,7 @@ fn check(upstream: &str, timeout_seconds: u32) -> (Option<i32>, String) {
     (status.code(), output)
 }
 
-fn fails(upstream: &str, told: &[&str]) {
+pub(crate) fn fails(upstream: &str, told: &[&str]) {
     fails_within(60, upstream, told);
 }
 
@@ -39,12 +39,23 @@ fn fails_within(timeout_seconds: u32, upstream: &str, told: &[&str]) {
     for part in told {
         assert!(output.contains(part), "{part}: {output}");
     }
-    for jargon in ["UnknownIssuer", "CaUsed", "UnsupportedCert", "handshake eof", "Query", "UNIX", "Some(", "{"] {
+    for jargon in [
+        "UnknownIssuer",
+        "CaUsed",
+        "UnsupportedCert",
+        "handshake eof",
+        "Query",
+        "UNIX",
+        "Some(",
+        "{",
+        "Signature",
+        "Failure",
+    ] {
         assert!(!output.contains(jargon), "{jargon}: {output}");
     }
 }
 
-fn works(upstream: &str) {
+pub(crate) fn works(upstream: &str) {
     let (status, output) = check(upstream, 60);
     assert!(status == Some(0) && output.contains("\nok    dc1 ("), "{output}");
 }

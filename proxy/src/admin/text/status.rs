@@ -4,6 +4,7 @@ use super::layout::{age, facts, safe, table, yes};
 use crate::admin::api::StatusReport;
 use crate::admin::words::counted;
 use crate::cluster::peers::{ClusterReport, MemberStanding, MemberState};
+use crate::logging::explanation;
 use crate::relay::{RelayReport, RelayTargetReport};
 use crate::status::StateFileReport;
 
@@ -75,7 +76,7 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
                 upstream.busy.to_string(),
                 upstream.shared.to_string(),
                 upstream.shared_sessions.to_string(),
-                upstream.last_error.as_deref().map_or_else(|| "-".to_owned(), safe),
+                upstream.last_error.as_deref().map_or_else(|| "-".to_owned(), explanation),
             ]
         })
         .collect();
@@ -111,7 +112,7 @@ fn endpoints(report: &StatusReport) -> String {
                 endpoint.priority.to_string(),
                 endpoint.weight.to_string(),
                 endpoint.connections.to_string(),
-                endpoint.last_error.as_deref().map_or_else(|| "-".to_owned(), safe),
+                endpoint.last_error.as_deref().map_or_else(|| "-".to_owned(), explanation),
             ]
         })
     });
@@ -126,7 +127,7 @@ fn refused(report: &StatusReport) -> Vec<(&'static str, String)> {
     let Some(error) = &report.config_error else { return Vec::new() };
     let since = report.config_error_since.as_deref().map(|since| format!(" since {}", safe(since))).unwrap_or_default();
     let first = ("refused", format!("the current file{since}; the configuration above stays active"));
-    std::iter::once(first).chain(error.lines().map(|problem| ("", safe(problem)))).collect()
+    std::iter::once(first).chain(error.lines().map(|problem| ("", explanation(problem)))).collect()
 }
 
 fn state_file(StateFileReport { path, unread, write_error }: &StateFileReport) -> Vec<(&'static str, String)> {
@@ -146,7 +147,7 @@ fn relays(relays: &[RelayReport]) -> String {
                 safe(&target.address),
                 yes(target.up),
                 target.active.to_string(),
-                target.last_error.as_deref().map_or_else(|| "-".to_owned(), safe),
+                target.last_error.as_deref().map_or_else(|| "-".to_owned(), explanation),
             ]
         };
         relay.targets.iter().map(row).collect::<Vec<_>>()

@@ -15,6 +15,7 @@ use crate::upstream::target::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
+const CLEAR_TEXT_PORTS: [u16; 2] = [389, 3268];
 const THIS_IS_LDAPS: &str = "this port is for TLS: write tls.mode: LDAPS";
 /// The first octet of a TLS alert. A TLS port answers LDAP in clear text with an alert.
 const TLS_ALERT: u8 = 0x15;
@@ -132,36 +133,18 @@ fn perhaps_ldaps(target: &Target) -> Option<String> {
     Some(if known { THIS_IS_LDAPS.to_owned() } else { format!("if port {port} is for TLS, write tls.mode: LDAPS") })
 }
 
+/// Suggests the right port if the server may not speak TLS on this one. A domain controller of Active Directory listens
+/// on its TLS port before it has a certificate.
 fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
-    let remedy = match fault {
-        TlsFault::UnknownAuthority { issuer: _ } => "write the certificate of that authority as tls.caFile",
-        TlsFault::SelfSigned | TlsFault::Version1 | TlsFault::Authority => {
-            "write that certificate as tls.pinnedCertificateFile"
+    let unusual_port = port(target).filter(|port| starts_with_tls(target) && !TLS_PORTS.contains(port));
+    let clear_text = |port| format!("write port: 636, or keep port {port} and write tls.mode: StartTLS");
+    match (fault, unusual_port) {
+        (TlsFault::Silent, _) if !starts_with_tls(target) => perhaps_ldaps(target),
+        (TlsFault::Closed, Some(port)) if !CLEAR_TEXT_PORTS.contains(&port) => {
+            Some(format!("{}; if this port is for TLS, {}", clear_text(port), fault.remedy()))
         }
-        TlsFault::NotPinned { .. } => "if it was renewed, write the new one as tls.pinnedCertificateFile",
-        TlsFault::Expired(_) => "renew it at the server",
-        TlsFault::NotYetValid(_) => "correct the clock of this host or that of the server",
-        TlsFault::OtherName { wanted: _, names } if names.is_empty() => {
-            "write that certificate as tls.pinnedCertificateFile"
-        }
-        TlsFault::OtherName { .. } => "write one of its names as tls.serverName",
-        TlsFault::ClientCertificate => "write one that the server accepts as tls.certificateFile, with tls.keyFile",
-        TlsFault::NoCommonVersion => "write an older tls.minVersion, or let the server speak TLS 1.2",
-        TlsFault::Silent if !starts_with_tls(target) => return perhaps_ldaps(target),
-        TlsFault::NotTls | TlsFault::Closed | TlsFault::Silent => return Some(perhaps_clear_text(target)),
-        TlsFault::Other(_) => return None,
-    };
-    Some(remedy.to_owned())
-}
-
-/// Suggests a remedy for a handshake that the server ends at once: it does not speak TLS on this port, or it has no
-/// certificate. A domain controller of Active Directory listens on its TLS port before it has one.
-fn perhaps_clear_text(target: &Target) -> String {
-    match port(target) {
-        Some(port) if starts_with_tls(target) && !TLS_PORTS.contains(&port) => {
-            format!("write port: 636, or keep port {port} and write tls.mode: StartTLS")
-        }
-        Some(_) | None => "give the server a certificate and a key, and check its log".to_owned(),
+        (TlsFault::NotTls | TlsFault::Closed | TlsFault::Silent, Some(port)) => Some(clear_text(port)),
+        _ => Some(fault.remedy()),
     }
 }
 

@@ -50,6 +50,15 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
+    /// Returns the text, with the remedy if TLS failed. For an upstream, `diagnose` knows more.
+    #[must_use]
+    pub fn with_remedy(&self) -> String {
+        match self {
+            Self::Tls(fault) => format!("{self}; {}", fault.remedy()),
+            other => other.to_string(),
+        }
+    }
+
     /// Returns the label for the metric of failed connections.
     #[must_use]
     pub fn kind(&self) -> ConnectFailure {

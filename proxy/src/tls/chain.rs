@@ -1,0 +1,169 @@
+//! Finds in the certificates of a server why they were refused. The verifier's errors name no certificate.
+
+use std::net::IpAddr;
+
+use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
+use rustls::{CertificateError, Error, OtherError};
+use x509_parser::asn1_rs::{Any, BitString, FromDer as _};
+use x509_parser::extensions::GeneralName;
+use x509_parser::prelude::{X509Certificate, X509Version};
+use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo};
+
+use super::algorithms::{signature_name, unknown_signature, unusable_key};
+use super::fault::{TlsFault, printable};
+use crate::status::rfc3339;
+
+/// Replaces the verifier's `error` if the certificates themselves explain more.
+pub(super) fn explained(
+    error: Error,
+    server: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+    roots: &[TrustAnchor<'_>],
+) -> Error {
+    let (Error::InvalidCertificate(cause), Some(server)) = (&error, parsed(server)) else { return error };
+    let chain = Chain { server, intermediates: intermediates.iter().filter_map(parsed).collect(), roots };
+    chain.fault(cause).map_or(error, Error::from)
+}
+
+/// Replaces the `error` of the server's signature in the handshake, if the kind of its key explains it.
+pub(super) fn explained_by_key(error: Error, server: &CertificateDer<'_>) -> Error {
+    let key = parsed(server).and_then(|server| unusable_key(server.public_key()));
+    key.map_or(error, |key| TlsFault::Key(key).into())
+}
+
+fn parsed<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+    X509Certificate::from_der(certificate).ok().map(|(_, parsed)| parsed)
+}
+
+struct Chain<'a> {
+    server: X509Certificate<'a>,
+    intermediates: Vec<X509Certificate<'a>>,
+    roots: &'a [TrustAnchor<'a>],
+}
+
+impl Chain<'_> {
+    fn fault(&self, cause: &CertificateError) -> Option<TlsFault> {
+        let server = &self.server;
+        // First, because no other remedy would help.
+        if let Some(key) = unusable_key(server.public_key()) {
+            return Some(TlsFault::Key(key));
+        }
+        if let Some(algorithm) = unknown_signature(cause) {
+            return self.signed_with(|certificate| {
+                (certificate.signature_algorithm.algorithm == algorithm).then(|| signature_name(&algorithm))
+            });
+        }
+        let stranger = || TlsFault::UnknownAuthority { issuer: printable(&server.issuer().to_string()) };
+        let unusable_issuer = || self.signed_with(|certificate| self.unusable_key_of_issuer(certificate));
+        Some(match cause {
+            CertificateError::NotValidForNameContext { expected, presented: _ } => {
+                TlsFault::OtherName { wanted: expected.to_str().into_owned(), names: host_names(server) }
+            }
+            CertificateError::ExpiredContext { time, .. } | CertificateError::NotValidYetContext { time, .. } => {
+                return self.authority_not_valid(*time);
+            }
+            CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+                unusable_issuer().unwrap_or_else(stranger)
+            }
+            // An RSA key is too short, or the authority has a new key under its old name.
+            CertificateError::BadSignature => unusable_issuer().unwrap_or_else(stranger),
+            CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+                TlsFault::Flawed("is not for TLS servers: an extended key usage in its chain lacks serverAuth")
+            }
+            CertificateError::BadEncoding => TlsFault::Flawed(MALFORMED),
+            CertificateError::UnknownIssuer => self.odd_certificate().unwrap_or_else(stranger),
+            CertificateError::Other(OtherError(inner)) => self
+                .odd_certificate()
+                .unwrap_or_else(|| TlsFault::Flawed(inner.downcast_ref().map_or(MALFORMED, broken_rule))),
+            _ => return None,
+        })
+    }
+
+    fn odd_certificate(&self) -> Option<TlsFault> {
+        let server = &self.server;
+        if server.version() == X509Version::V1 {
+            Some(TlsFault::Version1)
+        } else if server.subject() == server.issuer() {
+            Some(TlsFault::SelfSigned)
+        } else {
+            server.is_ca().then_some(TlsFault::Authority)
+        }
+    }
+
+    /// Returns the fault of the first certificate for which `means` names what it is signed with.
+    fn signed_with(&self, means: impl Fn(&X509Certificate<'_>) -> Option<String>) -> Option<TlsFault> {
+        means(&self.server).map(TlsFault::Signature).or_else(|| {
+            let mut signed_by_others = self.intermediates.iter().filter(|one| one.subject() != one.issuer());
+            signed_by_others.find_map(|authority| {
+                Some(TlsFault::AuthoritySignature { means: means(authority)?, subject: subject(authority) })
+            })
+        })
+    }
+
+    fn unusable_key_of_issuer(&self, certificate: &X509Certificate<'_>) -> Option<String> {
+        let issuer = certificate.issuer();
+        let (_, name) = Any::from_der(issuer.as_raw()).ok()?;
+        let roots = self.roots.iter().filter(|root| root.subject.as_ref() == name.data).filter_map(key_of_root);
+        let shown = self.intermediates.iter().filter(|one| one.subject() == issuer).map(|one| one.public_key().clone());
+        roots.chain(shown).find_map(|key| unusable_key(&key))
+    }
+
+    /// Returns `None` if the server's own certificate is the one that is not valid at `time`.
+    fn authority_not_valid(&self, time: UnixTime) -> Option<TlsFault> {
+        let time = i64::try_from(time.as_secs()).ok()?;
+        let period =
+            |one: &X509Certificate<'_>| one.validity().not_before.timestamp()..=one.validity().not_after.timestamp();
+        let authority = self.intermediates.iter().find(|one| !period(one).contains(&time))?;
+        let (from, until) = period(authority).into_inner();
+        period(&self.server).contains(&time).then(|| TlsFault::AuthorityNotValid {
+            subject: subject(authority),
+            from: rfc3339(from),
+            until: rfc3339(until),
+        })
+    }
+}
+
+const MALFORMED: &str = "or that of an authority above it is malformed";
+
+fn broken_rule(error: &webpki::Error) -> &'static str {
+    match error {
+        webpki::Error::NameConstraintViolation => "has a name that its authority may not sign (name constraints)",
+        webpki::Error::PathLenConstraintViolated | webpki::Error::MaximumPathDepthExceeded => {
+            "has more authorities above it than allowed (path length)"
+        }
+        webpki::Error::EndEntityUsedAsCa => "is signed by a certificate that is not one of an authority",
+        webpki::Error::UnsupportedCriticalExtension => {
+            "or that of an authority above it has a critical extension that this proxy does not know"
+        }
+        _ => MALFORMED,
+    }
+}
+
+/// A trust anchor has the elements of a SubjectPublicKeyInfo without the SEQUENCE around them.
+fn key_of_root<'a>(root: &'a TrustAnchor<'_>) -> Option<SubjectPublicKeyInfo<'a>> {
+    let raw = root.subject_public_key_info.as_ref();
+    let (rest, algorithm) = AlgorithmIdentifier::from_der(raw).ok()?;
+    let (_, subject_public_key) = BitString::from_der(rest).ok()?;
+    Some(SubjectPublicKeyInfo { algorithm, subject_public_key, raw })
+}
+
+fn subject(certificate: &X509Certificate<'_>) -> String {
+    printable(&certificate.subject().to_string())
+}
+
+/// Returns the DNS names and IP addresses of a certificate. TLS clients ignore the name in its subject.
+fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    let names = certificate.subject_alternative_name().ok().flatten();
+    let names = names.iter().flat_map(|extension| &extension.value.general_names);
+    let hosts = names.filter_map(|name| match name {
+        GeneralName::DNSName(name) => Some(printable(name)),
+        GeneralName::IPAddress(octets) => address(octets).map(|address| address.to_string()),
+        _ => None,
+    });
+    hosts.collect()
+}
+
+fn address(octets: &[u8]) -> Option<IpAddr> {
+    let v4 = <[u8; 4]>::try_from(octets).map(IpAddr::from);
+    v4.or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from)).ok()
+}
