@@ -99,11 +99,10 @@ serviceAccount:
   # -- Mount the token into the operator's pods. They need one to work.
   automount: true
 
-# -- Security context of the operator's pods.
+# -- Security context of the operator's pods. Without IDs they get those that the cluster assigns, as OpenShift does, or
+# else the user of the image, 65532.
 podSecurityContext:
   runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
   seccompProfile:
     type: RuntimeDefault
 
@@ -126,7 +125,7 @@ resources:
   limits:
     memory: 128Mi
 # -- Node selector of the operator's pods.
-nodeSelector: {}
+nodeSelector: {kubernetes.io/os: linux}
 # -- Tolerations of the operator's pods.
 tolerations: []
 # -- Affinity of the operator's pods.
@@ -157,7 +156,8 @@ networkPolicy:
   enabled: false
   # -- Clients that may read the operator's metrics, as in a NetworkPolicy's `from`; empty means all.
   metricsFrom: []
-  # -- Networks of the API server; empty means any address.
+  # -- Networks of the API server; empty means any address. Leave it empty with Cilium, which does not match nodes by
+  # their addresses.
   apiServerCIDRs: []
   # -- Ports of the API server: that of its Service and its own.
   apiServerPorts: [443, 6443]
@@ -165,8 +165,8 @@ networkPolicy:
 metrics:
   # -- Port for metrics and probes.
   port: 9390
-  # -- Address for metrics and probes. Use `::` to listen on IPv6 too.
-  bindAddress: 0.0.0.0
+  # -- Address for metrics and probes. `::` includes IPv4, and works on nodes without IPv6.
+  bindAddress: "::"
   podMonitor:
     # -- Create a PodMonitor for the operator. For the proxies use `spec.monitoring.podMonitor` of a BindProxy.
     enabled: false
@@ -240,7 +240,7 @@ sidecarInjection:
       memory: 32Mi
     limits:
       memory: 128Mi
-  # -- Port for the sidecar's probes. The sidecar's configuration must contain `admin.address: "0.0.0.0:9390"` with this
+  # -- Port for the sidecar's probes. The sidecar's configuration must contain `admin.address: "[::]:9390"` with this
   # port.
   adminPort: 9390
   # -- Seconds within which the sidecar must start. The pod's other containers wait for it.

@@ -23,5 +23,5 @@ drain:
   timeoutSeconds: 10
 admin:
   # The kubelet's probes and Prometheus connect from outside the pod. Without a tokenFile, the API works only inside the
-  # pod.
-  address: "0.0.0.0:9390"
+  # pod. [::] includes IPv4.
+  address: "[::]:9390"

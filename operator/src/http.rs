@@ -6,6 +6,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use bindproxy::admin::{self, AdminError};
 use tokio::net::TcpListener;
 
 use crate::controller::BindProxies;
@@ -13,12 +14,10 @@ use crate::metrics::Metrics;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    #[error("cannot listen on --address {address}")]
-    Listen {
-        address: SocketAddr,
-        #[source]
-        source: std::io::Error,
-    },
+    #[error("{0}")]
+    Listen(AdminError),
+    #[error("cannot wait for connections on --address")]
+    Register(#[source] std::io::Error),
 }
 
 #[derive(Clone)]
@@ -30,7 +29,8 @@ struct Shared {
 /// Serves `/livez`, `/readyz` and `/metrics` in the background. An operator that waits for the leader lease is ready
 /// too.
 pub async fn serve(address: SocketAddr, metrics: Arc<Metrics>, bind_proxies: BindProxies) -> Result<(), HttpError> {
-    let listener = TcpListener::bind(address).await.map_err(|source| HttpError::Listen { address, source })?;
+    let listener = admin::listen("--address", address).map_err(HttpError::Listen)?;
+    let listener = TcpListener::from_std(listener).map_err(HttpError::Register)?;
     let router = Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(|| async { "ok\n" }))

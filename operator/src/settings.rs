@@ -83,8 +83,8 @@ pub struct RunArgs {
     /// Seconds between two reconciles of a healthy BindProxy.
     #[arg(long, env = "BINDPROXY_OPERATOR_RESYNC_SECONDS", value_name = "N", default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=3600))]
     pub resync_seconds: u64,
-    /// The address for health checks and metrics.
-    #[arg(long, env = "BINDPROXY_OPERATOR_ADDRESS", value_name = "ADDRESS", default_value = "0.0.0.0:9390")]
+    /// The address for health checks and metrics. `[::]` includes IPv4.
+    #[arg(long, env = "BINDPROXY_OPERATOR_ADDRESS", value_name = "ADDRESS", default_value = "[::]:9390")]
     pub address: SocketAddr,
     /// The lowest level that is logged.
     #[arg(long, env = "BINDPROXY_OPERATOR_LOG_LEVEL", value_enum, value_name = "LEVEL", default_value = "info")]

@@ -4,7 +4,7 @@ The manifests are created by `make generate`. They are not in a folder crds/, be
 {{- range $path, $_ := .Files.Glob "manifests/*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
 {{- $labels := dict
-      "helm.sh/chart" (printf "%s-%s" $.Chart.Name $.Chart.Version)
+      "helm.sh/chart" (printf "%s-%s" $.Chart.Name $.Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_.")
       "app.kubernetes.io/name" "bindproxy"
       "app.kubernetes.io/instance" $.Release.Name
       "app.kubernetes.io/part-of" "bindproxy"

@@ -902,6 +902,90 @@ spec:
                   enabled: false
                 description: A NetworkPolicy for the pods.
                 properties:
+                  egress:
+                    description: |-
+                      More rules for outgoing connections, as in `kubectl explain networkpolicy.spec.egress`. Select servers inside the
+                      cluster here, with the ports of their pods: Cilium does not match pods by upstreamCIDRs.
+                    items:
+                      properties:
+                        ports:
+                          items:
+                            properties:
+                              endPort:
+                                format: int32
+                                type: integer
+                              port:
+                                x-kubernetes-int-or-string: true
+                              protocol:
+                                type: string
+                            type: object
+                          type: array
+                        to:
+                          items:
+                            properties:
+                              ipBlock:
+                                properties:
+                                  cidr:
+                                    type: string
+                                  except:
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - cidr
+                                type: object
+                              namespaceSelector:
+                                properties:
+                                  matchExpressions:
+                                    items:
+                                      properties:
+                                        key:
+                                          type: string
+                                        operator:
+                                          type: string
+                                        values:
+                                          items:
+                                            type: string
+                                          type: array
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    type: object
+                                type: object
+                              podSelector:
+                                properties:
+                                  matchExpressions:
+                                    items:
+                                      properties:
+                                        key:
+                                          type: string
+                                        operator:
+                                          type: string
+                                        values:
+                                          items:
+                                            type: string
+                                          type: array
+                                      required:
+                                      - key
+                                      - operator
+                                      type: object
+                                    type: array
+                                  matchLabels:
+                                    additionalProperties:
+                                      type: string
+                                    type: object
+                                type: object
+                            type: object
+                          type: array
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
                   enabled:
                     default: false
                     description: Create a NetworkPolicy.
@@ -1039,7 +1123,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   upstreamCIDRs:
-                    description: Networks of the directory servers and the targets of relays, as in 10.1.2.0/24.
+                    description: >-
+                      Networks of the directory servers and the targets of relays outside the
+                      cluster, as in 10.1.2.0/24.
                     items:
                       maxLength: 43
                       minLength: 1
@@ -1052,8 +1138,8 @@ spec:
                       rule: self.all(c, isCIDR(c) && cidr(c).masked() == cidr(c))
                 type: object
                 x-kubernetes-validations:
-                - message: "networkPolicy.enabled needs networkPolicy.upstreamCIDRs, because network policies do not support host names: list the networks of the directory servers, or 0.0.0.0/0 for any"
-                  rule: "!self.enabled || (has(self.upstreamCIDRs) && self.upstreamCIDRs.size() > 0)"
+                - message: "networkPolicy.enabled needs networkPolicy.upstreamCIDRs or networkPolicy.egress, because network policies do not support host names: list the networks of the directory servers (0.0.0.0/0 and ::/0 for any), or select their pods in egress"
+                  rule: "!self.enabled || (has(self.upstreamCIDRs) && self.upstreamCIDRs.size() > 0) || (has(self.egress) && self.egress.size() > 0)"
               paused:
                 default: false
                 description: "Pause the operator: it changes nothing, and the pods keep running."
@@ -1489,7 +1575,7 @@ spec:
                   nodeSelector:
                     additionalProperties:
                       type: string
-                    description: Labels that a node must have to run the pods.
+                    description: "Labels that a node must have to run the pods, in addition to kubernetes.io/os: linux."
                     type: object
                   priorityClassName:
                     description: The priority class of the pods.
@@ -1529,6 +1615,34 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
+                  securityContext:
+                    description: |-
+                      User and groups of the pods. Default: those that the cluster assigns, as OpenShift does, or else the user of the
+                      image, 65532.
+                    properties:
+                      fsGroup:
+                        description: |-
+                          The group that owns the mounted Secrets, which only this group may then read. Default: every user in the proxy's
+                          container may read them.
+                        format: int64
+                        maximum: 2147483647
+                        minimum: 0
+                        type: integer
+                      runAsGroup:
+                        description: The group ID of the proxy.
+                        format: int64
+                        maximum: 2147483647
+                        minimum: 0
+                        type: integer
+                      runAsUser:
+                        description: >-
+                          The user ID of the proxy. Needed for an image of your own whose user is root or
+                          not a number.
+                        format: int64
+                        maximum: 2147483647
+                        minimum: 1
+                        type: integer
+                    type: object
                   tolerations:
                     description: Taints that the pods tolerate, as in `kubectl explain pod.spec.tolerations`.
                     items:
@@ -1988,9 +2102,9 @@ spec:
                     description: Request the certificate from cert-manager.
                     properties:
                       dnsNames:
-                        description: |-
-                          More host names for the certificate, such as those that clients outside the cluster use. The names of the
-                          Services are always included.
+                        description: >-
+                          More host names for the certificate, such as those that clients outside the
+                          cluster use.
                         items:
                           maxLength: 253
                           minLength: 1
@@ -1998,6 +2112,12 @@ spec:
                         maxItems: 32
                         type: array
                         x-kubernetes-list-type: set
+                      includeServiceNames:
+                        default: true
+                        description: |-
+                          Include the names of the Services, from NAME to NAME.NAMESPACE.svc.cluster.local. Set it to false for an issuer
+                          that signs only names of its own domains, such as ACME.
+                        type: boolean
                       issuerRef:
                         description: The issuer that signs the certificate.
                         properties:
@@ -2009,10 +2129,12 @@ spec:
                             type: string
                           kind:
                             default: Issuer
-                            description: Issuer (in this namespace) or ClusterIssuer.
-                            enum:
-                            - Issuer
-                            - ClusterIssuer
+                            description: >-
+                              Issuer (in this namespace), ClusterIssuer, or the kind of an external issuer,
+                              as in AWSPCAClusterIssuer.
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[A-Z][A-Za-z0-9]*$
                             type: string
                           name:
                             description: The name of the issuer.
@@ -2023,9 +2145,15 @@ spec:
                         required:
                         - name
                         type: object
+                        x-kubernetes-validations:
+                        - message: "issuerRef.kind must be Issuer or ClusterIssuer in the group cert-manager.io: correct it, or write the group of an external issuer as issuerRef.group, as in awspca.cert-manager.io"
+                          rule: self.group != 'cert-manager.io' || self.kind in ['Issuer', 'ClusterIssuer']
                     required:
                     - issuerRef
                     type: object
+                    x-kubernetes-validations:
+                    - message: "certManager.includeServiceNames: false leaves no name for the certificate: list the names that clients use in certManager.dnsNames"
+                      rule: self.includeServiceNames || (has(self.dnsNames) && self.dnsNames.size() > 0)
                   clientCA:
                     description: The certificate authorities that sign client certificates.
                     properties:
@@ -2125,7 +2253,9 @@ spec:
                     - message: "service.loadBalancerSourceRanges must be networks in CIDR notation without host bits: write 192.0.2.0/24 and not 192.0.2.1/24, or 192.0.2.1/32 for one address"
                       rule: self.all(c, isCIDR(c) && cidr(c).masked() == cidr(c))
                   trafficDistribution:
-                    description: The pods that Kubernetes prefers for a client, as in PreferSameZone.
+                    description: |-
+                      The pods that Kubernetes prefers for a client: PreferClose, or from Kubernetes 1.34 on PreferSameZone or
+                      PreferSameNode.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -2664,6 +2794,8 @@ spec:
               message: "statusPage.login needs directory: write directory, so that the pods can find people and their groups"
               rule: "!self.statusPage.enabled || !has(self.statusPage.login) || has(self.directory)"
           status:
+            default:
+              observedGeneration: -1
             description: The state that the operator observed. It is written only when something changes.
             properties:
               certificateNotAfter:
@@ -2720,7 +2852,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               observedGeneration:
-                description: The generation of the spec that this status describes.
+                description: >-
+                  The generation of the spec that this status describes; -1 until the operator
+                  has seen the BindProxy.
                 format: int64
                 type: integer
               peers:

@@ -6,7 +6,8 @@
 {{- if .Values.fullnameOverride }}
 {{- .Values.fullnameOverride | trunc 50 | trimSuffix "-" }}
 {{- else }}
-{{- $name := include "bindproxy-operator.name" . }}
+{{- /* The alias of a dependency may have capitals and underscores. */ -}}
+{{- $name := include "bindproxy-operator.name" . | lower | replace "_" "-" }}
 {{- /* Avoids names like bindproxy-bindproxy-operator. */ -}}
 {{- if eq .Release.Name "bindproxy" }}
 {{- $name | trunc 50 | trimSuffix "-" }}
@@ -36,13 +37,19 @@ app.kubernetes.io/name: {{ include "bindproxy-operator.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{- /* Flux appends "+" and a digest to the version, and a label may not contain "+". */ -}}
+{{- define "bindproxy-operator.chart" -}}
+{{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end }}
+
+{{- /* The NetworkPolicy of a BindProxy admits the operator by component and part-of. */ -}}
 {{- define "bindproxy-operator.labels" -}}
 {{ include "bindproxy-operator.selectorLabels" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/component: operator
 app.kubernetes.io/part-of: bindproxy
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+helm.sh/chart: {{ include "bindproxy-operator.chart" . }}
 {{- end }}
 
 {{- /*

@@ -20,7 +20,7 @@ metadata:
     {{- mergeOverwrite (dict) $.Values.commonLabels ($proxy.labels | default dict) (dict
           "app.kubernetes.io/part-of" "bindproxy"
           "app.kubernetes.io/managed-by" $.Release.Service
-          "helm.sh/chart" (printf "%s-%s" $.Chart.Name $.Chart.Version)) | toYaml | nindent 4 }}
+          "helm.sh/chart" (include "bindproxy-operator.chart" $)) | toYaml | nindent 4 }}
   {{- with mergeOverwrite (dict) $.Values.commonAnnotations ($proxy.annotations | default dict) }}
   annotations:
     {{- toYaml . | nindent 4 }}

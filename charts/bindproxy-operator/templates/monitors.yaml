@@ -9,7 +9,7 @@ kind: PodMonitor
 metadata:
   {{- include "bindproxy-operator.metadata" (dict "root" $ "name" (include "bindproxy-operator.fullname" .) "labels" $pod.labels) | nindent 2 }}
 spec:
-  # The alerts expect the job name bindproxy-operator, independent of the release's name.
+  # The job name does not depend on the release's name.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
@@ -27,7 +27,7 @@ kind: ServiceMonitor
 metadata:
   {{- include "bindproxy-operator.metadata" (dict "root" $ "name" (include "bindproxy-operator.fullname" .) "labels" $service.labels) | nindent 2 }}
 spec:
-  # The alerts expect the job name bindproxy-operator, independent of the release's name.
+  # The job name does not depend on the release's name.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:

@@ -41,15 +41,13 @@ resources:
 {{- end }}
 volumeMounts:
   - {name: bindproxy-config, mountPath: /etc/bindproxy/config, readOnly: true}
-# Set explicitly, because the pod's own security context may set another user, even root.
+# No IDs, because OpenShift admits only those of the namespace's range. The user is that of the pod, or else of the image.
 securityContext:
   allowPrivilegeEscalation: false
   capabilities: {drop: [ALL]}
   privileged: false
   readOnlyRootFilesystem: true
   runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
   seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
@@ -88,6 +86,10 @@ spec:
         has(object.metadata.annotations) && "bindproxy.io/config" in object.metadata.annotations
         ? object.metadata.annotations["bindproxy.io/config"]
         : {{ .Values.sidecarInjection.defaultConfigMap | toJson }}
+    # The sidecar does not follow its pod in this.
+    - name: runsAsRoot
+      expression: >-
+        has(object.spec.securityContext) && has(object.spec.securityContext.runAsUser) && object.spec.securityContext.runAsUser == 0
   mutations:
     # JSONPatch, because an apply configuration does not allow atomic lists such as capabilities.drop. Missing arrays are
     # created first. The sidecar comes first, so that other init containers can log in through it.
@@ -98,6 +100,8 @@ spec:
           + [JSONPatch{op: "add", path: "/spec/initContainers/0", value:
           {{ include "bindproxy-operator.cel" (include "bindproxy-operator.sidecar" . | fromYaml) }}
           }]
+          + (variables.runsAsRoot ? ["runAsUser", "runAsGroup"].map(id,
+          JSONPatch{op: "add", path: "/spec/initContainers/0/securityContext/" + id, value: 65532}) : [])
           + (has(object.spec.volumes) ? [] : [JSONPatch{op: "add", path: "/spec/volumes", value: []}])
           + (has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-config") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])

@@ -14,6 +14,16 @@ spec:
     enabled: true
     upstreamCIDRs:              # network policies do not support host names
     - 10.1.2.0/24
+    egress:                     # for servers inside the cluster: Cilium does not match pods by upstreamCIDRs
+    - to:
+      - namespaceSelector:
+          matchLabels:
+            kubernetes.io/metadata.name: ldap
+        podSelector:
+          matchLabels:
+            app.kubernetes.io/name: openldap
+      ports:
+      - port: 1636              # the port of the pods, not of their Service
     ingressFrom:                # default: all clients
     - namespaceSelector:
         matchLabels:

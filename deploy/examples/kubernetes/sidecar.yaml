@@ -11,16 +11,16 @@ data:
     upstreams:
     - {name: dc1, host: dc1.corp.example, tls: {mode: LDAPS}}
     cache: {maxEntries: 10000}
-    admin: {address: "0.0.0.0:9390"}
+    admin: {address: "[::]:9390"}
 ---
 apiVersion: v1
 kind: Pod
 metadata:
   name: wiki
 spec:
+  nodeSelector: {kubernetes.io/os: linux}
   securityContext:
     runAsNonRoot: true
-    runAsUser: 65532
     seccompProfile: {type: RuntimeDefault}
   initContainers:
   - name: bindproxy
@@ -39,8 +39,6 @@ spec:
       capabilities: {drop: [ALL]}
       readOnlyRootFilesystem: true
       runAsNonRoot: true
-      runAsUser: 65532
-      runAsGroup: 65532
       seccompProfile: {type: RuntimeDefault}
     volumeMounts:
     - {name: bindproxy-config, mountPath: /etc/bindproxy/config, readOnly: true}

@@ -26,6 +26,8 @@ spec:
     certManager:
       issuerRef:
         name: corp-authority
-        kind: Issuer            # or ClusterIssuer
+        kind: Issuer            # or ClusterIssuer, or an external one such as AWSPCAClusterIssuer
+        group: cert-manager.io  # for that one: awspca.cert-manager.io
+      includeServiceNames: true # false for an issuer that signs only names of its own domains, such as ACME
       dnsNames:
       - ldap.corp.example       # the name for clients outside the cluster

@@ -2,13 +2,14 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt as _;
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Number, Value, json};
 
 use super::BindProxy;
 
 /// Fields with Kubernetes' own types, and the pages that explain them. Their descriptions would double the size of the
 /// definition, so ours refer to `kubectl explain` instead.
-const KUBERNETES_TYPES: [(&str, &str); 8] = [
+const KUBERNETES_TYPES: [(&str, &str); 9] = [
+    ("spec.networkPolicy.egress", "https://kubernetes.io/docs/concepts/services-networking/network-policies/"),
     ("spec.networkPolicy.ingressFrom", "https://kubernetes.io/docs/concepts/services-networking/network-policies/"),
     ("spec.networkPolicy.metricsFrom", "https://kubernetes.io/docs/concepts/services-networking/network-policies/"),
     ("spec.pod.affinity", "https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/"),
@@ -36,6 +37,11 @@ pub fn crd() -> Result<CustomResourceDefinition, serde_json::Error> {
         if let Some(Value::Object(schema)) = value.pointer_mut(&pointer) {
             schema.values_mut().for_each(remove_descriptions);
         }
+    }
+    // Flux takes an object without a status for healthy, and one whose status is behind its generation for in progress.
+    if let Some(Value::Object(status)) = value.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/status")
+    {
+        status.insert("default".to_owned(), json!({"observedGeneration": -1}));
     }
     serde_json::from_value(value)
 }

@@ -153,39 +153,52 @@ pub struct ServerTls {
 
 /// A certificate from cert-manager, stored in the Secret NAME-server-tls.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[x_kube(
+    validation = Rule::new("self.includeServiceNames || (has(self.dnsNames) && self.dnsNames.size() > 0)")
+        .message("certManager.includeServiceNames: false leaves no name for the certificate: list the names that clients use in certManager.dnsNames")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct CertManager {
     /// The issuer that signs the certificate.
     pub issuer_ref: IssuerRef,
-    /// More host names for the certificate, such as those that clients outside the cluster use. The names of the
-    /// Services are always included.
+    /// More host names for the certificate, such as those that clients outside the cluster use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub dns_names: Vec<String>,
+    /// Include the names of the Services, from NAME to NAME.NAMESPACE.svc.cluster.local. Set it to false for an issuer
+    /// that signs only names of its own domains, such as ACME.
+    #[serde(default = "include_service_names")]
+    pub include_service_names: bool,
 }
 
-/// An issuer of cert-manager.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// An issuer of cert-manager, or an external one.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[x_kube(
+    validation = Rule::new("self.group != 'cert-manager.io' || self.kind in ['Issuer', 'ClusterIssuer']")
+        .message("issuerRef.kind must be Issuer or ClusterIssuer in the group cert-manager.io: correct it, or write the group of an external issuer as issuerRef.group, as in awspca.cert-manager.io")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct IssuerRef {
     /// The name of the issuer.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub name: String,
-    /// Issuer (in this namespace) or ClusterIssuer.
-    #[serde(default)]
-    pub kind: IssuerKind,
+    /// Issuer (in this namespace), ClusterIssuer, or the kind of an external issuer, as in AWSPCAClusterIssuer.
+    #[serde(default = "issuer_kind")]
+    #[schemars(length(min = 1, max = 63), regex(pattern = "^[A-Z][A-Za-z0-9]*$"))]
+    pub kind: String,
     /// The API group of the issuer.
     #[serde(default = "cert_manager_group")]
     #[schemars(length(min = 1, max = 253))]
     pub group: String,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum IssuerKind {
-    #[default]
-    Issuer,
-    ClusterIssuer,
+fn include_service_names() -> bool {
+    true
+}
+
+fn issuer_kind() -> String {
+    "Issuer".to_owned()
 }
 
 fn cert_manager_group() -> String {

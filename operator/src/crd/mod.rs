@@ -30,11 +30,9 @@ pub use client_tls::ClientTls;
 pub use directory::{Directory, LockoutPolicy, People, SoftLockout, Source};
 pub use generate::{crd, crd_text};
 pub use lifecycle::{Drain, Limits, Rollout, RolloutType};
-pub use listener::{
-    CertManager, IssuerKind, IssuerRef, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls,
-};
+pub use listener::{CertManager, IssuerRef, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls};
 pub use monitoring::{LogFormat, Logging, Monitor, Monitoring, PrometheusRule};
-pub use pod::{Image, Pod, PodDisruptionBudget, PullPolicy};
+pub use pod::{Image, Pod, PodDisruptionBudget, PodIds, PullPolicy};
 pub use reference::{CaKind, CaRef, KeyRef, ObjectName};
 pub use reference_page::reference_text;
 pub use relay::{Relay, RelayTarget, RelayTls};

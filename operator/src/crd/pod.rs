@@ -72,7 +72,11 @@ pub struct Pod {
     /// 1, 2, 4, 8… Gi: 2Gi if none of the three is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
-    /// Labels that a node must have to run the pods.
+    /// User and groups of the pods. Default: those that the cluster assigns, as OpenShift does, or else the user of the
+    /// image, 65532.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security_context: Option<PodIds>,
+    /// Labels that a node must have to run the pods, in addition to kubernetes.io/os: linux.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub node_selector: BTreeMap<String, String>,
     /// Taints that the pods tolerate, as in `kubectl explain pod.spec.tolerations`.
@@ -104,6 +108,25 @@ pub struct Pod {
     /// Name servers and search domains of the pods, as in `kubectl explain pod.spec.dnsConfig`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns_config: Option<PodDNSConfig>,
+}
+
+/// User and groups of the pods.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PodIds {
+    /// The user ID of the proxy. Needed for an image of your own whose user is root or not a number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 2_147_483_647))]
+    pub run_as_user: Option<i64>,
+    /// The group ID of the proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 2_147_483_647))]
+    pub run_as_group: Option<i64>,
+    /// The group that owns the mounted Secrets, which only this group may then read. Default: every user in the proxy's
+    /// container may read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 2_147_483_647))]
+    pub fs_group: Option<i64>,
 }
 
 /// Limits how many pods may be evicted at the same time.

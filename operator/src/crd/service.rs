@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+use k8s_openapi::api::networking::v1::{NetworkPolicyEgressRule, NetworkPolicyPeer};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,8 @@ pub struct Service {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "TrafficPolicy")]
     pub internal_traffic_policy: Option<TrafficPolicy>,
-    /// The pods that Kubernetes prefers for a client, as in PreferSameZone.
+    /// The pods that Kubernetes prefers for a client: PreferClose, or from Kubernetes 1.34 on PreferSameZone or
+    /// PreferSameNode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub traffic_distribution: Option<String>,
@@ -76,8 +77,8 @@ named!(TrafficPolicy { Cluster, Local });
 /// A NetworkPolicy for the pods.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[x_kube(
-    validation = Rule::new("!self.enabled || (has(self.upstreamCIDRs) && self.upstreamCIDRs.size() > 0)")
-        .message("networkPolicy.enabled needs networkPolicy.upstreamCIDRs, because network policies do not support host names: list the networks of the directory servers, or 0.0.0.0/0 for any")
+    validation = Rule::new("!self.enabled || (has(self.upstreamCIDRs) && self.upstreamCIDRs.size() > 0) || (has(self.egress) && self.egress.size() > 0)")
+        .message("networkPolicy.enabled needs networkPolicy.upstreamCIDRs or networkPolicy.egress, because network policies do not support host names: list the networks of the directory servers (0.0.0.0/0 and ::/0 for any), or select their pods in egress")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkPolicy {
@@ -95,7 +96,7 @@ pub struct NetworkPolicy {
     #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub metrics_from: Vec<NetworkPolicyPeer>,
-    /// Networks of the directory servers and the targets of relays, as in 10.1.2.0/24.
+    /// Networks of the directory servers and the targets of relays outside the cluster, as in 10.1.2.0/24.
     #[serde(default, rename = "upstreamCIDRs", skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 43)))]
     #[x_kube(
@@ -104,4 +105,10 @@ pub struct NetworkPolicy {
             .message("networkPolicy.upstreamCIDRs must be networks in CIDR notation without host bits: write 10.1.2.0/24 and not 10.1.2.3/24, or 10.1.2.3/32 for one address")
     )]
     pub upstream_cidrs: Vec<String>,
+    /// More rules for outgoing connections, as in `kubectl explain networkpolicy.spec.egress`. Select servers inside the
+    /// cluster here, with the ports of their pods: Cilium does not match pods by upstreamCIDRs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    #[x_kube(merge_strategy = ListMerge::Atomic)]
+    pub egress: Vec<NetworkPolicyEgressRule>,
 }

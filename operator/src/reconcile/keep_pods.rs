@@ -1,29 +1,57 @@
 //! Keeps an update of the operator from replacing pods.
 //!
-//! The release e53b5ad gave pods no memory limit by default. The limit alone is no reason to replace them, so they get
-//! it with the next change of their template.
+//! Earlier releases had other defaults: e53b5ad gave pods no memory limit, and up to a7f345f they had fixed IDs and ran
+//! on any node. New defaults alone are no reason to replace pods, so they get them with the next change of their
+//! template.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{PodTemplateSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec, ResourceRequirements};
 
 use super::apply::holds;
 use super::build::CONTAINER;
-use crate::crd::BindProxySpec;
+use crate::crd::{BindProxySpec, Pod};
 
-/// Removes the default limit from `wanted` if it is all that the pods of the `existing` StatefulSet lack.
+const EARLIER_ID: i64 = 65_532;
+const EARLIER_SECRET_MODE: i32 = 0o440;
+
+/// Gives `wanted` the defaults of an earlier release if they are all in which the pods of the `existing` StatefulSet
+/// differ.
 pub fn keep_pods(spec: &BindProxySpec, wanted: &mut StatefulSet, existing: &StatefulSet) {
+    // Without pods there is nothing to keep, and the IDs may be the reason why none is admitted.
+    let has_no_pods = existing.status.as_ref().is_some_and(|status| status.replicas == 0);
     let (Some(wanted), Some(existing)) = (&mut wanted.spec, &existing.spec) else { return };
-    let has_own_resources = spec.pod.as_ref().is_some_and(|pod| pod.resources.is_some());
-    if has_own_resources || resources(&existing.template).is_some_and(|resources| resources.limits.is_some()) {
-        return;
+    let asked = spec.pod.clone().unwrap_or_default();
+    let mut earlier = wanted.template.clone();
+    let (Some(pod), Some(running)) = (&mut earlier.spec, &existing.template.spec) else { return };
+    if asked.resources.is_none() && resources(&existing.template).is_none_or(|resources| resources.limits.is_none()) {
+        let limited = pod.containers.iter_mut().flat_map(|container| &mut container.resources);
+        limited.for_each(|resources| resources.limits = None);
     }
-    let mut unlimited = wanted.template.clone();
-    let containers = unlimited.spec.iter_mut().flat_map(|pod| &mut pod.containers);
-    containers.flat_map(|container| &mut container.resources).for_each(|resources| resources.limits = None);
-    if let (Ok(there), Ok(rest)) = (serde_json::to_value(&existing.template), serde_json::to_value(&unlimited))
+    if !has_no_pods && has_earlier_placement(running, &asked) {
+        set_earlier_ids(pod);
+        pod.node_selector.clone_from(&running.node_selector);
+    }
+    if let (Ok(there), Ok(rest)) = (serde_json::to_value(&existing.template), serde_json::to_value(&earlier))
         && holds(&there, &rest)
     {
-        wanted.template = unlimited;
+        wanted.template = earlier;
+    }
+}
+
+/// Returns true if `running` has the IDs and the node selector that an earlier release made of `asked`.
+fn has_earlier_placement(running: &PodSpec, asked: &Pod) -> bool {
+    asked.security_context.is_none()
+        && running.security_context.as_ref().is_some_and(|context| context.fs_group == Some(EARLIER_ID))
+        && running.node_selector.clone().unwrap_or_default() == asked.node_selector
+}
+
+fn set_earlier_ids(pod: &mut PodSpec) {
+    let context = pod.security_context.get_or_insert_default();
+    for id in [&mut context.run_as_user, &mut context.run_as_group, &mut context.fs_group] {
+        *id = Some(EARLIER_ID);
+    }
+    for secret in pod.volumes.iter_mut().flatten().flat_map(|volume| &mut volume.secret) {
+        secret.default_mode = Some(EARLIER_SECRET_MODE);
     }
 }
 
@@ -55,6 +83,34 @@ mod tests {
             ("the pods have another", json!({}), limited("a"), &set("a", json!({"memory": "1Gi"})), limited("a")),
         ] {
             keep_pods(&serde_json::from_value(spec).unwrap(), &mut wanted, existing);
+            assert_eq!(wanted, expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_ids_of_a_release_stay_while_they_serve_and_nothing_else_changes() {
+        let with = |image: &str, ids: Value, mode: i32, nodes: Value, pods: i32| -> StatefulSet {
+            let pod = json!({
+                "containers": [{"name": CONTAINER, "image": image}], "securityContext": ids, "nodeSelector": nodes,
+                "volumes": [{"name": "cluster", "secret": {"defaultMode": mode}}],
+            });
+            let set = json!({"spec": {"selector": {}, "template": {"spec": pod}}, "status": {"replicas": pods}});
+            serde_json::from_value(set).unwrap()
+        };
+        let ids = || json!({"runAsUser": 65532, "runAsGroup": 65532, "fsGroup": 65532});
+        let linux = || json!({"kubernetes.io/os": "linux"});
+        let released = |pods| with("a", ids(), 0o440, Value::Null, pods);
+        let new = |image| with(image, json!({}), 0o444, linux(), 3);
+        let (own, elsewhere) = (json!({"pod": {"securityContext": {}}}), json!({"pod": {"nodeSelector": {"a": "b"}}}));
+        for (name, spec, mut wanted, existing, expected) in [
+            ("nothing else changes", json!({}), new("a"), released(3), released(3)),
+            ("another image", json!({}), new("b"), released(3), new("b")),
+            ("no pod is admitted", json!({}), new("a"), released(0), new("a")),
+            ("the spec names the IDs", own, new("a"), released(3), new("a")),
+            ("other nodes", elsewhere, new("a"), released(3), new("a")),
+            ("the IDs left the spec", json!({}), new("a"), with("a", ids(), 0o440, linux(), 3), new("a")),
+        ] {
+            keep_pods(&serde_json::from_value(spec).unwrap(), &mut wanted, &existing);
             assert_eq!(wanted, expected, "{name}");
         }
     }

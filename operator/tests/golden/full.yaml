@@ -116,11 +116,13 @@ spec:
     port: 636
     protocol: TCP
     targetPort: ldaps
-  - name: balanced
+  - appProtocol: tcp
+    name: balanced
     port: 390
     protocol: TCP
     targetPort: balanced
-  - name: smtp
+  - appProtocol: tcp
+    name: smtp
     port: 25
     protocol: TCP
     targetPort: smtp
@@ -348,14 +350,15 @@ spec:
       imagePullSecrets:
       - name: registry
       nodeSelector:
+        disk: ssd
         kubernetes.io/os: linux
       priorityClassName: login
       runtimeClassName: gvisor
       securityContext:
-        fsGroup: 65532
-        runAsGroup: 65532
+        fsGroup: 3000
+        runAsGroup: 2000
         runAsNonRoot: true
-        runAsUser: 65532
+        runAsUser: 1000
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: corp
@@ -463,6 +466,15 @@ spec:
     to:
     - ipBlock:
         cidr: 10.1.2.0/24
+  - ports:
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
+    to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: openshift-dns
   ingress:
   - from:
     - podSelector:
@@ -494,6 +506,13 @@ spec:
       podSelector:
         matchLabels:
           app.kubernetes.io/name: bindproxy-operator
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: bindproxy-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/component: operator
+          app.kubernetes.io/part-of: bindproxy
     - ipBlock:
         cidr: 10.9.0.0/24
     ports:

@@ -239,11 +239,10 @@ spec:
           name: cluster
           readOnly: true
       enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
       securityContext:
-        fsGroup: 65532
-        runAsGroup: 65532
         runAsNonRoot: true
-        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: corp
@@ -263,7 +262,7 @@ spec:
         name: config
       - name: cluster
         secret:
-          defaultMode: 288
+          defaultMode: 292
           secretName: corp-cluster
   updateStrategy:
     type: RollingUpdate

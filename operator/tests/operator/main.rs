@@ -3,5 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
 mod crd;
+mod platforms;
+mod probes;
 mod rendering;
 mod troubleshooting;

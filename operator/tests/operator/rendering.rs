@@ -22,7 +22,7 @@ fn folder() -> PathBuf {
 }
 
 /// Adds the metadata that the API server sets.
-fn stored(text: &str) -> BindProxy {
+pub(crate) fn stored(text: &str) -> BindProxy {
     let mut bind_proxy: BindProxy = serde_saphyr::from_str(text).expect("a BindProxy");
     bind_proxy.metadata.namespace = Some("mail".to_owned());
     bind_proxy.metadata.uid = Some("6c1f0f0e-0000-4000-8000-000000000001".to_owned());
@@ -31,7 +31,7 @@ fn stored(text: &str) -> BindProxy {
 }
 
 /// All objects that the spec refers to exist.
-fn all_there(bind_proxy: &BindProxy) -> References {
+pub(crate) fn all_there(bind_proxy: &BindProxy) -> References {
     let mut config_maps: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (_, ca) in bind_proxy.spec.config_maps() {
         config_maps.entry(ca.name.clone()).or_default().push(ca.key.clone());
@@ -50,7 +50,7 @@ fn all_there(bind_proxy: &BindProxy) -> References {
     }
 }
 
-fn judge(bind_proxy: &BindProxy, references: &References) -> Result<ValidatedBindProxy, Refusal> {
+pub(crate) fn judge(bind_proxy: &BindProxy, references: &References) -> Result<ValidatedBindProxy, Refusal> {
     let identity = Identity::of(bind_proxy).expect("a stored object");
     validate(bind_proxy, &identity, references, &Defaults::for_test())
 }
@@ -159,7 +159,11 @@ fn cert_manager_must_be_there_when_it_is_asked_for() {
         serde_json::from_value(json!({"certManager": {"issuerRef": {"name": "corp-ca"}}})).expect("serverTLS");
     let mut references = all_there(&bind_proxy);
     let certificate = judge(&bind_proxy, &references).expect("usable").certificate.expect("a certificate");
-    assert_eq!(certificate.dns_names, ["corp", "corp.mail", "corp.mail.svc", "*.corp-peers.mail.svc"]);
+    let full = ["corp.mail.svc.cluster.local", "*.corp-peers.mail.svc.cluster.local"];
+    assert_eq!(
+        certificate.dns_names,
+        ["corp", "corp.mail", "corp.mail.svc", full[0], "*.corp-peers.mail.svc", full[1]]
+    );
     references.kinds.certificate = None;
     let refusal = judge(&bind_proxy, &references).expect_err("no cert-manager");
     assert_eq!(refusal.reason, RefusalReason::CertManagerMissing);

@@ -67,7 +67,7 @@ fn the_sidecar_is_for_its_own_pod() {
     let text = fs::read_to_string(deploy().join("examples/sidecar.yaml")).unwrap();
     let config = furnished().load(&text).unwrap().config;
     assert!(config.listeners.iter().all(|listener| listener.address.unwrap().ip().is_loopback()));
-    assert_eq!(config.admin.address.to_string(), "0.0.0.0:9390");
+    assert_eq!(config.admin.address.to_string(), "[::]:9390");
     assert_eq!((config.cluster, config.cache.key_file, config.admin.token_file), (None, None, None));
 }
 
@@ -201,6 +201,12 @@ fn the_systemd_unit_allows_what_the_manual_configures() {
         assert!(has(folder), "{folder}");
     }
     assert!(has("Restart=always") && has("RestartPreventExitStatus=2") && !has("ProcSubset=pid"));
+    for (_, command) in unit.lines().filter(|line| line.starts_with("Exec")).filter_map(|line| line.split_once('=')) {
+        assert!(
+            command.starts_with("/usr/bin/bindproxy ") || command.starts_with("/bin/sh "),
+            "may be missing: {command}"
+        );
+    }
 }
 
 #[test]

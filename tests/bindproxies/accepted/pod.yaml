@@ -12,6 +12,7 @@ spec:
     resources:
       requests: {cpu: 100m, memory: 128Mi}
       limits: {memory: 1Gi}
+    securityContext: {runAsUser: 1000680000, runAsGroup: 0, fsGroup: 1000680000}
     nodeSelector: {kubernetes.io/os: linux}
     tolerations: [{key: ldap, operator: Exists, effect: NoSchedule, tolerationSeconds: 30}]
     affinity:

@@ -14,7 +14,7 @@ use crate::helm::{Chart, Helm, answer, documents, objects, path, program, value_
 use crate::workload::notes;
 
 /// Time in which the API server must have taken notice of a new policy, kind or namespace.
-const NOTICE: Duration = Duration::from_secs(60);
+pub(crate) const NOTICE: Duration = Duration::from_secs(60);
 
 /// A server and what this test made there.
 pub(crate) struct Server {
@@ -64,7 +64,7 @@ impl Server {
     }
 
     /// What would become of `pod` in `namespace`. A namespace's default account appears a moment after it.
-    fn admitted(&self, namespace: &str, pod: &Value) -> Result<Value, String> {
+    pub(crate) fn admitted(&self, namespace: &str, pod: &Value) -> Result<Value, String> {
         let started = Stopwatch::start();
         loop {
             let arguments = ["create", "--dry-run=server", "-o", "json", "-n", namespace, "-f", "-"];
@@ -138,7 +138,7 @@ fn the_api_server_takes_every_object() {
 }
 
 /// An application's pod that asks for the sidecar, with `change` in its spec.
-fn application(change: Value) -> Value {
+pub(crate) fn application(change: Value) -> Value {
     let mut pod = json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": "app", "labels": {"bindproxy.io/inject": "true"}},
@@ -163,11 +163,10 @@ fn names(list: &Value) -> Vec<&str> {
     list.as_array().into_iter().flatten().map(|item| item["name"].as_str().unwrap()).collect()
 }
 
-#[test]
-fn the_policy_injects_once_and_only_where_both_labels_are() {
-    let mut server = Server::new();
-    let label = format!("bindproxy.io/inject-{}", std::process::id());
-    let name = format!("inject-{}", std::process::id());
+/// Installs the chart's injection policy, and returns the label that enables it in a namespace.
+pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
+    let name = format!("{name}-{}", std::process::id());
+    let label = format!("bindproxy.io/{name}");
     let arguments = [
         "--set",
         "sidecarInjection.enabled=true",
@@ -184,8 +183,13 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     server.made.push(("mutatingadmissionpolicy", policy_name.clone()));
     server.made.push(("mutatingadmissionpolicybinding", policy_name));
     server.kubectl(&["apply", "-f", "-"], &manifests).unwrap();
+    format!("{label}=enabled")
+}
 
-    let enabled = format!("{label}=enabled");
+#[test]
+fn the_policy_injects_once_and_only_where_both_labels_are() {
+    let mut server = Server::new();
+    let enabled = injecting(&mut server, "inject");
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
     let other = server.namespace("inject-other", &[]);
 
@@ -205,8 +209,13 @@ fn the_policy_injects_once_and_only_where_both_labels_are() {
     assert_eq!(sidecar["image"], concat!("ghcr.io/bindproxy/bindproxy:", env!("CARGO_PKG_VERSION")));
     assert_eq!(sidecar["args"], json!(["run", "--config", "/etc/bindproxy/config/bindproxy.yaml"]));
     assert_eq!(sidecar["startupProbe"]["httpGet"]["path"], "/startupz");
-    assert_eq!(sidecar["securityContext"]["runAsUser"], 65532);
+    assert_eq!(sidecar["securityContext"]["runAsUser"], Value::Null);
     assert_eq!(pod["spec"]["volumes"][0]["configMap"]["name"], "bindproxy-sidecar");
+
+    let unrestricted = server.namespace("inject-root", &[&enabled]);
+    let pod = server.admitted(&unrestricted, &application(json!({"securityContext": {"runAsUser": 0}}))).unwrap();
+    let ids = ["runAsUser", "runAsGroup"].map(|id| &pod["spec"]["initContainers"][0]["securityContext"][id]);
+    assert_eq!(ids, [65532, 65532], "the sidecar of a pod that runs as root");
 
     // The other namespace, the other pod.
     let pod = server.admitted(&other, &application(json!({}))).unwrap();

@@ -99,8 +99,8 @@ fn every_value_of_the_schema_is_described_and_every_map_is_closed() {
         let schema: Value = serde_json::from_str(&text).unwrap();
         let mut known = Vec::new();
         names(&schema, &schema["definitions"], "", &mut known);
-        // Helm itself brings `global`.
-        for name in known.iter().filter(|name| *name != "global") {
+        // Helm itself brings `global`, and a parent chart `enabled`: a default for it would override the parent's tags.
+        for name in known.iter().filter(|name| !["global", "enabled"].contains(&name.as_str())) {
             let described = rows.iter().any(|row| name == &row.name || name.starts_with(&format!("{}.", row.name)));
             assert!(described, "{name} is in the schema of {}, but not in values.yaml", chart.name());
         }

@@ -46,9 +46,10 @@ fn images_are_what_the_values_say() {
 
 #[test]
 fn arguments_follow_the_values() {
-    let objects = set(&["watchNamespaces={mail,wiki}", "metrics.bindAddress=::", "metrics.port=9000"]);
+    assert_eq!(argument(&set(&[]), "address").as_deref(), Some("[::]:9390"), "probes may come over IPv6");
+    let objects = set(&["watchNamespaces={mail,wiki}", "metrics.bindAddress=0.0.0.0", "metrics.port=9000"]);
     assert_eq!(argument(&objects, "watch-namespaces").as_deref(), Some("mail,wiki"));
-    assert_eq!(argument(&objects, "address").as_deref(), Some("[::]:9000"));
+    assert_eq!(argument(&objects, "address").as_deref(), Some("0.0.0.0:9000"));
     assert_eq!(container(&objects)["ports"][0]["containerPort"], 9000);
     assert_eq!(argument(&set(&[]), "watch-namespaces"), None);
     // The Role names the Lease that the operator is told to take.
@@ -68,7 +69,7 @@ fn restricted(pod: &Value) {
         assert_eq!(of(container, "allowPrivilegeEscalation"), false);
         assert_eq!(of(container, "capabilities"), json!({"drop": ["ALL"]}));
         assert_eq!(of(container, "runAsNonRoot"), true);
-        assert_eq!(of(container, "runAsUser"), 65532);
+        assert_eq!(of(container, "runAsUser"), Value::Null, "OpenShift assigns it");
         assert_eq!(of(container, "seccompProfile"), json!({"type": "RuntimeDefault"}));
         assert_eq!(of(container, "readOnlyRootFilesystem"), true);
         assert!(
@@ -76,6 +77,7 @@ fn restricted(pod: &Value) {
         );
     }
     assert_eq!(pod["enableServiceLinks"], false);
+    assert_eq!(pod["nodeSelector"]["kubernetes.io/os"], "linux");
 }
 
 #[test]

@@ -43,7 +43,10 @@ const IN_THE_CRD: &[&str] = &[
     ".spec: new rule !has(self.softLockout) || self.cluster.coordination != 'Local'",
     ".spec: new rule !self.statusPage.enabled || has(self.serverTLS)",
     ".spec: new rule !self.statusPage.enabled || !has(self.statusPage.login) || has(self.directory)",
+    ".spec.serverTLS.certManager: new rule self.includeServiceNames || (has(self.dnsNames) && self.dnsNames.size() > 0)",
+    ".spec.serverTLS.certManager.issuerRef: new rule self.group != 'cert-manager.io' || self.kind in ['Issuer', 'ClusterIssuer']",
     // These are rules of e53b5ad, extended to a new field.
+    ".spec.networkPolicy: new rule !self.enabled || (has(self.upstreamCIDRs) && self.upstreamCIDRs.size() > 0) || (has(self.egress) && self.egress.size() > 0)",
     ".spec.upstreams[]: new rule self.tls.mode != 'Disabled' || (!has(self.tls.ca) && !has(self.tls.pinnedCertificate) && !has(self.tls.serverName) && !has(self.tls.clientCertificateSecretRef))",
     ".spec: new rule self.listeners.all(l, !((l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port) in [9390, self.statusPage.enabled ? 8443 : 9390, self.cluster.port]))",
     // In e53b5ad, `host` and one upstream were required.

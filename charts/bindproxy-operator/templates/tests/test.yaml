@@ -1,10 +1,10 @@
 {{- if .Values.tests.enabled }}
 {{- $places := list }}
 {{- range $proxy, $object := .Values.bindProxies }}
-{{- /* Uses the first listener without TLS from the start, because the pod has no certificate authority for verification. */}}
+{{- /* Uses the first listener that takes plain LDAP, because the pod has no certificate authority and sends no PROXY header. */}}
 {{- $port := 0 }}
 {{- range ($object.spec.listeners | default (list (dict "port" 389))) }}
-{{- if and (not $port) (ne (.tls | default "Disabled") "LDAPS") }}
+{{- if and (not $port) (not .relay) (ne (.tls | default "Disabled") "LDAPS") (ne (dig "proxyProtocol" "mode" "" .) "V2") }}
 {{- $port = .port }}
 {{- end }}
 {{- end }}

@@ -45,11 +45,12 @@ fn service_port(proxy: &ValidatedBindProxy, port: &ListenerPort) -> ServicePort 
     }
 }
 
-/// Returns the IANA name of the protocol, or `None` if a PROXY header comes first or the protocol is not known.
+/// Returns the IANA name of the protocol, or `tcp` if a PROXY header comes first or the protocol is not known. Without
+/// a name, a service mesh waits for the client's first octets, and protocols in which the server speaks first hang.
 fn app_protocol(proxy: &ValidatedBindProxy, port: &ListenerPort) -> Option<&'static str> {
     let listener = proxy.spec.listeners.iter().find(|listener| listener.name == port.name)?;
     match (&listener.relay, listener.proxy_protocol.mode) {
-        (Some(_), _) | (None, ProxyProtocolMode::V2) => None,
+        (Some(_), _) | (None, ProxyProtocolMode::V2) => Some("tcp"),
         (None, ProxyProtocolMode::Disabled) => listener.tls.scheme(),
     }
 }
@@ -92,8 +93,8 @@ mod tests {
         assert_eq!(spec["loadBalancerClass"], "example.net/nlb");
         assert_eq!(spec["loadBalancerSourceRanges"], json!(["192.0.2.0/24"]));
         assert_eq!(spec["ports"][1]["appProtocol"], "ldaps");
-        assert_eq!(spec["ports"][2]["appProtocol"], json!(null), "a PROXY header comes first");
-        assert_eq!(spec["ports"][3]["appProtocol"], json!(null), "a relay passes on any protocol");
+        assert_eq!(spec["ports"][2]["appProtocol"], "tcp", "a PROXY header comes first");
+        assert_eq!(spec["ports"][3]["appProtocol"], "tcp", "a relay passes on any protocol");
         for port in spec["ports"].as_array().unwrap() {
             assert_eq!(port["nodePort"], json!(null));
         }

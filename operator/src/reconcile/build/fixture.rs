@@ -4,7 +4,7 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::crd::{BindProxySpec, IssuerKind, IssuerRef};
+use crate::crd::{BindProxySpec, IssuerRef};
 use crate::identity::Identity;
 use crate::reconcile::validated::{
     CertificateRequest, Configuration, ListenerPort, MonitoringKinds, Mount, MountSource, PodImage, ValidatedBindProxy,
@@ -54,7 +54,8 @@ pod:
   labels: {team: directory, app.kubernetes.io/instance: other}
   annotations: {example.net/scan: "yes", bindproxy.io/restart-hash: other}
   resources: {limits: {memory: 256Mi}}
-  nodeSelector: {kubernetes.io/os: linux}
+  securityContext: {runAsUser: 1000, runAsGroup: 2000, fsGroup: 3000}
+  nodeSelector: {disk: ssd}
   tolerations: [{key: dedicated, operator: Equal, value: login, effect: NoSchedule}]
   affinity:
     nodeAffinity:
@@ -105,7 +106,7 @@ pub(super) fn full() -> ValidatedBindProxy {
     proxy.certificate = Some(CertificateRequest {
         issuer: IssuerRef {
             name: "corporate".to_owned(),
-            kind: IssuerKind::ClusterIssuer,
+            kind: "ClusterIssuer".to_owned(),
             group: "cert-manager.io".to_owned(),
         },
         dns_names: vec!["corp.mail.svc".to_owned(), "ldap.corp.example".to_owned()],

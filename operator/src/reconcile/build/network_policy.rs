@@ -1,10 +1,9 @@
 //! The NetworkPolicy of the pods.
 //!
 //! Nearly all implementations let the kubelet's probes through. If one does not, the node's network belongs in
-//! `metricsFrom`. DNS is allowed on port 53 only; OpenShift's DNS pods listen on 5353 and need a policy of the
-//! administrator's.
+//! `metricsFrom`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use k8s_openapi::api::networking::v1::{
     IPBlock, NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
@@ -20,6 +19,8 @@ use crate::reconcile::validated::{ADMIN_PORT, STATUS_PORT, ValidatedBindProxy};
 /// The label that Kubernetes sets on every namespace.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 const DNS_PORT: i32 = 53;
+/// A policy sees the port of the pods behind a Service, and OpenShift's name servers do not listen on 53.
+const OPENSHIFT_DNS: (&str, i32) = ("openshift-dns", 5353);
 
 /// Builds the NetworkPolicy NAME, if it is enabled.
 pub(super) fn network_policy(proxy: &ValidatedBindProxy) -> Option<NetworkPolicy> {
@@ -55,7 +56,7 @@ fn ingress(proxy: &ValidatedBindProxy) -> Vec<NetworkPolicyIngressRule> {
             ports: Some(vec![tcp(proxy.spec.cluster.port)]),
         },
         NetworkPolicyIngressRule {
-            from: Some(std::iter::once(operator(proxy)).chain(readers).collect()),
+            from: Some(operator(proxy).into_iter().chain(readers).collect()),
             ports: Some(vec![tcp(ADMIN_PORT)]),
         },
     ]
@@ -81,6 +82,12 @@ fn egress(proxy: &ValidatedBindProxy) -> Vec<NetworkPolicyEgressRule> {
             ports: Some(ports.into_iter().map(tcp).collect()),
         });
     }
+    let (namespace, dns_port) = OPENSHIFT_DNS;
+    rules.push(NetworkPolicyEgressRule {
+        to: Some(vec![pods_of_namespace(namespace)]),
+        ports: Some(vec![port("UDP", dns_port), tcp(dns_port)]),
+    });
+    rules.extend(proxy.spec.network_policy.egress.iter().cloned());
     rules
 }
 
@@ -95,13 +102,24 @@ fn pods_of_this_instance(proxy: &ValidatedBindProxy) -> NetworkPolicyPeer {
     NetworkPolicyPeer { pod_selector: Some(label_selector(proxy.identity.selector())), ..NetworkPolicyPeer::default() }
 }
 
-fn operator(proxy: &ValidatedBindProxy) -> NetworkPolicyPeer {
-    let one = |key: &str, value: &str| label_selector(BTreeMap::from([(key.to_owned(), value.to_owned())]));
-    NetworkPolicyPeer {
-        namespace_selector: Some(one(NAMESPACE_NAME, &proxy.operator_namespace)),
-        pod_selector: Some(one("app.kubernetes.io/name", "bindproxy-operator")),
-        ip_block: None,
-    }
+/// Selects the operator by its usual name, and by the labels that the chart gives it under any other name.
+fn operator(proxy: &ValidatedBindProxy) -> [NetworkPolicyPeer; 2] {
+    let with = |labels: &[(&str, &str)]| NetworkPolicyPeer {
+        pod_selector: Some(having(labels)),
+        ..pods_of_namespace(&proxy.operator_namespace)
+    };
+    [
+        with(&[("app.kubernetes.io/name", "bindproxy-operator")]),
+        with(&[("app.kubernetes.io/component", "operator"), ("app.kubernetes.io/part-of", "bindproxy")]),
+    ]
+}
+
+fn pods_of_namespace(name: &str) -> NetworkPolicyPeer {
+    NetworkPolicyPeer { namespace_selector: Some(having(&[(NAMESPACE_NAME, name)])), ..NetworkPolicyPeer::default() }
+}
+
+fn having(labels: &[(&str, &str)]) -> LabelSelector {
+    label_selector(labels.iter().map(|&(key, value)| (key.to_owned(), value.to_owned())).collect())
 }
 
 fn pods_of_every_namespace() -> NetworkPolicyPeer {
@@ -159,6 +177,9 @@ mod tests {
                 "from": [
                     { "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": "bindproxy-system" } },
                       "podSelector": { "matchLabels": { "app.kubernetes.io/name": "bindproxy-operator" } } },
+                    { "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": "bindproxy-system" } },
+                      "podSelector": { "matchLabels": {
+                          "app.kubernetes.io/component": "operator", "app.kubernetes.io/part-of": "bindproxy" } } },
                     { "namespaceSelector": {} },
                 ],
                 "ports": [{ "protocol": "TCP", "port": 9390 }],
@@ -189,6 +210,8 @@ mod tests {
                   "ports": [{ "protocol": "TCP", "port": 25 },
                             { "protocol": "TCP", "port": 389 }, { "protocol": "TCP", "port": 636 },
                             { "protocol": "TCP", "port": 3269 }] },
+                { "to": [{ "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": "openshift-dns" } } }],
+                  "ports": [{ "protocol": "UDP", "port": 5353 }, { "protocol": "TCP", "port": 5353 }] },
             ])
         );
     }
@@ -211,7 +234,7 @@ mod tests {
     fn without_networks_no_port_is_opened_to_everywhere() {
         let proxy = from_yaml("upstreams: [{name: dc1, host: dc1.corp.example}]\nnetworkPolicy: {enabled: true}");
         let policy = json_of(&network_policy(&proxy).unwrap());
-        assert_eq!(policy["spec"]["egress"].as_array().unwrap().len(), 2);
+        assert_eq!(policy["spec"]["egress"].as_array().unwrap().len(), 3, "name servers twice, and peers");
     }
 
     #[test]
@@ -221,8 +244,8 @@ mod tests {
         assert_eq!(ingress[0]["from"], json!([{ "podSelector": { "matchLabels": { "login": "yes" } } }]));
         assert_eq!(ingress[0]["ports"].as_array().unwrap().len(), 5, "four listeners and the status page");
         let metrics = ingress[2]["from"].as_array().unwrap();
-        assert_eq!(metrics.len(), 2);
+        assert_eq!(metrics.len(), 3);
         assert_eq!(metrics[0]["podSelector"]["matchLabels"]["app.kubernetes.io/name"], "bindproxy-operator");
-        assert_eq!(metrics[1]["ipBlock"]["cidr"], "10.9.0.0/24");
+        assert_eq!(metrics[2]["ipBlock"]["cidr"], "10.9.0.0/24");
     }
 }

@@ -17,7 +17,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::resources::default_resources;
 use super::{label_selector, merged};
-use crate::crd::{LogFormat, Pod};
+use crate::crd::{LogFormat, Pod, PodIds};
 use crate::reconcile::validated::{
     ADMIN_PORT, CONFIG_FILE, CONFIG_FOLDER, CONFIG_VOLUME, Mount, MountSource, STATUS_PORT, ValidatedBindProxy,
 };
@@ -29,11 +29,8 @@ pub(super) const PEERS_PORT_NAME: &str = "peers";
 /// The annotation that replaces all pods when it changes.
 pub const RESTART_HASH: &str = "bindproxy.io/restart-hash";
 
-/// The user and group ID of the image.
-const USER: i64 = 65_532;
-/// Readable by the owner and by the pod's group, which `fsGroup` sets to [`USER`].
-const SECRET_MODE: i32 = 0o440;
-const CONFIG_MAP_MODE: i32 = 0o444;
+const READABLE_BY_GROUP: i32 = 0o440;
+const READABLE_BY_ALL: i32 = 0o444;
 /// The file for the reason why the proxy exited.
 const TERMINATION_LOG: &str = "/dev/termination-log";
 
@@ -58,7 +55,8 @@ fn pod_spec(proxy: &ValidatedBindProxy, pod: Pod) -> PodSpec {
         labels: _,
         annotations: _,
         resources,
-        node_selector,
+        security_context,
+        mut node_selector,
         tolerations,
         affinity,
         topology_spread_constraints,
@@ -67,23 +65,25 @@ fn pod_spec(proxy: &ValidatedBindProxy, pod: Pod) -> PodSpec {
         host_users,
         dns_config,
     } = pod;
+    let ids = security_context.unwrap_or_default();
+    node_selector.entry("kubernetes.io/os".to_owned()).or_insert_with(|| "linux".to_owned());
     PodSpec {
         service_account_name: Some(proxy.identity.main()),
         automount_service_account_token: Some(false),
         // Avoids environment variables for every Service in the namespace, possibly thousands.
         enable_service_links: Some(false),
-        security_context: Some(pod_security_context()),
+        security_context: Some(pod_security_context(ids)),
         termination_grace_period_seconds: Some(i64::from(proxy.spec.drain.termination_grace_period_seconds)),
         image_pull_secrets: non_empty(
             proxy.image.pull_secrets.iter().map(|name| LocalObjectReference { name: name.clone() }).collect(),
         ),
         containers: vec![container(proxy, resources)],
-        volumes: Some(volumes(proxy)),
+        volumes: Some(volumes(proxy, ids)),
         affinity: affinity.or_else(|| topology_spread_constraints.is_none().then(|| zone_anti_affinity(proxy))),
         topology_spread_constraints: Some(
             topology_spread_constraints.map_or_else(|| node_spread(proxy), |wanted| with_pod_selector(wanted, proxy)),
         ),
-        node_selector: (!node_selector.is_empty()).then_some(node_selector),
+        node_selector: Some(node_selector),
         tolerations: non_empty(tolerations),
         priority_class_name,
         runtime_class_name,
@@ -93,13 +93,15 @@ fn pod_spec(proxy: &ValidatedBindProxy, pod: Pod) -> PodSpec {
     }
 }
 
-/// Satisfies the Pod Security Standard "restricted".
-fn pod_security_context() -> PodSecurityContext {
+/// Satisfies the Pod Security Standard "restricted". It has no IDs by default, because OpenShift admits only those of
+/// the namespace's range.
+fn pod_security_context(ids: PodIds) -> PodSecurityContext {
+    let PodIds { run_as_user, run_as_group, fs_group } = ids;
     PodSecurityContext {
         run_as_non_root: Some(true),
-        run_as_user: Some(USER),
-        run_as_group: Some(USER),
-        fs_group: Some(USER),
+        run_as_user,
+        run_as_group,
+        fs_group,
         seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".to_owned(), localhost_profile: None }),
         ..PodSecurityContext::default()
     }
@@ -211,12 +213,14 @@ fn volume_mounts(proxy: &ValidatedBindProxy) -> Vec<VolumeMount> {
     std::iter::once(configuration).chain(others).map(mount).collect()
 }
 
-fn volumes(proxy: &ValidatedBindProxy) -> Vec<Volume> {
+fn volumes(proxy: &ValidatedBindProxy, ids: PodIds) -> Vec<Volume> {
     let configuration = config_map_volume(CONFIG_VOLUME, &proxy.identity.config_map(), &[]);
-    std::iter::once(configuration).chain(proxy.mounts.iter().map(volume)).collect()
+    std::iter::once(configuration).chain(proxy.mounts.iter().map(|mount| volume(mount, ids))).collect()
 }
 
-fn volume(mount: &Mount) -> Volume {
+/// Without `fsGroup` the files of a Secret belong to root, so the proxy reads them as one of "all". It is the only
+/// process of the only container that mounts them, and on the node only root may enter the kubelet's folders.
+fn volume(mount: &Mount, ids: PodIds) -> Volume {
     match &mount.source {
         MountSource::ConfigMap(name) => config_map_volume(&mount.volume, name, &mount.items),
         MountSource::Secret(name) => Volume {
@@ -224,7 +228,7 @@ fn volume(mount: &Mount) -> Volume {
             secret: Some(SecretVolumeSource {
                 secret_name: Some(name.clone()),
                 items: items(&mount.items),
-                default_mode: Some(SECRET_MODE),
+                default_mode: Some(if ids.fs_group.is_some() { READABLE_BY_GROUP } else { READABLE_BY_ALL }),
                 optional: None,
             }),
             ..Volume::default()
@@ -238,7 +242,7 @@ fn config_map_volume(volume: &str, name: &str, keys: &[(String, String)]) -> Vol
         config_map: Some(ConfigMapVolumeSource {
             name: name.to_owned(),
             items: items(keys),
-            default_mode: Some(CONFIG_MAP_MODE),
+            default_mode: Some(READABLE_BY_ALL),
             optional: None,
         }),
         ..Volume::default()
@@ -311,8 +315,6 @@ mod tests {
         let template = json_of(&pod_template(&minimal()));
         let pod = &template["spec"]["securityContext"];
         assert_eq!(pod["runAsNonRoot"], json!(true));
-        assert_eq!(pod["runAsUser"], 65532);
-        assert_eq!(pod["fsGroup"], 65532);
         assert_eq!(pod["seccompProfile"], json!({ "type": "RuntimeDefault" }));
         let own = &container(&template)["securityContext"];
         assert_eq!(own["allowPrivilegeEscalation"], json!(false));
@@ -403,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_not_for_everybody_to_read() {
+    fn with_a_group_keys_are_not_for_everybody_to_read() {
         let template = json_of(&pod_template(&full()));
         let secrets: Vec<&Value> = template["spec"]["volumes"]
             .as_array()
@@ -432,7 +434,7 @@ mod tests {
         assert_eq!(container(&template)["resources"], json!({ "limits": { "memory": "256Mi" } }));
         assert_eq!(container(&template)["imagePullPolicy"], "Always");
         assert_eq!(spec["imagePullSecrets"], json!([{ "name": "registry" }]));
-        assert_eq!(spec["nodeSelector"], json!({ "kubernetes.io/os": "linux" }));
+        assert_eq!(spec["nodeSelector"], json!({ "disk": "ssd", "kubernetes.io/os": "linux" }));
         assert_eq!(spec["tolerations"][0]["key"], "dedicated");
         assert_eq!(spec["topologySpreadConstraints"][0]["topologyKey"], "example.net/rack");
         assert_eq!(spec["topologySpreadConstraints"].as_array().unwrap().len(), 1);

@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 use crate::reconcile::observation::PodAnswer;
+use crate::reconcile::validated::ADMIN_PORT;
 
 /// The time for one request.
 const LIMIT: Duration = Duration::from_secs(2);
@@ -28,7 +29,7 @@ enum AskError {
     Timeout,
     #[error("cannot connect: {0}")]
     Connect(std::io::ErrorKind),
-    #[error("the connection was lost")]
+    #[error("the connection was lost; in a service mesh, exclude port {ADMIN_PORT} from it")]
     Broken(#[source] hyper::Error),
     #[error("the answer has HTTP status {0}")]
     Status(u16),

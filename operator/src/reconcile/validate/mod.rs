@@ -8,7 +8,7 @@ mod image;
 mod mounts;
 mod ports;
 
-use crate::crd::BindProxy;
+use crate::crd::{BindProxy, BindProxySpec};
 use crate::identity::Identity;
 use crate::reconcile::dereference::References;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
@@ -29,7 +29,7 @@ pub fn validate(
     let ports = ports::ports(spec)?;
     let makes_cluster_secret = spec.uses_own_cluster_secret();
     let denied = denied(spec, &defaults.withheld_rights);
-    let certificate = certificate(bind_proxy, identity, references, &denied)?;
+    let certificate = certificate(bind_proxy, identity, references, &denied, &defaults.cluster_domain)?;
     let monitoring = MonitoringKinds {
         pod_monitor: references.kinds.pod_monitor.is_some(),
         service_monitor: references.kinds.service_monitor.is_some(),
@@ -60,6 +60,7 @@ fn certificate(
     identity: &Identity,
     references: &References,
     denied: &[Denied],
+    cluster_domain: &str,
 ) -> Result<Option<CertificateRequest>, Refusal> {
     let Some(wish) = bind_proxy.spec.server_tls.as_ref().and_then(|tls| tls.cert_manager.as_ref()) else {
         return Ok(None);
@@ -77,24 +78,29 @@ fn certificate(
                     .to_owned(),
         });
     }
-    let Identity { namespace, .. } = identity;
-    let (main, peers) = (identity.main(), identity.peers());
-    let mut dns_names = vec![
-        main.clone(),
-        format!("{main}.{namespace}"),
-        format!("{main}.{namespace}.svc"),
-        format!("*.{peers}.{namespace}.svc"),
-    ];
-    if bind_proxy.spec.status_page.enabled {
-        let status = identity.status_page();
-        dns_names.extend([format!("{status}.{namespace}"), format!("{status}.{namespace}.svc")]);
-    }
+    let mut dns_names =
+        if wish.include_service_names { service_names(&bind_proxy.spec, identity, cluster_domain) } else { Vec::new() };
     for name in &wish.dns_names {
         if !dns_names.contains(name) {
             dns_names.push(name.clone());
         }
     }
     Ok(Some(CertificateRequest { issuer: wish.issuer_ref.clone(), dns_names }))
+}
+
+fn service_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str) -> Vec<String> {
+    let Identity { namespace, .. } = identity;
+    let in_dns = |name: &str| [format!("{name}.{namespace}.svc"), format!("{name}.{namespace}.svc.{cluster_domain}")];
+    let main = identity.main();
+    let mut names = vec![main.clone(), format!("{main}.{namespace}")];
+    names.extend(in_dns(&main));
+    names.extend(in_dns(&format!("*.{}", identity.peers())));
+    if spec.status_page.enabled {
+        let status = identity.status_page();
+        names.push(format!("{status}.{namespace}"));
+        names.extend(in_dns(&status));
+    }
+    names
 }
 
 /// Lists options that are ignored because an optional kind is missing.

@@ -38,9 +38,10 @@ fn borrowed(path: &str) -> bool {
     ["affinity", "dnsConfig", "resources", "tolerations", "topologySpreadConstraints"]
         .iter()
         .any(|field| path.starts_with(&format!(".spec.pod.{field}")))
-        || [".spec.networkPolicy.ingressFrom", ".spec.networkPolicy.metricsFrom", ".status.conditions[]"]
+        || ["egress", "ingressFrom", "metricsFrom"]
             .iter()
-            .any(|field| path.starts_with(field))
+            .any(|field| path.starts_with(&format!(".spec.networkPolicy.{field}")))
+        || path.starts_with(".status.conditions[]")
 }
 
 #[test]

@@ -281,11 +281,11 @@ spec:
       # On SIGTERM the operator finishes running reconciles and releases the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
-        runAsGroup: 65532
         runAsNonRoot: true
-        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      nodeSelector:
+        kubernetes.io/os: linux
       containers:
         - name: operator
           image: "ghcr.io/bindproxy/bindproxy-operator:0.1.0"
@@ -302,7 +302,7 @@ spec:
             - --lease-renew-seconds=10
             - --max-concurrent-reconciles=4
             - --resync-seconds=60
-            - --address=0.0.0.0:9390
+            - --address=[::]:9390
             - --log-level=info
             - --log-format=json
           env:

@@ -409,9 +409,7 @@ spec:
       imagePullSecrets:
         - name: registry
       securityContext:
-        runAsGroup: 65532
         runAsNonRoot: true
-        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
       hostUsers: false
@@ -587,6 +585,10 @@ spec:
         has(object.metadata.annotations) && "bindproxy.io/config" in object.metadata.annotations
         ? object.metadata.annotations["bindproxy.io/config"]
         : "bindproxy-sidecar"
+    # The sidecar does not follow its pod in this.
+    - name: runsAsRoot
+      expression: >-
+        has(object.spec.securityContext) && has(object.spec.securityContext.runAsUser) && object.spec.securityContext.runAsUser == 0
   mutations:
     # JSONPatch, because an apply configuration does not allow atomic lists such as capabilities.drop. Missing arrays are
     # created first. The sidecar comes first, so that other init containers can log in through it.
@@ -595,8 +597,10 @@ spec:
         expression: >-
           (has(object.spec.initContainers) ? [] : [JSONPatch{op: "add", path: "/spec/initContainers", value: []}])
           + [JSONPatch{op: "add", path: "/spec/initContainers/0", value:
-          {"args": dyn([dyn("run"), dyn("--config"), dyn("/etc/bindproxy/config/bindproxy.yaml")]), "env": dyn([dyn({"name": dyn("BINDPROXY_TERMINATION_LOG"), "value": dyn("/dev/termination-log")})]), "image": dyn("registry.example/bindproxy:1.2.3"), "imagePullPolicy": dyn("IfNotPresent"), "livenessProbe": dyn({"failureThreshold": dyn(3), "httpGet": dyn({"path": dyn("/livez"), "port": dyn(9390)}), "periodSeconds": dyn(10)}), "name": dyn("bindproxy"), "ports": dyn([dyn({"containerPort": dyn(9390), "name": dyn("bindproxy-admin"), "protocol": dyn("TCP")})]), "resources": dyn({"limits": dyn({"memory": dyn("128Mi")}), "requests": dyn({"cpu": dyn("10m"), "memory": dyn("32Mi")})}), "restartPolicy": dyn("Always"), "securityContext": dyn({"allowPrivilegeEscalation": dyn(false), "capabilities": dyn({"drop": dyn([dyn("ALL")])}), "privileged": dyn(false), "readOnlyRootFilesystem": dyn(true), "runAsGroup": dyn(65532), "runAsNonRoot": dyn(true), "runAsUser": dyn(65532), "seccompProfile": dyn({"type": dyn("RuntimeDefault")})}), "startupProbe": dyn({"failureThreshold": dyn(60), "httpGet": dyn({"path": dyn("/startupz"), "port": dyn(9390)}), "periodSeconds": dyn(1)}), "volumeMounts": dyn([dyn({"mountPath": dyn("/etc/bindproxy/config"), "name": dyn("bindproxy-config"), "readOnly": dyn(true)})])}
+          {"args": dyn([dyn("run"), dyn("--config"), dyn("/etc/bindproxy/config/bindproxy.yaml")]), "env": dyn([dyn({"name": dyn("BINDPROXY_TERMINATION_LOG"), "value": dyn("/dev/termination-log")})]), "image": dyn("registry.example/bindproxy:1.2.3"), "imagePullPolicy": dyn("IfNotPresent"), "livenessProbe": dyn({"failureThreshold": dyn(3), "httpGet": dyn({"path": dyn("/livez"), "port": dyn(9390)}), "periodSeconds": dyn(10)}), "name": dyn("bindproxy"), "ports": dyn([dyn({"containerPort": dyn(9390), "name": dyn("bindproxy-admin"), "protocol": dyn("TCP")})]), "resources": dyn({"limits": dyn({"memory": dyn("128Mi")}), "requests": dyn({"cpu": dyn("10m"), "memory": dyn("32Mi")})}), "restartPolicy": dyn("Always"), "securityContext": dyn({"allowPrivilegeEscalation": dyn(false), "capabilities": dyn({"drop": dyn([dyn("ALL")])}), "privileged": dyn(false), "readOnlyRootFilesystem": dyn(true), "runAsNonRoot": dyn(true), "seccompProfile": dyn({"type": dyn("RuntimeDefault")})}), "startupProbe": dyn({"failureThreshold": dyn(60), "httpGet": dyn({"path": dyn("/startupz"), "port": dyn(9390)}), "periodSeconds": dyn(1)}), "volumeMounts": dyn([dyn({"mountPath": dyn("/etc/bindproxy/config"), "name": dyn("bindproxy-config"), "readOnly": dyn(true)})])}
           }]
+          + (variables.runsAsRoot ? ["runAsUser", "runAsGroup"].map(id,
+          JSONPatch{op: "add", path: "/spec/initContainers/0/securityContext/" + id, value: 65532}) : [])
           + (has(object.spec.volumes) ? [] : [JSONPatch{op: "add", path: "/spec/volumes", value: []}])
           + (has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-config") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])
@@ -661,7 +665,7 @@ metadata:
   annotations:
     example.org/owner: identity@example.org
 spec:
-  # The alerts expect the job name bindproxy-operator, independent of the release's name.
+  # The job name does not depend on the release's name.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
@@ -698,9 +702,7 @@ spec:
   imagePullSecrets:
     - name: registry
   securityContext:
-    runAsGroup: 65532
     runAsNonRoot: true
-    runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
   nodeSelector:
@@ -751,9 +753,7 @@ spec:
   imagePullSecrets:
     - name: registry
   securityContext:
-    runAsGroup: 65532
     runAsNonRoot: true
-    runAsUser: 65532
     seccompProfile:
       type: RuntimeDefault
   nodeSelector:

@@ -284,11 +284,11 @@ spec:
       # On SIGTERM the operator finishes running reconciles and releases the Lease.
       terminationGracePeriodSeconds: 30
       securityContext:
-        runAsGroup: 65532
         runAsNonRoot: true
-        runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      nodeSelector:
+        kubernetes.io/os: linux
       containers:
         - name: operator
           image: "ghcr.io/bindproxy/bindproxy-operator:0.1.0"
@@ -305,7 +305,7 @@ spec:
             - --lease-renew-seconds=10
             - --max-concurrent-reconciles=4
             - --resync-seconds=60
-            - --address=0.0.0.0:9390
+            - --address=[::]:9390
             - --log-level=info
             - --log-format=json
           env:
@@ -363,7 +363,7 @@ metadata:
     helm.sh/chart: bindproxy-operator-0.1.0
     release: prometheus
 spec:
-  # The alerts expect the job name bindproxy-operator, independent of the release's name.
+  # The job name does not depend on the release's name.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:

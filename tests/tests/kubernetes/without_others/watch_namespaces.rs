@@ -47,7 +47,7 @@ fn only_what_is_watched_is_touched_and_could_be() {
         let proxies = watched.bind_proxy("corp", &spec);
         proxies.ready();
         // Its neighbour is ready, so an operator that saw this one would have begun with it.
-        assert!(untouched.get().status.is_none(), "{:?}", untouched.get().status);
+        assert_eq!(untouched.status().observed_generation, Some(-1), "{:?}", untouched.status());
         for kind in ["statefulsets", "services", "secrets", "pods"] {
             let found = other.kubectl(&["get", kind, "-o", "name"]).output;
             assert!(found.is_empty(), "{found}");

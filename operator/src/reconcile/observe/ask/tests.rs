@@ -92,10 +92,12 @@ async fn what_is_no_answer_says_why_in_words_that_do_not_change() {
     assert_eq!(why_silent(http("404 Not Found", b"no"), true).await, "the answer has HTTP status 404");
     assert_eq!(why_silent(http("200 OK", b"<html>"), true).await, "the answer is not the status of a proxy");
     assert_eq!(why_silent(http("200 OK", b"{\"version\": 1}"), true).await, "the answer is not the status of a proxy");
-    assert_eq!(why_silent(b"220 smtp.example ESMTP\r\n".to_vec(), false).await, "the connection was lost");
-    assert_eq!(why_silent(Vec::new(), false).await, "the connection was lost");
+    // The sidecar of a strict mesh closes a connection from outside the mesh in this way.
+    let lost = "the connection was lost; in a service mesh, exclude port 9390 from it";
+    assert_eq!(why_silent(b"220 smtp.example ESMTP\r\n".to_vec(), false).await, lost);
+    assert_eq!(why_silent(Vec::new(), false).await, lost);
     let cut = http("200 OK", STATUS.as_bytes());
-    assert_eq!(why_silent(cut[..cut.len() - 9].to_vec(), false).await, "the connection was lost");
+    assert_eq!(why_silent(cut[..cut.len() - 9].to_vec(), false).await, lost);
 }
 
 #[tokio::test]

@@ -1,0 +1,139 @@
+//! The objects of a BindProxy keep the rules of platforms that do not run here. Each rule is from their documentation.
+
+use std::fs;
+use std::path::Path;
+
+use bindproxy_operator::reconcile::build::{Objects, build};
+use serde_json::{Value, json};
+
+use crate::rendering::{all_there, judge, stored};
+
+fn objects_of(file: &str) -> Objects {
+    let bind_proxy = stored(&fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file)).unwrap());
+    build(&judge(&bind_proxy, &all_there(&bind_proxy)).unwrap()).unwrap()
+}
+
+fn example(name: &str) -> Objects {
+    objects_of(&format!("deploy/examples/kubernetes/{name}.yaml"))
+}
+
+fn case(name: &str) -> Objects {
+    objects_of(&format!("tests/bindproxies/accepted/{name}.yaml"))
+}
+
+fn template(objects: &Objects) -> Value {
+    json!(objects.stateful_set)["spec"]["template"].clone()
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().unwrap()
+}
+
+fn secret_modes(pod: &Value) -> Vec<&Value> {
+    items(&pod["volumes"]).iter().filter_map(|volume| volume["secret"].get("defaultMode")).collect()
+}
+
+#[test]
+fn pods_leave_their_ids_to_openshift_and_read_their_secrets_with_any() {
+    let pod = &template(&example("tls-secret"))["spec"];
+    for id in ["runAsUser", "runAsGroup", "fsGroup"] {
+        assert!(!pod.to_string().contains(id), "{id}: {pod}");
+    }
+    assert_eq!(pod["securityContext"]["runAsNonRoot"], true);
+    let modes = secret_modes(pod);
+    assert!(modes.len() >= 2 && modes.iter().all(|mode| **mode == 0o444), "{modes:?}");
+    assert_eq!((items(&pod["containers"]).len(), &pod["initContainers"]), (1, &Value::Null), "no other reader");
+}
+
+#[test]
+fn pods_take_the_ids_that_a_policy_demands() {
+    let pod = &template(&case("pod"))["spec"];
+    let ids = ["runAsUser", "runAsGroup", "fsGroup"].map(|id| &pod["securityContext"][id]);
+    assert_eq!(ids, [1_000_680_000, 0, 1_000_680_000]);
+    assert_eq!(secret_modes(pod), [0o440]);
+}
+
+#[test]
+fn pods_stay_off_windows_nodes() {
+    assert_eq!(template(&example("minimal"))["spec"]["nodeSelector"], json!({"kubernetes.io/os": "linux"}));
+}
+
+#[test]
+fn an_external_issuer_is_asked_for_the_listed_names_only() {
+    let spec = &json!(case("server-tls-external-issuer").certificate)["spec"];
+    let issuer = json!({"name": "corp-issuer", "kind": "AWSPCAClusterIssuer", "group": "awspca.cert-manager.io"});
+    assert_eq!((&spec["issuerRef"], &spec["dnsNames"]), (&issuer, &json!(["ldap.corp.example"])));
+}
+
+/// Cilium never matches a pod by an `ipBlock`.
+#[test]
+fn a_directory_in_the_cluster_is_reached_without_a_network() {
+    let egress = &json!(case("network-policy-egress").network_policy)["spec"]["egress"];
+    assert!(!egress.to_string().contains("ipBlock"), "{egress}");
+    let rule = items(egress).last().unwrap();
+    assert_eq!(rule["to"][0]["podSelector"], json!({"matchLabels": {"app": "openldap"}}));
+    assert_eq!(rule["ports"], json!([{"port": 1636}, {"port": "ldaps", "protocol": "TCP"}]));
+}
+
+/// A strict mesh refuses callers that dial a pod's address, as all do that use the headless Service.
+#[test]
+fn the_example_for_meshes_excludes_the_ports_that_are_dialled_by_address_and_no_listener() {
+    let objects = example("service-mesh");
+    let (annotations, peers) = (&template(&objects)["metadata"]["annotations"], json!(objects.peers_service));
+    let port = |name: &str| &items(&peers["spec"]["ports"]).iter().find(|port| port["name"] == name).unwrap()["port"];
+    assert_eq!(items(&peers["spec"]["ports"]).len(), 2);
+    for (inbound, outbound) in [
+        ("traffic.sidecar.istio.io/excludeInboundPorts", "traffic.sidecar.istio.io/excludeOutboundPorts"),
+        ("config.linkerd.io/skip-inbound-ports", "config.linkerd.io/skip-outbound-ports"),
+    ] {
+        assert_eq!(annotations[inbound], format!("{},{}", port("admin"), port("peers")));
+        assert_eq!(annotations[outbound], port("peers").to_string());
+    }
+}
+
+/// Istio waits for the client's first octets on a port without a protocol, but a mail server speaks first.
+#[test]
+fn a_mesh_need_not_guess_the_protocol_of_a_relay() {
+    let service = json!(case("relays-only").client_service);
+    let ports = items(&service["spec"]["ports"]);
+    assert!(!ports.is_empty() && ports.iter().all(|port| port["appProtocol"] == "tcp"), "{ports:?}");
+}
+
+#[test]
+fn the_load_balancer_of_aws_sends_the_header_from_its_own_address_and_only_where_it_is_expected() {
+    let objects = example("load-balancer");
+    let service = json!(objects.client_service);
+    let aws = |name: &str| {
+        &service["metadata"]["annotations"][format!("service.beta.kubernetes.io/aws-load-balancer-{name}")]
+    };
+    assert_eq!(aws("nlb-target-type"), "ip");
+    assert_eq!(aws("target-group-attributes"), "preserve_client_ip.enabled=false");
+    assert_eq!(aws("healthcheck-protocol"), "tcp", "the admin port takes no header");
+    assert_eq!(aws("proxy-protocol"), &Value::Null, "it would apply to all ports");
+
+    let config: Value =
+        serde_saphyr::from_str(json!(objects.config_map)["data"]["bindproxy.yaml"].as_str().unwrap()).unwrap();
+    let expects_header = |port: &&Value| {
+        let mut listeners = items(&config["listeners"]).iter();
+        listeners.any(|listener| listener["name"] == port["name"] && listener["proxyProtocol"]["mode"] == "V2")
+    };
+    let expecting: Vec<String> =
+        items(&service["spec"]["ports"]).iter().filter(expects_header).map(|port| port["port"].to_string()).collect();
+    assert_eq!(aws("proxy-protocol-per-target-group"), &expecting.join(","));
+}
+
+/// Flux takes an object for healthy unless its `observedGeneration` is another than its generation.
+#[test]
+fn flux_waits_for_a_bind_proxy_that_the_operator_has_not_seen() {
+    let definition = json!(bindproxy_operator::crd::crd().unwrap());
+    let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    let new = kube_cel::apply_defaults(schema, &json!({"metadata": {"generation": 1}, "spec": {}}));
+    assert_eq!(new["status"]["observedGeneration"], -1);
+}
+
+/// By default Argo CD copies each object into one of its annotations, which together may have 256 KiB.
+#[test]
+fn argo_cd_can_apply_the_definition() {
+    let octets = json!(bindproxy_operator::crd::crd().unwrap()).to_string().len();
+    assert!(octets < 250 * 1024, "{octets}");
+}
