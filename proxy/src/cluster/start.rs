@@ -17,11 +17,10 @@ use crate::net::event_loop;
 use crate::status::{Heartbeat, Status};
 use crate::tls::PeerTls;
 
-use super::accept;
-use super::discovery::{self, Place};
 use super::event::Event;
 use super::handle::{ClusterHandle, Input};
-use super::mesh::{Mesh, Process};
+use super::mesh::discovery::{self, Place};
+use super::mesh::{Mesh, Process, accept};
 use super::message::{KeyId, KeyIds, NodeId};
 use super::node::NodeSettings;
 use super::peers::ClusterReport;

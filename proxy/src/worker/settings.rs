@@ -9,7 +9,7 @@ use rustls::{ClientConfig, ServerConfig};
 
 use super::sessions::TimeLimits;
 use crate::bind::{HashKey, Keys, Policy, Servers, VerdictRules};
-use crate::cluster::dial_plan::MOST_ADDRESSES;
+use crate::cluster::mesh::dial_plan::MOST_ADDRESSES;
 use crate::config::{self, CertificateExpiry, Config, Loaded, Upstream};
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};

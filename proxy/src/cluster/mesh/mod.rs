@@ -1,5 +1,20 @@
 //! The state that the tasks of the cluster's thread share: the node, its connections, and the requests that wait for
 //! answers.
+//!
+//! It finds members (`discovery`, `dial_plan`), accepts them (`accept`, `admission`), greets them (`greeting`,
+//! `hello`), serves their connections (`serve`, `link`, `outbox`) and performs the node's effects (`perform`).
+
+pub(super) mod accept;
+mod admission;
+pub(crate) mod dial_plan;
+pub(super) mod discovery;
+mod greeting;
+mod hello;
+mod incompatible;
+mod link;
+mod outbox;
+mod perform;
+mod serve;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,17 +32,17 @@ use crate::metrics::{ClusterMetrics, Metrics};
 use crate::search_cache::news::News;
 use crate::tls::PeerTls;
 
-use super::admission::{Greetings, Place};
-use super::clock::ClusterClock;
-use super::dial_plan::DialPlan;
-use super::event::{Direction, Event, LinkId, Permission};
-use super::handle::{ClusterHandle, GatherReply, Input};
-use super::incompatible::Incompatible;
-use super::link::Link;
-use super::members::State;
-use super::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
-use super::node::{Node, NodeSettings};
-use super::waiter::Waiter;
+use self::admission::{Greetings, Place};
+use self::dial_plan::DialPlan;
+use self::incompatible::Incompatible;
+use self::link::Link;
+use crate::cluster::clock::ClusterClock;
+use crate::cluster::event::{Direction, Event, LinkId, Permission};
+use crate::cluster::handle::{ClusterHandle, GatherReply, Input};
+use crate::cluster::members::State;
+use crate::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
+use crate::cluster::node::{Node, NodeSettings};
+use crate::cluster::waiter::Waiter;
 
 /// The most connections with other members. Further incoming ones are refused.
 const MOST_LINKS: usize = 1_024;
@@ -59,7 +74,7 @@ pub(super) struct Mesh {
     pub(super) process: Process,
     pub(super) handle: Arc<ClusterHandle>,
     pub(super) node: RefCell<Node>,
-    pub(super) links: RefCell<BTreeMap<LinkId, Rc<Link>>>,
+    links: RefCell<BTreeMap<LinkId, Rc<Link>>>,
     next_link: Cell<u64>,
     events: mpsc::Sender<Event>,
     /// Sessions that wait for the owner of a name.

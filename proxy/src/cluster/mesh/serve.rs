@@ -7,11 +7,11 @@ use tokio::io::{AsyncWriteExt as _, ReadHalf, WriteHalf};
 
 use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 
-use super::event::{Direction, Event};
+use super::Mesh;
 use super::greeting::Greeted;
 use super::link::{Frames, KEPT_BUFFER, LAST_WORDS, Link, LinkEnd, Stream, kind};
-use super::mesh::Mesh;
-use super::message::Hello;
+use crate::cluster::event::{Direction, Event};
+use crate::cluster::message::Hello;
 
 /// Serves a connection after the greetings, until it ends.
 pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, address: SocketAddr, greeted: Greeted<S>) {

@@ -10,17 +10,17 @@ use tokio::sync::oneshot;
 
 use crate::metrics::cluster::ClusterRejection;
 
+use super::Mesh;
 use super::admission::GreetingId;
-use super::event::Direction;
 use super::greeting::{self, GreetingError};
-use super::mesh::Mesh;
 use super::serve;
+use crate::cluster::event::Direction;
 
 /// Accepting again at once after "too many open files" would only spin.
 const PAUSE_AFTER_FAULT: Duration = Duration::from_secs(1);
 
 /// Accepts connections until the task is dropped.
-pub(super) async fn run(mesh: Rc<Mesh>, listener: TcpListener) {
+pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, listener: TcpListener) {
     loop {
         match listener.accept().await {
             Ok((stream, address)) => {

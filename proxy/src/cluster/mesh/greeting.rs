@@ -12,13 +12,13 @@ use tokio::net::TcpStream;
 use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 use crate::tls::{PeerError, peer_server_name};
 
+use super::Mesh;
 use super::dial_plan::Failure;
-use super::event::Direction;
 use super::hello::negotiate;
 use super::link::{Frames, Stream, kind};
-use super::mesh::Mesh;
-use super::message::{Hello, Message, Refusal};
-use super::wire::{self, DecodeError, EncodeError};
+use crate::cluster::event::Direction;
+use crate::cluster::message::{Hello, Message, Refusal};
+use crate::cluster::wire::{self, DecodeError, EncodeError};
 
 /// The protocol pings idle members. Keepalive also finds peers that vanished while nothing is sent, and the timeout
 /// gives up on data that they never acknowledge.

@@ -6,14 +6,15 @@ use std::time::Duration;
 use crate::clock::Tick;
 use crate::metrics::cluster::{ClusterRejection, MessageDirection, PeerState, SyncResult};
 
-use super::event::{Count, Effect, Event, LinkId, Permission};
-use super::handle::GatherReply;
-use super::members::State;
-use super::mesh::Mesh;
-use super::message::{AskId, Message};
+use super::Mesh;
+use super::link;
 use super::outbox::{Frame, Pushed};
-use super::waiter::Session;
-use super::{link, report, wire};
+use crate::cluster::event::{Count, Effect, Event, LinkId, Permission};
+use crate::cluster::handle::GatherReply;
+use crate::cluster::members::State;
+use crate::cluster::message::{AskId, Message};
+use crate::cluster::waiter::Session;
+use crate::cluster::{report, wire};
 
 impl Mesh {
     /// Sets the cluster time. The clock may have passed `to` already, because the step that wanted this took time. A
@@ -26,7 +27,7 @@ impl Mesh {
     }
 
     /// Performs all effects. Events that result are appended to `events`.
-    pub(super) fn perform(&self, effects: Vec<Effect<Session>>, events: &mut VecDeque<Event>) {
+    pub(in crate::cluster) fn perform(&self, effects: Vec<Effect<Session>>, events: &mut VecDeque<Event>) {
         for effect in effects {
             match effect {
                 Effect::Send { links, message, repairable } => self.send(&links, &message, repairable),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::clock::Tick;
 
-use super::message::NodeId;
+use crate::cluster::message::NodeId;
 
 /// The shortest time for which [`super::dial_plan`] leaves such a member alone, so that the next attempt is a real one.
 const REFUSED_FOR: Duration = Duration::from_secs(30);

@@ -11,11 +11,11 @@ use crate::clock::Tick;
 use crate::metrics::cluster::ClusterRejection;
 use crate::net::resolve::{ResolveError, Resolver};
 
+use super::Mesh;
 use super::dial_plan::{Failure, MOST_ADDRESSES};
-use super::event::Direction;
 use super::greeting::{self, GreetingError};
-use super::mesh::Mesh;
 use super::serve;
+use crate::cluster::event::Direction;
 
 /// The average interval between two lookups.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -53,7 +53,7 @@ impl Place {
 }
 
 /// Looks up addresses until the task is dropped.
-pub(super) async fn run(mesh: Rc<Mesh>, places: Vec<Place>) {
+pub(in crate::cluster) async fn run(mesh: Rc<Mesh>, places: Vec<Place>) {
     let resolver = Resolver::keeping(LONGEST_KEPT);
     let mut sources = Sources::default();
     let started = mesh.process_now();
@@ -74,7 +74,7 @@ pub(super) async fn run(mesh: Rc<Mesh>, places: Vec<Place>) {
 }
 
 /// Dials the addresses that are due, until the task is dropped.
-pub(super) async fn dial_when_due(mesh: Rc<Mesh>) {
+pub(in crate::cluster) async fn dial_when_due(mesh: Rc<Mesh>) {
     loop {
         let due = mesh.plan.borrow_mut().due(mesh.process_now());
         for address in due {

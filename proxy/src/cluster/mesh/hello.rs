@@ -1,6 +1,6 @@
 //! Negotiates the protocol between two members. Pure.
 
-use super::message::{Hello, Refusal};
+use crate::cluster::message::{Hello, Refusal};
 
 /// The protocol that both sides of a connection use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

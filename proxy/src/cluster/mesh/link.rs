@@ -12,10 +12,10 @@ use tokio::sync::Notify;
 use crate::clock::Tick;
 use crate::metrics::cluster::MessageKind;
 
-use super::event::{Direction, LinkId};
-use super::message::{Message, NodeId};
 use super::outbox::{Frame, Outbox, Pushed};
-use super::wire::{self, DecodeError};
+use crate::cluster::event::{Direction, LinkId};
+use crate::cluster::message::{Message, NodeId};
+use crate::cluster::wire::{self, DecodeError};
 
 /// A pinged member that sends nothing for this long is gone. With a ping every two seconds, three are unanswered.
 pub(super) const SILENCE: Duration = Duration::from_secs(6);
