@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release, Verdict};
 use crate::clock::Tick;
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 
 use super::message::{AskId, Hello, KeyIds, Message};
 use super::waiter::{PeerWaiter, Waiter};
@@ -47,8 +47,8 @@ pub enum Event {
     },
     /// This node's cache learned or forgot something.
     Learned(Vec<BindEffect>),
-    /// This node's search cache has news for the other members.
-    Searches(News),
+    /// This node's search cache has an update for the other members.
+    Searches(SearchUpdate),
     /// Effects were dropped because too many were queued. Compare with every member instead.
     Overran,
     /// A session wants to try a password at the directory, and another member owns the name.
@@ -135,8 +135,8 @@ pub enum Effect<S> {
     Release(Vec<(Waiter<S>, Release)>),
     /// Changes that came from other members, for metrics and the log. They must not be sent to peers again.
     Merged(Vec<BindEffect>),
-    /// Pass another member's news on to the search cache.
-    Searches(News),
+    /// Pass another member's update on to the search cache.
+    Searches(SearchUpdate),
     /// The admin API of another member asks. Reply with [`Event::Answered`].
     Answer {
         link: LinkId,

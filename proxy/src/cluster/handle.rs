@@ -11,14 +11,14 @@ use tokio::sync::{mpsc, watch};
 use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release};
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 use crate::tls::PeerTls;
 
 use super::event::{Event, Permission};
 use super::message::{AskId, KeyIds};
 use super::owners::{Owner, Owners};
 use super::peers::{Awaited, ClusterReport, Gathered, Peers};
-use super::untold_searches::UntoldSearches;
+use super::pending_updates::PendingUpdates;
 use super::waiter::PeerWaiter;
 
 /// The most [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it is this far
@@ -120,7 +120,7 @@ pub struct ClusterHandle {
     /// The number of queued [`Input::Learned`]s. The other inputs are bounded by the tasks that wait for them.
     untold: AtomicUsize,
     overran: AtomicBool,
-    searches: Mutex<UntoldSearches>,
+    searches: Mutex<PendingUpdates>,
     next_ask: AtomicU64,
     owners: ArcSwapOption<Owners>,
     coordination: ArcSwap<Coordination>,
@@ -185,16 +185,16 @@ impl ClusterHandle {
         let _ = self.inputs.send(Input::Learned(effects));
     }
 
-    /// Tells the other members news of the search cache. Never waits.
-    pub fn publish_searches(&self, news: News) {
+    /// Tells the other members an update of the search cache. Never waits.
+    pub fn publish_searches(&self, update: SearchUpdate) {
         // The input is sent under the lock, so that the barrier of another worker cannot overtake it.
         let mut untold = self.searches.lock();
-        if untold.push(news) {
+        if untold.push(update) {
             let _ = self.inputs.send(Input::Searches);
         }
     }
 
-    pub(super) fn take_searches(&self) -> Vec<News> {
+    pub(super) fn take_searches(&self) -> Vec<SearchUpdate> {
         self.searches.lock().take()
     }
 

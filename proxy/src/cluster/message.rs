@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::bind::{Conclusion, Digest, Fact, NameKey, Verdict};
 use crate::clock::Tick;
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 
 /// The newest protocol version of this build.
 pub const PROTOCOL: u16 = 1;
@@ -254,11 +254,11 @@ pub enum Message {
         standing: Standing,
         keys: KeyIds,
     },
-    /// News of the sender's search cache.
+    /// An update of the sender's search cache.
     Searches {
         /// The sender's cluster time.
         sent: Tick,
-        news: News,
+        update: SearchUpdate,
     },
     /// A message of a kind that this version does not know and may skip.
     Unknown(u8),

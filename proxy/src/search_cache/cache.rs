@@ -8,11 +8,11 @@ use arc_swap::ArcSwapOption;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-use super::marks::DOUBT;
-use super::news::{Change, News, Reach, TermsId};
+use super::invalidations::DOUBT;
 use super::recording::would_keep;
+use super::rule_set::RuleSet;
 use super::store::{Removed, Store};
-use super::terms::Terms;
+use super::update::{Change, ChangeScope, RuleSetId, SearchUpdate};
 use crate::clock::Tick;
 use crate::codec::name::FoldedName;
 use crate::config::SealedClients;
@@ -31,7 +31,7 @@ pub trait Surroundings: Send + Sync {
     /// Returns by how much the clock of another member may be ahead.
     fn clocks_apart(&self) -> Duration;
     /// Tells the other members. Never waits.
-    fn tell(&self, news: News);
+    fn tell(&self, update: SearchUpdate);
 }
 
 pub struct SearchCache {
@@ -44,7 +44,7 @@ pub struct SearchCache {
 }
 
 pub(super) struct Active {
-    pub(super) terms: Terms,
+    pub(super) rule_set: RuleSet,
     /// In the order of the rules.
     pub(super) metrics: Vec<SearchRuleMetrics>,
 }
@@ -65,26 +65,27 @@ impl SearchCache {
         Arc::new(Self { active, store, recorded_bytes: AtomicUsize::new(0), surroundings, metrics })
     }
 
-    /// Uses these terms from now on. If they differ from the present ones, all answers are removed.
-    pub fn configure(&self, terms: Option<Terms>) {
+    /// Uses this rule set from now on. If it differs from the present one, all answers are removed.
+    pub fn configure(&self, rule_set: Option<RuleSet>) {
         let before = self.active.load_full();
-        let old = before.as_ref().map(|active| &active.terms);
-        if old.map(|old| (old.id, &old.config)) == terms.as_ref().map(|new| (new.id, &new.config)) {
+        let old = before.as_ref().map(|active| &active.rule_set);
+        if old.map(|old| (old.id, &old.config)) == rule_set.as_ref().map(|new| (new.id, &new.config)) {
             return;
         }
-        let rules = terms.as_ref().map_or(&[][..], |terms| &terms.config.rules);
+        let rules = rule_set.as_ref().map_or(&[][..], |rule_set| &rule_set.config.rules);
         let metrics = rules.iter().map(|rule| self.metrics.rule(&rule.name)).collect();
         for rule in old.iter().flat_map(|old| &old.config.rules) {
             if rules.iter().all(|kept| kept.name != rule.name) {
                 self.metrics.rule_gone(&rule.name);
             }
         }
-        let (id, max_bytes) = terms.as_ref().map(|terms| (terms.id, terms.config.max_bytes)).unwrap_or_default();
+        let (id, max_bytes) =
+            rule_set.as_ref().map(|rule_set| (rule_set.id, rule_set.config.max_bytes)).unwrap_or_default();
         let (_answers, removed) = {
             let mut store = self.store.lock();
             (store.reset(id, max_bytes as usize), store.take_removed())
         };
-        self.active.store(terms.map(|terms| Arc::new(Active { terms, metrics })));
+        self.active.store(rule_set.map(|rule_set| Arc::new(Active { rule_set, metrics })));
         if let Some(before) = before {
             before.count(&removed);
         }
@@ -97,21 +98,21 @@ impl SearchCache {
 
     /// Removes all answers, here and at the other members.
     pub fn flush_all(&self) {
-        self.change(TermsId::default(), Reach::FlushedAll, Duration::ZERO);
+        self.change(RuleSetId::default(), ChangeScope::FlushedAll, Duration::ZERO);
     }
 
     /// Removes the answers that have this name as their identity or base, here and at the other members.
     pub fn flush_name(&self, name: &[u8]) {
         let Some(active) = self.active.load_full() else { return self.flush_all() };
-        let bucket = active.terms.bucket(FoldedName::new(name).as_bytes());
-        self.change(active.terms.id, Reach::FlushedName(bucket), Duration::ZERO);
+        let bucket = active.rule_set.bucket(FoldedName::new(name).as_bytes());
+        self.change(active.rule_set.id, ChangeScope::FlushedName(bucket), Duration::ZERO);
     }
 
     /// Notes traffic under a SASL security layer. Returns true if it counts as a write.
     pub fn sealed_traffic(&self) -> bool {
-        match self.active.load().as_ref().map(|active| active.terms.config.sealed_clients) {
+        match self.active.load().as_ref().map(|active| active.rule_set.config.sealed_clients) {
             Some(SealedClients::MayWrite) => {
-                self.change(TermsId::default(), Reach::WRITTEN_ANYWHERE, DOUBT);
+                self.change(RuleSetId::default(), ChangeScope::WRITTEN_ANYWHERE, DOUBT);
                 true
             }
             Some(SealedClients::OnlyRead) | None => false,
@@ -120,29 +121,29 @@ impl SearchCache {
 
     /// Applies a change that may go on for `lasting`, and tells the other members. A member without rules does that too,
     /// because the others may have a newer configuration.
-    pub(super) fn change(&self, terms: TermsId, reach: Reach, lasting: Duration) {
+    pub(super) fn change(&self, rule_set: RuleSetId, scope: ChangeScope, lasting: Duration) {
         let now = self.surroundings.now();
-        let change = Change { terms, reach, until: now.after(lasting + self.surroundings.clocks_apart()) };
+        let change = Change { rule_set, scope, until: now.after(lasting + self.surroundings.clocks_apart()) };
         self.store.lock().apply(change, now);
-        self.surroundings.tell(News::Changed(change));
+        self.surroundings.tell(SearchUpdate::Changed(change));
     }
 
     /// Takes what another member tells.
-    pub fn hear(&self, news: &News) {
+    pub fn hear(&self, update: &SearchUpdate) {
         let now = self.surroundings.now();
-        match (news, self.active.load().as_deref()) {
-            (News::Changed(change), _) => self.store.lock().apply(*change, now),
-            (News::Answered(answer), Some(Active { terms, metrics })) => {
+        match (update, self.active.load().as_deref()) {
+            (SearchUpdate::Changed(change), _) => self.store.lock().apply(*change, now),
+            (SearchUpdate::Answered(answer), Some(Active { rule_set, metrics })) => {
                 let rule = usize::from(answer.question.rule);
-                if terms.config.share
-                    && answer.octets.len() <= terms.config.max_answer_bytes as usize
-                    && terms.rules.get(rule).is_some_and(|rule| would_keep(answer, &rule.config))
+                if rule_set.config.share
+                    && answer.octets.len() <= rule_set.config.max_answer_bytes as usize
+                    && rule_set.rules.get(rule).is_some_and(|rule| would_keep(answer, &rule.config))
                     && self.store.lock().insert(answer, now)
                 {
                     metrics[rule].inserted(Origin::Cluster);
                 }
             }
-            (News::Answered(_), None) => {}
+            (SearchUpdate::Answered(_), None) => {}
         }
     }
 
@@ -150,16 +151,16 @@ impl SearchCache {
     pub fn sweep(&self, first: u32) -> u32 {
         let now = self.surroundings.now();
         let mut store = self.store.lock();
-        let end = store.shelf().slots().min(first + SLOTS_OF_A_SWEEP);
+        let end = store.lru().slots().min(first + SLOTS_OF_A_SWEEP);
         for start in (first..end).step_by(SLOTS_AT_ONCE as usize) {
             store.sweep(start..start + SLOTS_AT_ONCE, now);
             MutexGuard::bump(&mut store);
         }
-        self.metrics.bytes.set(i64::try_from(store.shelf().bytes()).unwrap_or(i64::MAX));
-        self.metrics.entries.set(i64::try_from(store.shelf().len()).unwrap_or(i64::MAX));
+        self.metrics.bytes.set(i64::try_from(store.lru().bytes()).unwrap_or(i64::MAX));
+        self.metrics.entries.set(i64::try_from(store.lru().len()).unwrap_or(i64::MAX));
         if let Some(active) = &*self.active.load() {
             active.count(&store.take_removed());
         }
-        if end < store.shelf().slots() { end } else { 0 }
+        if end < store.lru().slots() { end } else { 0 }
     }
 }

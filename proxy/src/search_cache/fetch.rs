@@ -7,11 +7,11 @@ use arc_swap::Guard;
 use tokio::sync::oneshot;
 
 use super::cache::{Active, SearchCache};
-use super::news::{Answer, MAX_SHARED_BYTES, News, Question};
 use super::recording::{Recording, Unfit};
 use super::rule::{Asked, Identity};
+use super::rule_set::MAX_REQUEST_BYTES;
 use super::store::{Decision, FlightId};
-use super::terms::MAX_REQUEST_BYTES;
+use super::update::{Answer, MAX_SHARED_BYTES, Question, SearchUpdate};
 use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::search_request::SearchRequest;
@@ -50,11 +50,11 @@ impl Wanted {
     #[must_use]
     pub fn by(cache: &SearchCache, identity: Identity<'_>, request: &[u8], peek: &Peek) -> Option<Self> {
         let active = cache.active.load();
-        let terms = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.terms;
+        let rule_set = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.rule_set;
         let request = SearchRequest::parse(request, peek).ok()?;
         let asked = Asked::new(identity, &request);
-        let rule = terms.rule_for(&asked)?;
-        Some(Self { question: terms.question(rule, &asked), rule: rule.into(), active })
+        let rule = rule_set.rule_for(&asked)?;
+        Some(Self { question: rule_set.question(rule, &asked), rule: rule.into(), active })
     }
 
     /// Looks for the answer. `now` is the time of the cluster.
@@ -111,7 +111,7 @@ impl Fetch {
 
     /// Takes the last message, and keeps the answer if it may be kept. `now` is the time of the cluster.
     pub fn finish(mut self, last: &[u8], peek: &Peek, now: Tick) {
-        let (config, rule) = (&self.active.terms.config, usize::from(self.question.rule));
+        let (config, rule) = (&self.active.rule_set.config, usize::from(self.question.rule));
         let recording = self.recording.take().filter(|_| self.bytes + peek.total <= config.max_answer_bytes as usize);
         let Some((octets, life)) = recording.and_then(|recording| recording.finish(last, peek, &config.rules[rule]))
         else {
@@ -127,13 +127,13 @@ impl Fetch {
         if is_kept {
             self.active.metrics[rule].inserted(Origin::Local);
             if config.share && answer.octets.len() <= MAX_SHARED_BYTES {
-                self.cache.surroundings.tell(News::Answered(answer));
+                self.cache.surroundings.tell(SearchUpdate::Answered(answer));
             }
         }
     }
 
     fn reserve(&mut self, bytes: usize) -> bool {
-        let config = &self.active.terms.config;
+        let config = &self.active.rule_set.config;
         if self.bytes.saturating_add(bytes) > config.max_answer_bytes as usize {
             return false;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::news::Answer;
+use super::update::Answer;
 use crate::codec::attribute::may_be_secret;
 use crate::codec::frame::Peek;
 use crate::codec::search_request::entry_has;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-use super::marks::Marks;
-use super::news::{Answer, Change, Key, Question, Reach, TermsId};
-use super::shelf::Shelf;
+use super::invalidations::Invalidations;
+use super::segmented_lru::SegmentedLru;
+use super::update::{Answer, Change, ChangeScope, Key, Question, RuleSetId};
 use crate::clock::Tick;
 use crate::config::SearchCache;
 use crate::metrics::labels::SearchRemoval;
@@ -21,9 +21,9 @@ pub const LONGEST_WAIT: Duration = Duration::from_secs(1);
 pub(super) type Removed = [[u64; SearchRemoval::ALL.len()]; SearchCache::MOST_RULES];
 
 pub(super) struct Store<Waiter> {
-    terms: TermsId,
-    shelf: Shelf,
-    marks: Marks,
+    rule_set: RuleSetId,
+    lru: SegmentedLru,
+    invalidations: Invalidations,
     /// At most one for each outstanding search of a session.
     flights: HashTable<Flight<Waiter>>,
     last_flight: FlightId,
@@ -53,34 +53,35 @@ pub(super) enum Decision<'a, Waiter> {
 impl<Waiter> Store<Waiter> {
     pub(super) fn new() -> Self {
         Self {
-            terms: TermsId::default(),
-            shelf: Shelf::new(0),
-            marks: Marks::new(Tick(0)),
+            rule_set: RuleSetId::default(),
+            lru: SegmentedLru::new(0),
+            invalidations: Invalidations::new(Tick(0)),
             flights: HashTable::new(),
             last_flight: FlightId(0),
             removed: [[0; _]; _],
         }
     }
 
-    /// Begins anew under other terms. Returns the old answers, so that they can be freed outside a lock.
-    pub(super) fn reset(&mut self, terms: TermsId, max_bytes: usize) -> Shelf {
-        self.terms = terms;
+    /// Begins anew under another rule set. Returns the old answers, so that they can be freed outside a lock.
+    pub(super) fn reset(&mut self, rule_set: RuleSetId, max_bytes: usize) -> SegmentedLru {
+        self.rule_set = rule_set;
         // The rules may have other positions now, and a write may still be in doubt.
-        self.marks = Marks::new(self.marks.latest());
-        std::mem::replace(&mut self.shelf, Shelf::new(max_bytes))
+        self.invalidations = Invalidations::new(self.invalidations.latest());
+        std::mem::replace(&mut self.lru, SegmentedLru::new(max_bytes))
     }
 
     pub(super) fn decide(&mut self, question: &Question, now: Tick) -> Decision<'_, Waiter> {
-        if question.terms != self.terms || self.marks.covering(question, now).is_some() {
+        if question.rule_set != self.rule_set || self.invalidations.covering(question, now).is_some() {
             return Decision::Bypass;
         }
-        if let Some(slot) = self.shelf.find(question.key)
+        if let Some(slot) = self.lru.find(question.key)
             && let Some(answer) = self.checked(slot, now).cloned()
         {
-            self.shelf.touch(slot);
+            self.lru.touch(slot);
             return Decision::Hit(answer);
         }
-        let is_of_use = |began| now.since(began) < LONGEST_WAIT && self.marks.covering(question, began).is_none();
+        let is_of_use =
+            |began| now.since(began) < LONGEST_WAIT && self.invalidations.covering(question, began).is_none();
         let key = question.key;
         match self.flights.entry(key.0 as u64, |flight| flight.key == key, |flight| flight.key.0 as u64) {
             Entry::Occupied(flight) if is_of_use(flight.get().began) => {
@@ -103,33 +104,34 @@ impl<Waiter> Store<Waiter> {
     /// Keeps an answer, unless it is outdated or there is one already. Returns whether it did.
     pub(super) fn insert(&mut self, answer: &Arc<Answer>, now: Tick) -> bool {
         // An answer from the future would outlive the changes until then.
-        let is_right = answer.question.terms == self.terms && answer.began <= now && self.end_of(answer, now).is_none();
-        if !is_right || self.shelf.find(answer.question.key).is_some_and(|slot| self.checked(slot, now).is_some()) {
+        let is_right =
+            answer.question.rule_set == self.rule_set && answer.began <= now && self.end_of(answer, now).is_none();
+        if !is_right || self.lru.find(answer.question.key).is_some_and(|slot| self.checked(slot, now).is_some()) {
             return false;
         }
-        self.shelf.insert(answer.clone(), |evicted| count(&mut self.removed, evicted, SearchRemoval::Evicted))
+        self.lru.insert(answer.clone(), |evicted| count(&mut self.removed, evicted, SearchRemoval::Evicted))
     }
 
-    pub(super) fn apply(&mut self, Change { terms, reach, until }: Change, now: Tick) {
-        let reach = match reach {
-            _ if terms == self.terms => reach,
-            Reach::Written(_) => Reach::WRITTEN_ANYWHERE,
-            Reach::FlushedName(_) | Reach::FlushedAll => Reach::FlushedAll,
+    pub(super) fn apply(&mut self, Change { rule_set, scope, until }: Change, now: Tick) {
+        let scope = match scope {
+            _ if rule_set == self.rule_set => scope,
+            ChangeScope::Written(_) => ChangeScope::WRITTEN_ANYWHERE,
+            ChangeScope::FlushedName(_) | ChangeScope::FlushedAll => ChangeScope::FlushedAll,
         };
         // All that this member has asked so far is covered, however far the clock of the other one is behind.
-        self.marks.set(reach, until.max(now));
+        self.invalidations.set(scope, until.max(now));
     }
 
     /// Frees the outdated answers in these slots.
     pub(super) fn sweep(&mut self, slots: Range<u32>, now: Tick) {
-        self.marks.limit(now);
+        self.invalidations.limit(now);
         for slot in slots {
             self.checked(slot, now);
         }
     }
 
-    pub(super) fn shelf(&self) -> &Shelf {
-        &self.shelf
+    pub(super) fn lru(&self) -> &SegmentedLru {
+        &self.lru
     }
 
     /// Returns what was removed since the last call.
@@ -139,14 +141,14 @@ impl<Waiter> Store<Waiter> {
 
     /// Returns the answer in a slot if it is still right, and otherwise removes it.
     fn checked(&mut self, slot: u32, now: Tick) -> Option<&Arc<Answer>> {
-        if let Some(reason) = self.end_of(self.shelf.get(slot)?, now) {
-            count(&mut self.removed, &*self.shelf.remove(slot)?, reason);
+        if let Some(reason) = self.end_of(self.lru.get(slot)?, now) {
+            count(&mut self.removed, &*self.lru.remove(slot)?, reason);
         }
-        self.shelf.get(slot)
+        self.lru.get(slot)
     }
 
     fn end_of(&self, answer: &Answer, now: Tick) -> Option<SearchRemoval> {
-        self.marks
+        self.invalidations
             .covering(&answer.question, answer.began)
             .or((now >= answer.expires).then_some(SearchRemoval::Expired))
     }

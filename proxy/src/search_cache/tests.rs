@@ -7,8 +7,8 @@ use bindproxy_testkit::request::{self, Scope};
 use parking_lot::Mutex;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::news::{Answer, Change, News};
-use super::{Identity, Lookup, Patience, SearchCache, Surroundings, Terms, Wanted, Write};
+use super::update::{Answer, Change, SearchUpdate};
+use super::{Identity, Lookup, Patience, RuleSet, SearchCache, Surroundings, Wanted, Write};
 use crate::bind::{HashKey, Keys};
 use crate::clock::Tick;
 use crate::codec::frame::{self, Peek};
@@ -19,7 +19,7 @@ const GROUPS: &str = "ou=groups,dc=org";
 #[derive(Default)]
 struct Outside {
     now: AtomicU64,
-    told: Mutex<Vec<News>>,
+    told: Mutex<Vec<SearchUpdate>>,
 }
 
 impl Surroundings for Arc<Outside> {
@@ -31,8 +31,8 @@ impl Surroundings for Arc<Outside> {
         Duration::from_millis(10)
     }
 
-    fn tell(&self, news: News) {
-        self.told.lock().push(news);
+    fn tell(&self, update: SearchUpdate) {
+        self.told.lock().push(update);
     }
 }
 
@@ -55,7 +55,7 @@ impl Member {
             "{{maxBytes: 65536, maxAnswerBytes: 999, rules: [{{name: a, base: dc=org, dependsOn: ['{GROUPS}']}}]}}"
         );
         let keys = Keys::new(&HashKey::from_bytes([key; 32]), None, true);
-        self.cache.configure(Terms::new(&serde_saphyr::from_str(&text).unwrap(), &keys));
+        self.cache.configure(RuleSet::new(&serde_saphyr::from_str(&text).unwrap(), &keys));
     }
 
     fn pass(&self, milliseconds: u64) {
@@ -233,27 +233,27 @@ fn a_new_answer_finds_room_among_used_ones_and_outdated_ones_are_freed() {
     let member = Member::new();
     assert!((0..1_000).all(|number| member.keeps(&search(&format!("a{number}"), &[], &[]))));
     assert!(member.has(&search("a900", &[], &[])) && !member.has(&search("a700", &[], &[])));
-    assert!((65_000..=65_536).contains(&member.cache.store.lock().shelf().bytes()));
+    assert!((65_000..=65_536).contains(&member.cache.store.lock().lru().bytes()));
     member.pass(60_000);
     member.cache.sweep(0);
-    assert_eq!(member.cache.store.lock().shelf().bytes(), 0);
+    assert_eq!(member.cache.store.lock().lru().bytes(), 0);
 }
 
 #[test]
 fn a_copy_is_checked_like_an_own_answer() {
     let (teller, member) = (Member::new(), Member::new());
     assert!(teller.keeps(&usual()));
-    let Some(News::Answered(told)) = teller.outside.told.lock().pop() else { panic!() };
+    let Some(SearchUpdate::Answered(told)) = teller.outside.told.lock().pop() else { panic!() };
     let takes = |change: fn(&mut Answer)| {
         let mut answer = Answer::clone(&told);
         change(&mut answer);
-        member.cache.hear(&News::Answered(answer.into()));
+        member.cache.hear(&SearchUpdate::Answered(answer.into()));
         member.has(&usual())
     };
     assert!(!takes(|answer| answer.expires.0 += 1));
     assert!(!takes(|answer| answer.began.0 += 1));
     assert!(!takes(|answer| answer.question.rule = 200));
-    assert!(!takes(|answer| answer.question.terms.0 ^= 1));
+    assert!(!takes(|answer| answer.question.rule_set.0 ^= 1));
     assert!(!takes(|answer| answer.octets = entry("cn").into()));
     assert!(!takes(|answer| answer.octets = [entry("userPassword"), done(0, &[])].concat().into()));
     assert!(takes(|_| {}));
@@ -264,7 +264,7 @@ fn the_wrong_clock_of_a_writer_neither_saves_answers_nor_ends_caching() {
     for until in [Tick(1), Tick(u64::MAX)] {
         let member = Member::new();
         assert!(member.keeps(&usual()));
-        member.cache.hear(&News::Changed(Change::of_everything(until)));
+        member.cache.hear(&SearchUpdate::Changed(Change::of_everything(until)));
         member.cache.sweep(0);
         member.pass(10_001);
         assert!(!member.has(&usual()) && member.keeps(&usual()));

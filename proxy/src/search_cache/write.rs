@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cache::SearchCache;
-use super::marks::DOUBT;
-use super::news::{Reach, TermsId};
+use super::invalidations::DOUBT;
+use super::update::{ChangeScope, RuleSetId};
 use crate::codec::dn::Dn;
 use crate::codec::frame::Peek;
 use crate::codec::{code, element, extended, oid, op};
@@ -14,8 +14,8 @@ use crate::codec::{code, element, extended, oid, op};
 /// for [`DOUBT`].
 pub struct Write {
     cache: Arc<SearchCache>,
-    terms: TermsId,
-    reach: Reach,
+    rule_set: RuleSetId,
+    scope: ChangeScope,
     outcome: Outcome,
 }
 
@@ -43,11 +43,11 @@ impl Write {
             },
             _ => return None,
         };
-        let (terms, reach) = match (&*cache.active.load(), entry.and_then(Dn::parse)) {
-            (Some(active), Some(entry)) => (active.terms.id, active.terms.reach_of(&entry)),
-            (None, _) | (_, None) => (TermsId::default(), Reach::WRITTEN_ANYWHERE),
+        let (rule_set, scope) = match (&*cache.active.load(), entry.and_then(Dn::parse)) {
+            (Some(active), Some(entry)) => (active.rule_set.id, active.rule_set.reach_of(&entry)),
+            (None, _) | (_, None) => (RuleSetId::default(), ChangeScope::WRITTEN_ANYWHERE),
         };
-        Some(Self { cache: cache.clone(), terms, reach, outcome: Outcome::Unknown })
+        Some(Self { cache: cache.clone(), rule_set, scope, outcome: Outcome::Unknown })
     }
 
     /// Removes what the write may have changed. Returns true if the writer's answer must wait for the other members.
@@ -68,8 +68,8 @@ impl Drop for Write {
     fn drop(&mut self) {
         match self.outcome {
             Outcome::Refused => {}
-            Outcome::Ended => self.cache.change(self.terms, self.reach, Duration::ZERO),
-            Outcome::Unknown => self.cache.change(self.terms, self.reach, DOUBT),
+            Outcome::Ended => self.cache.change(self.rule_set, self.scope, Duration::ZERO),
+            Outcome::Unknown => self.cache.change(self.rule_set, self.scope, DOUBT),
         }
     }
 }

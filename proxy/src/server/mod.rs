@@ -37,7 +37,7 @@ use crate::logging::LogHandle;
 use crate::metrics::Metrics;
 use crate::net::event_loop;
 use crate::relay::{RelayError, Relays};
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;
@@ -211,8 +211,8 @@ impl Host for ClusterHost {
         self.0.gate.heard(effects);
     }
 
-    fn searches(&self, news: &News) {
-        self.0.searches.hear(news);
+    fn searches(&self, update: &SearchUpdate) {
+        self.0.searches.hear(update);
     }
 
     fn answer(&self, query: &[u8]) -> Vec<u8> {

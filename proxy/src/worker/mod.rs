@@ -28,8 +28,8 @@ use crate::cluster::waiter::Waiter;
 use crate::config::Config;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
-use crate::search_cache::news::News;
-use crate::search_cache::{SearchCache, Surroundings, Terms};
+use crate::search_cache::update::SearchUpdate;
+use crate::search_cache::{RuleSet, SearchCache, Surroundings};
 use crate::status::{Heartbeat, Status};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
@@ -116,7 +116,7 @@ impl Shared {
 
     /// Gives the search cache its rules and its key.
     pub fn configure_searches(&self, config: &Config, keys: &Keys) {
-        self.searches.configure(config.search_cache.as_ref().and_then(|cache| Terms::new(cache, keys)));
+        self.searches.configure(config.search_cache.as_ref().and_then(|cache| RuleSet::new(cache, keys)));
     }
 
     /// Sends `order` to every worker except `sender`.
@@ -143,9 +143,9 @@ impl Surroundings for Arc<Gate> {
         self.cluster().map_or(Duration::ZERO, |_| CLOCKS_APART)
     }
 
-    fn tell(&self, news: News) {
+    fn tell(&self, update: SearchUpdate) {
         if let Some(cluster) = self.cluster() {
-            cluster.publish_searches(news);
+            cluster.publish_searches(update);
         }
     }
 }

@@ -11,7 +11,7 @@ use bindproxy::cluster::message::{
     AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
 };
 use bindproxy::codec::{build, edit, frame};
-use bindproxy::search_cache::news::{Answer, Bucket, Change, Key, News, Question, Reach, TermsId};
+use bindproxy::search_cache::update::{Answer, Bucket, Change, ChangeScope, Key, Question, RuleSetId, SearchUpdate};
 
 pub(crate) const SENT: Tick = Tick(27_993_600_000);
 
@@ -155,21 +155,24 @@ pub(crate) fn all() -> Vec<(&'static str, Message)> {
         ("reply", Message::Reply { number: 3, body: b"{}".to_vec() }),
         ("ping", Message::Ping { now: SENT, number: 4 }),
         ("pong", Message::Pong { now: SENT, number: 4, entries: 12 }),
-        ("searches-written", changed(Reach::Written(0b101))),
-        ("searches-flushed-name", changed(Reach::FlushedName(Bucket(0x0102)))),
-        ("searches-flushed-all", changed(Reach::FlushedAll)),
+        ("searches-written", changed(ChangeScope::Written(0b101))),
+        ("searches-flushed-name", changed(ChangeScope::FlushedName(Bucket(0x0102)))),
+        ("searches-flushed-all", changed(ChangeScope::FlushedAll)),
         ("search-answered", answered()),
         ("update", Message::Update { standing: Standing::Leaving, keys: keys(None) }),
     ]
 }
 
-fn changed(reach: Reach) -> Message {
-    Message::Searches { sent: SENT, news: News::Changed(Change { terms: TermsId(6), reach, until: Tick(SENT.0 + 10) }) }
+fn changed(scope: ChangeScope) -> Message {
+    Message::Searches {
+        sent: SENT,
+        update: SearchUpdate::Changed(Change { rule_set: RuleSetId(6), scope, until: Tick(SENT.0 + 10) }),
+    }
 }
 
 fn answered() -> Message {
     let question = Question {
-        terms: TermsId(6),
+        rule_set: RuleSetId(6),
         key: Key(u128::from_le_bytes(key(0x30))),
         rule: 3,
         depends_on_everything: true,
@@ -178,5 +181,5 @@ fn answered() -> Message {
     };
     let octets = [0x30, 12, 2, 1, 1, 0x65, 7, 10, 1, 0, 4, 0, 4, 0].into();
     let answer = Answer { question, began: Tick(SENT.0 - 2), expires: Tick(SENT.0 + 9_998), octets };
-    Message::Searches { sent: SENT, news: News::Answered(answer.into()) }
+    Message::Searches { sent: SENT, update: SearchUpdate::Answered(answer.into()) }
 }

@@ -29,7 +29,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::bind::{BindCache, Effect as BindEffect, Release};
 use crate::clock::{Clock, Tick};
 use crate::metrics::{ClusterMetrics, Metrics};
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 use crate::tls::PeerTls;
 
 use self::admission::{Greetings, Place};
@@ -63,8 +63,8 @@ pub trait Host: Send {
 
     /// Counts and logs what other members learned.
     fn learned(&self, effects: &[BindEffect]);
-    /// Passes another member's news on to the search cache.
-    fn searches(&self, news: &News);
+    /// Passes another member's update on to the search cache.
+    fn searches(&self, update: &SearchUpdate);
 
     /// Answers a member's query on behalf of its admin API.
     fn answer(&self, query: &[u8]) -> Vec<u8>;
@@ -235,8 +235,8 @@ impl Mesh {
                 self.handle(Event::Learned(effects));
             }
             Input::Searches => {
-                for news in self.handle.take_searches() {
-                    self.handle(Event::Searches(news));
+                for update in self.handle.take_searches() {
+                    self.handle(Event::Searches(update));
                 }
             }
             Input::Ask { ask, credential, replies } => {

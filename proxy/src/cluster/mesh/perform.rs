@@ -39,7 +39,7 @@ impl Mesh {
                 Effect::Permit { ask, permission } => self.permit(ask, permission),
                 Effect::Release(released) => self.process.host.release(released),
                 Effect::Merged(learned) => self.process.host.learned(&learned),
-                Effect::Searches(news) => self.process.host.searches(&news),
+                Effect::Searches(update) => self.process.host.searches(&update),
                 Effect::Answer { link, number, query } => {
                     events.push_back(Event::Answered { link, number, body: self.process.host.answer(&query) });
                 }

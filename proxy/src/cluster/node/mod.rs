@@ -111,7 +111,7 @@ impl Node {
             Event::Drained { link } => self.syncs.want(link),
             Event::Discovered { others } => self.joining.discovered(others),
             Event::Learned(effects) => self.learned(&mut step, effects),
-            Event::Searches(news) => self.tell_searches(&mut step, news),
+            Event::Searches(update) => self.tell_searches(&mut step, update),
             Event::Overran => self.sync_with_everybody(),
             Event::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
             Event::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
@@ -228,9 +228,9 @@ impl Node {
                 self.align(step, standing, sent);
                 self.take_in(step, link, sent, &facts);
             }
-            Message::Searches { sent, news } => {
+            Message::Searches { sent, update } => {
                 self.align(step, standing, sent);
-                step.effects.push(Effect::Searches(news));
+                step.effects.push(Effect::Searches(update));
             }
             // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
             Message::SnapshotRequest { .. }

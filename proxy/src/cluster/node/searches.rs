@@ -1,6 +1,6 @@
 //! Tells the other members the answers to searches, and the changes that remove them.
 
-use crate::search_cache::news::{Change, News};
+use crate::search_cache::update::{Change, SearchUpdate};
 
 use super::super::event::{Effect, LinkId};
 use super::super::members::{Member, State};
@@ -11,9 +11,9 @@ use super::{Node, Step};
 const MOST_SHARING_MEMBERS: usize = 5;
 
 impl Node {
-    pub(super) fn tell_searches<S>(&mut self, step: &mut Step<'_, S>, news: News) {
-        let (links, repairable): (Vec<LinkId>, bool) = match &news {
-            News::Changed(change) => {
+    pub(super) fn tell_searches<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
+        let (links, repairable): (Vec<LinkId>, bool) = match &update {
+            SearchUpdate::Changed(change) => {
                 self.last_change = self.last_change.max(Some(change.until));
                 // A member without a common key is told too, and removes all its answers.
                 (
@@ -25,10 +25,14 @@ impl Node {
                     false,
                 )
             }
-            News::Answered(_) => (self.sharing_links(), true),
+            SearchUpdate::Answered(_) => (self.sharing_links(), true),
         };
         if !links.is_empty() {
-            step.effects.push(Effect::Send { links, message: Message::Searches { sent: step.now, news }, repairable });
+            step.effects.push(Effect::Send {
+                links,
+                message: Message::Searches { sent: step.now, update },
+                repairable,
+            });
         }
     }
 
@@ -36,7 +40,8 @@ impl Node {
     pub(super) fn repeat_changes<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
         let missed = self.last_change.filter(|_| self.members.at(link).is_some_and(knows_searches));
         if let Some(until) = missed {
-            let message = Message::Searches { sent: step.now, news: News::Changed(Change::of_everything(until)) };
+            let message =
+                Message::Searches { sent: step.now, update: SearchUpdate::Changed(Change::of_everything(until)) };
             self.say(step, vec![link], message);
         }
     }
@@ -87,7 +92,7 @@ mod tests {
             let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
             node.members.linked(LinkId(number), Direction::Dialled, &hello);
         }
-        let event = Event::Searches(News::Changed(Change::of_everything(Tick(1))));
+        let event = Event::Searches(SearchUpdate::Changed(Change::of_everything(Tick(1))));
         let effects = node.handle(&cache, event, Tick(1), &mut random);
         let [Effect::Send { links, repairable: false, .. }] = &effects[..] else { panic!("{effects:?}") };
         (node.sharing_links().len(), links.len())

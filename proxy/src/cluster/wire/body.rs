@@ -3,7 +3,7 @@
 use crate::bind::Conclusion;
 use crate::bind::key::{Digest, NameKey};
 use crate::cluster::message::{AskId, KeyId, LeaseAnswer, Message, SyncId};
-use crate::search_cache::news::News;
+use crate::search_cache::update::SearchUpdate;
 
 use super::facts::{self, put_verdict, tick};
 use super::member::{hello, keys, put_hello, put_keys, refusal, refusal_code, standing, standing_code};
@@ -101,11 +101,11 @@ pub(super) fn put(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeErro
             put_keys(out, keys);
             Ok(())
         }
-        Message::Searches { sent, news: News::Changed(change) } => {
+        Message::Searches { sent, update: SearchUpdate::Changed(change) } => {
             fields(begin(out, SEARCHES_CHANGED), &[&sent.0.to_le_bytes()])?;
             searches::put_change(out, change)
         }
-        Message::Searches { sent, news: News::Answered(answer) } => {
+        Message::Searches { sent, update: SearchUpdate::Answered(answer) } => {
             fields(begin(out, SEARCH_ANSWERED), &[&sent.0.to_le_bytes()])?;
             searches::put_answer(out, answer)
         }
@@ -165,8 +165,8 @@ pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
         PING => Message::Ping { now: tick(octets.u64()?), number: octets.u64()? },
         PONG => Message::Pong { now: tick(octets.u64()?), number: octets.u64()?, entries: octets.u32()? },
         UPDATE => Message::Update { standing: standing(octets.u8()?)?, keys: keys(octets)? },
-        SEARCHES_CHANGED => Message::Searches { sent: tick(octets.u64()?), news: searches::change(octets)? },
-        SEARCH_ANSWERED => Message::Searches { sent: tick(octets.u64()?), news: searches::answer(octets)? },
+        SEARCHES_CHANGED => Message::Searches { sent: tick(octets.u64()?), update: searches::change(octets)? },
+        SEARCH_ANSWERED => Message::Searches { sent: tick(octets.u64()?), update: searches::answer(octets)? },
         unknown if unknown & OPTIONAL != 0 => Message::Unknown(unknown),
         unknown => return Err(DecodeError::Kind(unknown)),
     })

@@ -11,8 +11,8 @@ use bindproxy::cluster::node::{Node, NodeSettings};
 use bindproxy::cluster::waiter::Waiter;
 use bindproxy::config::Verdicts;
 use bindproxy::metrics::SearchCacheMetrics;
-use bindproxy::search_cache::news::News;
-use bindproxy::search_cache::{SearchCache, Surroundings, Terms};
+use bindproxy::search_cache::update::SearchUpdate;
+use bindproxy::search_cache::{RuleSet, SearchCache, Surroundings};
 use bindproxy::worker::settings::CLOCKS_APART;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -27,7 +27,7 @@ pub(super) type Versions = [usize; AREAS.len()];
 #[derive(Clone, Default)]
 pub(super) struct Outside {
     pub(super) clock: Arc<AtomicU64>,
-    pub(super) untold: Arc<Mutex<Vec<News>>>,
+    pub(super) untold: Arc<Mutex<Vec<SearchUpdate>>>,
 }
 
 impl Surroundings for Outside {
@@ -39,8 +39,8 @@ impl Surroundings for Outside {
         CLOCKS_APART
     }
 
-    fn tell(&self, news: News) {
-        self.untold.lock().push(news);
+    fn tell(&self, update: SearchUpdate) {
+        self.untold.lock().push(update);
     }
 }
 
@@ -90,7 +90,7 @@ impl Member {
     pub(super) fn reload(&self, areas: &[&str], key: u8) {
         let rule = |area| json!({"name": area, "base": area, "dependsOn": [area], "ttlSeconds": TTL_MS / 1_000});
         let config = serde_json::from_value(json!({"rules": areas.iter().map(rule).collect::<Vec<_>>()}));
-        self.cache.configure(Terms::new(&config.expect("rules"), &keys(key)));
+        self.cache.configure(RuleSet::new(&config.expect("rules"), &keys(key)));
     }
 
     pub(super) fn promise(&mut self, versions: Versions) {

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use bindproxy::codec::frame::{self, Peek};
 use bindproxy::metrics::Metrics;
-use bindproxy::search_cache::news::Answer;
+use bindproxy::search_cache::update::Answer;
 use bindproxy::search_cache::{Identity, Lookup, Patience, Surroundings as _, Wanted, Write};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;

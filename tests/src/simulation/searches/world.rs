@@ -7,7 +7,7 @@ use bindproxy::cluster::event::{Direction, Effect, Event, LinkId};
 use bindproxy::cluster::message::Message;
 use bindproxy::cluster::wire;
 use bindproxy::search_cache::Surroundings as _;
-use bindproxy::search_cache::news::News;
+use bindproxy::search_cache::update::SearchUpdate;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 
@@ -85,7 +85,7 @@ impl World {
 
     fn publish(&mut self, member: usize) {
         let untold = std::mem::take(&mut *self.members[member].outside.untold.lock());
-        untold.into_iter().for_each(|news| self.handle(member, Event::Searches(news)));
+        untold.into_iter().for_each(|update| self.handle(member, Event::Searches(update)));
     }
 
     /// Sends the barrier for which a session holds the answer to a write.
@@ -130,7 +130,8 @@ impl World {
         let member = &mut self.members[number];
         for effect in member.node.handle(&member.binds, event, member.outside.now(), &mut self.random) {
             match effect {
-                Effect::Send { message: Message::Searches { news: News::Changed(_), .. }, .. } if loses_changes => {}
+                Effect::Send { message: Message::Searches { update: SearchUpdate::Changed(_), .. }, .. }
+                    if loses_changes => {}
                 Effect::Send { repairable: true, .. } if self.random.random_ratio(1, 10) => {}
                 // There are no failed binds to compare.
                 Effect::Send { message: Message::Compare { .. }, .. } => {}
@@ -138,7 +139,7 @@ impl World {
                     links.into_iter().for_each(|link| self.send(number, link, &message))
                 }
                 Effect::SetClock(now) => self.members[number].outside.clock.store(now.0, Ordering::Relaxed),
-                Effect::Searches(news) => self.hear(number, news),
+                Effect::Searches(update) => self.hear(number, update),
                 Effect::Gathered { number, from, body: _ } => {
                     self.members[from.parse::<usize>().expect("a number")].promise(self.barriers[number as usize]);
                     self.report.acknowledged += 1;
@@ -148,12 +149,12 @@ impl World {
         }
     }
 
-    fn hear(&mut self, number: usize, mut news: News) {
+    fn hear(&mut self, number: usize, mut update: SearchUpdate) {
         let member = &self.members[number];
-        if let (News::Answered(answer), Some(Fault::CopiesCountFromArrival)) = (&mut news, self.fault) {
+        if let (SearchUpdate::Answered(answer), Some(Fault::CopiesCountFromArrival)) = (&mut update, self.fault) {
             std::sync::Arc::make_mut(answer).began = member.outside.now();
         }
-        member.cache.hear(&news);
+        member.cache.hear(&update);
     }
 
     fn send(&mut self, from: usize, link: LinkId, message: &Message) {

@@ -1,12 +1,12 @@
-//! The rules and the hashing key of one configuration. They turn a search into a question, and a write into its reach.
+//! The rules and the hashing key of one configuration. They turn a search into a question, and a write into its scope.
 
 use std::hash::{DefaultHasher, Hasher as _};
 use std::time::Duration;
 
 use zeroize::Zeroizing;
 
-use super::news::{Bucket, Key, Question, Reach, TermsId};
 use super::rule::{Asked, Identity, Rule};
+use super::update::{Bucket, ChangeScope, Key, Question, RuleSetId};
 use crate::bind::Keys;
 use crate::codec::attribute::{may_be_computed, may_be_secret};
 use crate::codec::dn::Dn;
@@ -23,25 +23,26 @@ pub const MAX_REQUEST_BYTES: usize = 16 * 1024;
 /// Input up to this length is hashed in one call, without blake3's incremental state of 2 KB.
 const INLINE_BYTES: usize = 384;
 
-pub struct Terms {
-    pub(super) id: TermsId,
+pub struct RuleSet {
+    pub(super) id: RuleSetId,
     pub(super) config: config::SearchCache,
     pub(super) rules: Vec<Rule>,
     key: Zeroizing<[u8; 32]>,
 }
 
-impl Terms {
+impl RuleSet {
     /// Returns `None` if there is no rule.
     #[must_use]
     pub fn new(config: &config::SearchCache, keys: &Keys) -> Option<Self> {
         let rules = config.rules.iter().take(config::SearchCache::MOST_RULES).map(Rule::new);
         let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
         let key = keys.derived(KEY_CONTEXT).into_iter().next()?;
-        let mut terms = Self { id: TermsId::default(), config: config.clone(), rules, key };
-        // Another compiler may hash names differently, and its members then have other terms.
-        let described = serde_json::to_vec(&(&config.rules, terms.name_hash(KEY_CONTEXT.as_bytes()))).ok()?;
-        terms.id = TermsId(u64::from_le_bytes(*blake3::keyed_hash(&terms.key, &described).as_bytes().first_chunk()?));
-        Some(terms)
+        let mut rule_set = Self { id: RuleSetId::default(), config: config.clone(), rules, key };
+        // Another compiler may hash names differently, and its members then have another rule set.
+        let described = serde_json::to_vec(&(&config.rules, rule_set.name_hash(KEY_CONTEXT.as_bytes()))).ok()?;
+        rule_set.id =
+            RuleSetId(u64::from_le_bytes(*blake3::keyed_hash(&rule_set.key, &described).as_bytes().first_chunk()?));
+        Some(rule_set)
     }
 
     /// Returns the position of the first rule that takes the search.
@@ -56,7 +57,7 @@ impl Terms {
         }
         let config = &self.rules[usize::from(rule)].config;
         Some(Question {
-            terms: self.id,
+            rule_set: self.id,
             key: self.key_of(asked.identity, asked.request.octets, config.ttl_seconds.duration())?,
             rule,
             depends_on_everything: config.depends_on.is_none() || depends_on_everything(asked.request),
@@ -98,9 +99,9 @@ impl Terms {
     }
 
     /// Returns what adding or modifying `entry` may change.
-    pub(super) fn reach_of(&self, entry: &Dn) -> Reach {
+    pub(super) fn reach_of(&self, entry: &Dn) -> ChangeScope {
         let concerned = self.rules.iter().enumerate().filter(|(_, rule)| rule.depends_on(entry));
-        Reach::Written(concerned.fold(0, |bits, (position, _)| bits | 1 << position))
+        ChangeScope::Written(concerned.fold(0, |bits, (position, _)| bits | 1 << position))
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use hashbrown::HashTable;
 
-use super::news::{Answer, Key};
+use super::update::{Answer, Key};
 
 /// What an answer costs besides its octets: its record, two allocations, and its share of tables that grow by doubling.
 const OVERHEAD_BYTES: usize = 256;
@@ -28,7 +28,7 @@ struct Slot {
     newer: u32,
 }
 
-pub(super) struct Shelf {
+pub(super) struct SegmentedLru {
     slots: Vec<Slot>,
     free: Vec<u32>,
     index: HashTable<u32>,
@@ -37,7 +37,7 @@ pub(super) struct Shelf {
     max_bytes: usize,
 }
 
-impl Shelf {
+impl SegmentedLru {
     pub(super) fn new(max_bytes: usize) -> Self {
         let ring = |queue| Slot { answer: None, hash: 0, queue, older: queue as u32, newer: queue as u32 };
         let slots = vec![ring(Queue::New), ring(Queue::Used)];
@@ -77,7 +77,7 @@ impl Shelf {
     }
 
     /// Adds an answer whose key is not present, and passes those that make room for it to `evicted`. Returns false if it
-    /// is larger than the shelf.
+    /// is larger than the whole capacity.
     pub(super) fn insert(&mut self, answer: Arc<Answer>, mut evicted: impl FnMut(&Answer)) -> bool {
         let Some(room) = self.max_bytes.checked_sub(cost(&answer)) else { return false };
         while self.bytes() > room

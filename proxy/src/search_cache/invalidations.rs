@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::news::{Bucket, Question, Reach};
+use super::update::{Bucket, ChangeScope, Question};
 use crate::clock::Tick;
 use crate::config::SearchCache;
 use crate::metrics::labels::SearchRemoval;
@@ -12,7 +12,7 @@ use crate::metrics::labels::SearchRemoval;
 /// A write whose answer the proxy will not see counts as going on for this long.
 pub const DOUBT: Duration = Duration::from_secs(10);
 
-pub(super) struct Marks {
+pub(super) struct Invalidations {
     rules: [Tick; SearchCache::MOST_RULES],
     any_write: Tick,
     names: BTreeMap<Bucket, Tick>,
@@ -21,8 +21,8 @@ pub(super) struct Marks {
     latest: Tick,
 }
 
-impl Marks {
-    /// Returns marks that cover every request up to `until`.
+impl Invalidations {
+    /// Returns invalidations that cover every request up to `until`.
     pub(super) fn new(until: Tick) -> Self {
         Self { rules: [until; _], any_write: until, names: BTreeMap::new(), flushed: Tick(0), latest: until }
     }
@@ -31,17 +31,17 @@ impl Marks {
         self.latest
     }
 
-    pub(super) fn set(&mut self, reach: Reach, until: Tick) {
+    pub(super) fn set(&mut self, scope: ChangeScope, until: Tick) {
         let raise = |mark: &mut Tick| *mark = until.max(*mark);
         raise(&mut self.latest);
-        match reach {
-            Reach::Written(rules) => {
+        match scope {
+            ChangeScope::Written(rules) => {
                 raise(&mut self.any_write);
-                let marks = self.rules.iter_mut().enumerate();
-                marks.filter(|(position, _)| rules >> position & 1 == 1).for_each(|(_, mark)| raise(mark));
+                let invalidations = self.rules.iter_mut().enumerate();
+                invalidations.filter(|(position, _)| rules >> position & 1 == 1).for_each(|(_, mark)| raise(mark));
             }
-            Reach::FlushedName(name) => raise(self.names.entry(name).or_default()),
-            Reach::FlushedAll => raise(&mut self.flushed),
+            ChangeScope::FlushedName(name) => raise(self.names.entry(name).or_default()),
+            ChangeScope::FlushedAll => raise(&mut self.flushed),
         }
     }
 
@@ -50,7 +50,7 @@ impl Marks {
         if began > self.latest {
             return None;
         }
-        let Question { terms: _, key: _, rule, depends_on_everything, identity, base } = question;
+        let Question { rule_set: _, key: _, rule, depends_on_everything, identity, base } = question;
         let of_rule = self.rules.get(usize::from(*rule)).filter(|_| !depends_on_everything);
         let mut flushes = [identity, base].into_iter().filter_map(|name| self.names.get(name)).chain([&self.flushed]);
         if flushes.any(|&flushed| began <= flushed) {

@@ -11,9 +11,9 @@ use crate::codec::{edit, op, result};
 pub const MAX_SHARED_BYTES: usize = 16 * 1024;
 
 /// Identifies the rules together with the hashing key. Keys, numbers of rules and buckets have a meaning only under the
-/// same terms. The default stands for a process without rules.
+/// same rule set. The default stands for a process without rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TermsId(pub u64);
+pub struct RuleSetId(pub u64);
 
 /// The keyed hash of an identity and a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -26,7 +26,7 @@ pub struct Bucket(pub u16);
 /// What the store knows about a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Question {
-    pub terms: TermsId,
+    pub rule_set: RuleSetId,
     pub key: Key,
     /// The position of its rule.
     pub rule: u8,
@@ -77,24 +77,24 @@ impl fmt::Debug for Answer {
     }
 }
 
-/// A write or a flush. It removes the answers within `reach` whose requests began up to `until`.
+/// A write or a flush. It removes the answers within `scope` whose requests began up to `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Under other terms, the change reaches every answer.
-    pub terms: TermsId,
-    pub reach: Reach,
+    /// Under another rule set, the change reaches every answer.
+    pub rule_set: RuleSetId,
+    pub scope: ChangeScope,
     pub until: Tick,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum ChangeScope {
     /// A write, with one bit for each rule that depends on the entry.
     Written(u64),
     FlushedName(Bucket),
     FlushedAll,
 }
 
-impl Reach {
+impl ChangeScope {
     pub const WRITTEN_ANYWHERE: Self = Self::Written(u64::MAX);
 }
 
@@ -102,12 +102,12 @@ impl Change {
     /// Returns a change that can take the place of any others up to `until`.
     #[must_use]
     pub fn of_everything(until: Tick) -> Self {
-        Self { terms: TermsId::default(), reach: Reach::WRITTEN_ANYWHERE, until }
+        Self { rule_set: RuleSetId::default(), scope: ChangeScope::WRITTEN_ANYWHERE, until }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum SearchUpdate {
     /// May be lost on its way.
     Answered(Arc<Answer>),
     /// Must not be lost.

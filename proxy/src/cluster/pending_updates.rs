@@ -1,0 +1,45 @@
+//! Updates of the search cache that wait for the cluster's thread.
+
+use crate::search_cache::update::{Change, SearchUpdate};
+
+/// Beyond this, answers are dropped and changes are merged into one.
+const MOST_UPDATES: usize = 256;
+
+#[derive(Default)]
+pub(super) struct PendingUpdates(Vec<SearchUpdate>);
+
+impl PendingUpdates {
+    /// Adds an update. Returns true for the first since [`Self::take`], for which the thread must be woken.
+    pub(super) fn push(&mut self, update: SearchUpdate) -> bool {
+        match (self.0.get_mut(MOST_UPDATES - 1), update) {
+            (None, update) => self.0.push(update),
+            (Some(_), SearchUpdate::Answered(_)) => {}
+            (Some(SearchUpdate::Changed(last)), SearchUpdate::Changed(change)) => {
+                *last = Change::of_everything(last.until.max(change.until));
+            }
+            (Some(last @ SearchUpdate::Answered(_)), change @ SearchUpdate::Changed(_)) => *last = change,
+        }
+        self.0.len() == 1
+    }
+
+    pub(super) fn take(&mut self) -> Vec<SearchUpdate> {
+        std::mem::take(&mut self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Tick;
+    use crate::search_cache::update::{ChangeScope, RuleSetId};
+
+    #[test]
+    fn a_change_that_finds_no_room_is_not_lost() {
+        let mut untold = PendingUpdates::default();
+        for until in (1..=1_000).chain([7]) {
+            let change = Change { rule_set: RuleSetId(1), scope: ChangeScope::Written(1), until: Tick(until) };
+            assert_eq!(untold.push(SearchUpdate::Changed(change)), until == 1);
+        }
+        assert_eq!(untold.take()[MOST_UPDATES - 1..], [SearchUpdate::Changed(Change::of_everything(Tick(1_000)))]);
+    }
+}
