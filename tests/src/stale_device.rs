@@ -46,7 +46,7 @@ pub fn login(front: &Endpoint, name: &str, password: &str) -> u32 {
     front.connect().bind(name, password)
 }
 
-/// Promise I1 and I2 for one account: however often the device tries, the directory counts one
+/// However often the device tries, the directory counts one
 /// failure, and the owner logs in before, meanwhile and afterwards.
 ///
 /// `name` has the password `right`; `stale` was never its password.

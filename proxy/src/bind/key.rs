@@ -1,4 +1,4 @@
-//! Hashes names and passwords with a secret key. The store holds only these hashes (promise I4).
+//! Hashes names and passwords with a secret key. The store holds only these hashes.
 //!
 //! They are keyed BLAKE3, shortened to 128 bits, with one sub-key for names and another for digests. Without the
 //! cluster's key, guesses cannot be tested against them. Every part of the input is length-prefixed.

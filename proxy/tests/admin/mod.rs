@@ -649,7 +649,7 @@ async fn a_busy_port_is_told_with_its_field() {
     assert!(told.contains("write another one"), "{told}");
 }
 
-/// Promise I4: whatever is asked, with whatever secret in the wrong place, no answer holds one.
+/// Whatever is asked, with whatever secret in the wrong place, no answer holds one.
 #[test]
 fn no_answer_holds_a_secret() {
     let server = Server::start();

@@ -367,7 +367,7 @@ impl Pair {
         }
     }
 
-    /// I2: nobody is refused by what a fact that this member has makes worthless.
+    /// Nobody is refused by what a fact that this member has makes worthless.
     fn check_answer(&self, at: usize, credential: &Credential) -> Result<(), TestCaseError> {
         let Credential { name, digest, previous: _ } = credential;
         let Some(fact) = self.caches[at].failure(name, digest, self.now) else {

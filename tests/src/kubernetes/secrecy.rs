@@ -1,4 +1,4 @@
-//! Everything that pods, operator and API server show to people who may not know a password or a name (I4): logs, metrics,
+//! Everything that pods, operator and API server show to people who may not know a password or a name: logs, metrics,
 //! status, events, ConfigMaps, pods' arguments.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Promise I3: an outage of the directory is 52 to the client and never 49, what is remembered is
+//! An outage of the directory is 52 to the client and never 49, what is remembered is
 //! answered all the same, and failover happens only before a bind was written.
 
 use bindproxy::codec::op;

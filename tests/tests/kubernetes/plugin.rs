@@ -56,7 +56,6 @@ impl<'n> Helpdesk<'n> {
     }
 }
 
-/// H5
 #[test]
 fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() {
     with_namespace("plugin", |namespace| {
@@ -109,7 +108,7 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
     });
 }
 
-/// H1, those mistakes that a directory server shows. Each upstream of the BindProxy has another one.
+/// The mistakes that a directory server shows. Each upstream of the BindProxy has another one.
 #[test]
 fn check_names_each_mistake_and_the_field_that_corrects_it() {
     with_namespace("plugin-check", |namespace| {

@@ -1,4 +1,4 @@
-//! Promise I1 as a cluster keeps it: one wrong password reaches the directory once.
+//! One wrong password reaches the directory once.
 
 use bindproxy_tests::kubernetes::{Log, Proxies, figures};
 use bindproxy_tests::slapd::Slapd;

@@ -89,7 +89,7 @@ fn what_the_proxy_prevented_is_counted() {
     assert_eq!(proxy.metric("bindproxy_upstream_requests_total", &to_upstream), 1.0);
 }
 
-/// Promise I4: nothing from which the password or, by default, the name could be read.
+/// The proxy shows nothing from which the password or, by default, the name could be read.
 #[test]
 fn no_password_and_no_name_is_logged() {
     let Some(slapd) = Slapd::shared() else { return };

@@ -1,4 +1,4 @@
-//! Promise I5: every operation passes octet for octet.
+//! Every operation passes octet for octet.
 
 use std::fmt::Write as _;
 use std::sync::OnceLock;

@@ -24,8 +24,8 @@ const PHONE: &str = "soak-Phonolite";
 const PERSON: &str = "soak-Perihelion";
 
 /// Pod 0 lives through it all, and neither its memory nor its connections grow; the others end at random. One stale
-/// password counts once (I1), a right one is never refused (I2), nobody sees 49 for an upstream's fault or anything but an
-/// answer (I3), and nothing shows a password or a name (I4).
+/// password counts once, a right one is never refused, nobody sees 49 for an upstream's fault or anything but an
+/// answer, and nothing shows a password or a name.
 #[test]
 fn pods_that_die_at_random_change_nothing_for_clients() {
     alone_with_namespace("soak", |namespace| {
