@@ -108,7 +108,8 @@ impl Bind {
         Some(password)
     }
 
-    fn parsed(&self) -> Option<BindRequest<'_>> {
+    #[must_use]
+    pub fn parsed(&self) -> Option<BindRequest<'_>> {
         let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
         bind_request::parse(&self.octets, &peek).ok()
     }

@@ -1,85 +1,135 @@
-//! Decides about a bind by the state of its account.
+//! Decides by the state of an account for how long a wrong password is remembered.
 
 use std::time::Duration;
 
 use super::kind::Kind;
-use super::state::{AccountState, Lock, StateMark};
+use super::lockout::ROUNDING;
+use super::state::{AccountState, Change, Lock, Standing, StateMark, Unsure};
 
+/// The decision about a password that is remembered as wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Answer as a wrong password is answered, without the directory.
+    /// The account shows that nothing has changed.
+    StillWrong,
+    /// Nothing is known that would end the failure.
     Refuse,
-    Forward,
+    /// Its TTL is over.
+    Retry,
+    /// The account has changed, or may have: the earlier failures of the name get a new chance too.
+    NewChance,
+}
+
+impl Decision {
+    #[must_use]
+    pub fn refuses(self) -> bool {
+        matches!(self, Self::StillWrong | Self::Refuse)
+    }
 }
 
 /// A remembered failure whose password is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remembered {
-    /// The state of the account under which the password failed, if it is known.
-    pub credential: Option<StateMark>,
-    /// True if the failure's TTL has passed.
+    /// The state of the account under which the password failed.
+    pub credential: StateMark,
+    /// True if the TTL has passed that the failure got at first.
     pub expired: bool,
-    /// True if the password was already forwarded because of a change, and failed again.
-    pub survived_a_change: bool,
+    /// False if it has ended, by its TTL or early. Each [`Decision::StillWrong`] moves that end.
+    pub is_live: bool,
+    /// True if the password was forwarded once more, and failed again.
+    pub has_failed_again: bool,
     /// Time since the directory last checked the password.
     pub age: Duration,
 }
 
-/// Some passwords are kept where no attribute shows their change, so a remembered one is tried again after this time.
+/// What a read says about the failures that are remembered for a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Present {
+    mark: StateMark,
+    /// The mark of this account before its first change.
+    unchanged: StateMark,
+    shows_changes: bool,
+    failures: u32,
+    /// The further failures that would not lock the account.
+    room: u32,
+}
+
+/// A password may be kept where no attribute shows its change, and nothing has given that away yet.
 const RETRY_INTERVAL: Duration = Duration::from_secs(86_400);
 
-/// Decides about a password that is remembered as wrong. `state` is the present one, or `None` if it cannot be read.
+/// The upper bits of a mark under which a failure holds for its TTL at most.
+const FOR_TTL: u64 = 0xFFFF << 48;
+
+/// Returns the mark of a failure that ends with its TTL, or earlier when the account leaves the state `mark`.
 #[must_use]
-pub fn repeated(remembered: &Remembered, state: Option<&AccountState>) -> Decision {
-    let Remembered { credential, expired, survived_a_change, age } = *remembered;
-    let forward = match (credential, state) {
-        (None, _) | (_, None) => expired,
-        (Some(known), Some(state)) if known == state.credential => age >= RETRY_INTERVAL && state.failures == Some(0),
-        // Something may change all the time: a job that writes to every entry, or replicas that disagree.
-        (Some(_), Some(_)) => !survived_a_change || expired,
+pub fn for_ttl(mark: StateMark) -> StateMark {
+    StateMark::from_bits(mark.bits() | FOR_TTL).unwrap_or(mark)
+}
+
+impl Present {
+    /// The directory has no account of the name. It may have one at the next read.
+    pub const NOBODY: Self = Self {
+        mark: StateMark::NO_ACCOUNT,
+        unchanged: StateMark::NO_ACCOUNT,
+        shows_changes: false,
+        failures: 0,
+        room: u32::MAX,
     };
-    if forward { Decision::Forward } else { Decision::Refuse }
-}
 
-/// The failures that an account can bear.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Budget {
-    /// The failure that locks the account.
-    pub max_failures: u32,
-    /// Failures that are left to others.
-    pub reserve: u32,
-}
-
-impl Budget {
-    /// Returns the budget of the first password after a flush. It may use the reserve, so that an administrator can let
-    /// the owner in.
+    /// `changes_unseen`: the password is known to have changed under this same state.
     #[must_use]
-    pub fn after_flush(self) -> Self {
-        Self { reserve: 1, ..self }
+    pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
+        let shows_changes = match state.changed {
+            Change::Password(_) | Change::Entry(_) => true,
+            // OpenLDAP shows the same for a password that it leaves to another service, as with {SASL}.
+            Change::Never => state.directory != Kind::OpenLdap,
+            Change::Hidden => false,
+        };
+        let failures = state.failures.unwrap_or(0);
+        Self {
+            mark: state.credential,
+            unchanged: StateMark::of(state.account, Change::Never),
+            shows_changes: shows_changes && !changes_unseen,
+            failures,
+            room: state.policy.limits().map_or(u32::MAX, |policy| policy.max_failures.saturating_sub(failures + 1)),
+        }
+    }
+
+    /// Returns whether a failure under `mark` holds, or `None` if its TTL decides.
+    #[must_use]
+    pub fn holds(self, mark: StateMark) -> Option<bool> {
+        if mark == self.mark && self.shows_changes {
+            Some(true)
+        } else if mark == self.mark || mark == for_ttl(self.mark) {
+            (!self.may_retry()).then_some(true)
+        } else {
+            Some(false)
+        }
+    }
+
+    /// A retry never locks the account, and only the first one may take the last failure that does not.
+    fn may_retry(self) -> bool {
+        self.failures == 0 || self.room >= self.failures.min(2)
     }
 }
 
-/// Decides about a password that was not right before, so that it cannot lock the account. `is_known`: this
-/// password failed or was held back before.
+/// Decides about a password that is remembered as wrong. `present` is `None` if the account cannot be read.
 #[must_use]
-pub fn unproven(state: &AccountState, budget: Budget, is_known: bool) -> Decision {
-    match state.lock {
-        Lock::Open | Lock::Hidden => {}
-        // The directory counts nothing then, or does not lock the account again for the next failure.
-        Lock::Until(_) | Lock::ForGood | Lock::Over => return Decision::Forward,
+pub fn repeated(remembered: &Remembered, present: Option<Present>) -> Decision {
+    let Remembered { credential, expired, is_live, has_failed_again, age } = *remembered;
+    let Some(present) = present else { return if expired { Decision::Retry } else { Decision::Refuse } };
+    match present.holds(credential) {
+        Some(true) if credential != present.mark || !present.shows_changes => Decision::Refuse,
+        Some(true) if age >= RETRY_INTERVAL && (present.failures == 0 || present.room >= 2) => Decision::NewChance,
+        Some(true) => Decision::StillWrong,
+        None if is_live => Decision::Refuse,
+        None => Decision::Retry,
+        Some(false) => {
+            // Something may change all the time: a job that writes to every entry, or replicas that disagree.
+            let was_retried_by_ttl = credential == for_ttl(credential) || credential == present.unchanged;
+            let survived_a_change = has_failed_again && !was_retried_by_ttl;
+            if survived_a_change && is_live && !expired { Decision::Refuse } else { Decision::NewChance }
+        }
     }
-    // Otherwise a threshold that is no higher than the reserve would keep everybody out.
-    let failures = state.failures.unwrap_or(0);
-    if failures == 0 && !is_known {
-        return Decision::Forward;
-    }
-    // Active Directory keeps its counter when the password is changed. The owner needs one attempt with the new one.
-    let changed_since = state.directory == Kind::ActiveDirectory && state.changed.time() > state.last_failure;
-    let limit = budget.max_failures.saturating_sub(budget.reserve).saturating_add(u32::from(changed_since));
-    let limit = limit.min(budget.max_failures.saturating_sub(1));
-    // The last unit is for passwords never seen, so that people with several stale devices get in with their new one.
-    let spent = failures.saturating_add(u32::from(is_known));
-    if spent >= limit { Decision::Refuse } else { Decision::Forward }
 }
 
 /// The time for which to remember the password of a bind that was answered with a bare 49.
@@ -88,66 +138,138 @@ pub enum Retention {
     /// The directory did not check the password.
     Nothing,
     UntilChange(StateMark),
+    /// For its TTL, unless the account changes first.
+    ForTtl(StateMark),
     /// For `firstTTLSeconds`.
     Briefly,
     /// For the TTL of a failure without account state.
     AsWithoutState,
 }
 
+impl Retention {
+    /// Returns the mark to store with the failure.
+    #[must_use]
+    pub fn mark(self) -> Option<StateMark> {
+        match self {
+            Self::UntilChange(mark) => Some(mark),
+            Self::ForTtl(mark) => Some(for_ttl(mark)),
+            Self::Nothing | Self::Briefly | Self::AsWithoutState => None,
+        }
+    }
+
+    /// Returns true if the refusal of a password that was right is no sign of a fault in the server.
+    #[must_use]
+    pub fn is_explained_by_state(self) -> bool {
+        self != Self::AsWithoutState
+    }
+}
+
 /// After a change, replicas may disagree, and a second change may carry the same time.
 const SETTLING: Duration = Duration::from_secs(2);
 
-/// Decides what a bare 49 teaches. `before` and `after` were read on the connection of the bind.
-///
-/// OpenLDAP answers every password in the same way while an account is locked, and records no failure then. The other
-/// directories name the lock in their answer.
+/// Returns true if the password was changed a moment ago.
 #[must_use]
-pub fn refused(before: Option<&AccountState>, after: Option<&AccountState>, was_last_good: bool) -> Retention {
-    let Some(after) = after else { return Retention::AsWithoutState };
-    let hides_locks = after.directory == Kind::OpenLdap;
-    // A lock whose time is over stays in the entry until a bind is checked, so this one was not.
-    if hides_locks && was_last_good && after.lock != Lock::Open {
-        return Retention::Nothing;
+pub fn is_settling(state: &AccountState) -> bool {
+    state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING)
+}
+
+/// A bind that was answered with a bare 49, with the states that were read on its connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Refused<'a> {
+    pub before: Option<&'a AccountState>,
+    pub after: &'a AccountState,
+    /// The time from the bind to the read after it.
+    pub elapsed: Duration,
+    pub was_right: WasRight,
+}
+
+/// Whether a password that has failed was right before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WasRight {
+    No,
+    /// Under this state of the account, if that was read.
+    Yes(Option<StateMark>),
+}
+
+impl Refused<'_> {
+    /// Returns true if the directory is seen to have counted the failure.
+    #[must_use]
+    pub fn was_counted(&self) -> bool {
+        let after = self.after;
+        match (self.before, after.last_failure) {
+            (Some(before), _) => after.last_failure > before.last_failure || after.failures > before.failures,
+            (None, Some(last)) => after.read_at.since(last) <= self.elapsed + ROUNDING,
+            (None, None) => after.failures > Some(0),
+        }
     }
-    let Some(before) = before else { return Retention::AsWithoutState };
-    let was_counted = after.last_failure > before.last_failure;
-    if hides_locks && before.lock.is_in_force() && !was_counted {
-        return Retention::Nothing;
+
+    /// Returns true if the password was right until a change that the account shows.
+    #[must_use]
+    pub fn is_former(&self) -> bool {
+        matches!(self.was_right, WasRight::Yes(Some(mark)) if mark != self.after.credential)
     }
-    let is_fresh = after.changed.time().is_some_and(|changed| after.read_at.since(changed) < SETTLING);
-    // Another bind may have locked the account first, so that this password was not checked.
-    let was_locked_meanwhile = hides_locks && after.lock.is_in_force() && !before.lock.is_in_force();
-    if before.credential != after.credential || is_fresh || was_locked_meanwhile {
-        Retention::Briefly
-    } else if hides_locks && !was_counted {
-        Retention::AsWithoutState
-    } else {
-        Retention::UntilChange(after.credential)
+
+    /// OpenLDAP answers every password in the same way while it does not check them, and records no failure then. The
+    /// other directories name the reason in their answer.
+    #[must_use]
+    pub fn retention(&self) -> Retention {
+        let Self { before, after, elapsed: _, was_right } = *self;
+        let hides_locks = after.directory == Kind::OpenLdap;
+        let checks_nothing = |state: &AccountState| {
+            state.lock.is_in_force()
+                || matches!(state.standing, Standing::NotNow | Standing::Expired | Standing::Unsure(Unsure::Idle))
+        };
+        let was_unchecked = match before {
+            Some(before) => !self.was_counted() && (checks_nothing(before) || checks_nothing(after)),
+            // A lock whose time is over stays in the entry until a bind is checked, so this one was not.
+            None => checks_nothing(after) || after.lock == Lock::Over,
+        };
+        if hides_locks && was_unchecked {
+            return Retention::Nothing;
+        }
+        if !self.is_former() && (before.is_none() || was_right != WasRight::No) {
+            return Retention::AsWithoutState;
+        }
+        // Another bind may have locked the account first, so that this password was not checked.
+        let was_locked_meanwhile = hides_locks && after.lock.is_in_force();
+        let has_changed_meanwhile = before.is_some_and(|before| before.credential != after.credential);
+        // Active Directory gives the same answer for a domain that it does not know. 389 DS may count a moment later.
+        let counts_at_once = matches!(after.directory, Kind::OpenLdap | Kind::ActiveDirectory);
+        if has_changed_meanwhile || is_settling(after) || was_locked_meanwhile {
+            Retention::Briefly
+        } else if counts_at_once && !self.was_counted() {
+            Retention::ForTtl(after.credential)
+        } else {
+            Retention::UntilChange(after.credential)
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
-    use crate::account::state::{AccountId, Change, Standing};
+    use crate::account::lockout::{AccountPolicy, Lockout, LockoutPolicy};
+    use crate::account::state::AccountId;
     use crate::account::time::DirectoryTime;
 
-    const NOW: i64 = 1_000_000;
+    pub(crate) const NOW: i64 = 1_000_000;
 
     fn at(seconds: i64) -> DirectoryTime {
         DirectoryTime::from_unix_seconds(seconds)
     }
 
-    /// An account whose password was changed at `changed`.
-    fn account(directory: Kind, changed: i64, failures: u32, lock: Lock) -> AccountState {
-        let (account, change) = (AccountId([1; 16]), Change::Password(at(changed)));
+    /// An account that locks at 5 failures, whose password was changed at `changed`; 0 is never.
+    pub(crate) fn account(directory: Kind, changed: i64, failures: u32, lock: Lock) -> AccountState {
+        let account = AccountId([1; 16]);
+        let change = if changed == 0 { Change::Never } else { Change::Password(at(changed)) };
+        let policy = LockoutPolicy { max_failures: 5, window: None, lockout: Some(Duration::from_secs(600)) };
         AccountState {
             account,
+            dn: "cn=alice".into(),
             credential: StateMark::of(account, change),
             changed: change,
-            dn: "cn=alice".into(),
             failures: Some(failures),
-            policy: crate::account::AccountPolicy::Unknown,
+            policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             failures_began: None,
             lock,
@@ -159,94 +281,72 @@ mod tests {
 
     #[test]
     fn a_remembered_password_comes_again() {
-        use Decision::{Forward, Refuse};
+        use Decision::{NewChance, Refuse, Retry, StillWrong};
         let state = |changed, failures| account(Kind::OpenLdap, changed, failures, Lock::Open);
-        let known = state(5, 0).credential;
-        let remembered = |credential, expired, survived_a_change, hours: u64| Remembered {
+        let read = |changed, failures| Some(Present::of(&state(changed, failures), false));
+        let (known, never) = (state(5, 0).credential, state(0, 0).credential);
+        let remembered = |credential, expired: bool, has_failed_again, hours: u64| Remembered {
             credential,
             expired,
-            survived_a_change,
+            is_live: !expired,
+            has_failed_again,
             age: Duration::from_secs(hours * 3600),
         };
-        for (why, remembered, state, decision) in [
-            ("nothing read", remembered(Some(known), false, false, 1), None, Refuse),
-            ("nothing read, TTL over", remembered(Some(known), true, false, 1), None, Forward),
-            ("no known state", remembered(None, false, false, 99), Some(state(5, 0)), Refuse),
-            ("no known state, TTL over", remembered(None, true, false, 1), Some(state(5, 0)), Forward),
-            ("same state", remembered(Some(known), true, true, 23), Some(state(5, 0)), Refuse),
-            ("same state, once a day", remembered(Some(known), false, false, 24), Some(state(5, 0)), Forward),
-            ("same state, a failure counts", remembered(Some(known), false, false, 99), Some(state(5, 1)), Refuse),
-            ("changed", remembered(Some(known), false, false, 0), Some(state(6, 3)), Forward),
-            ("changed again", remembered(Some(known), false, true, 99), Some(state(6, 0)), Refuse),
-            ("changed again, TTL over", remembered(Some(known), true, true, 1), Some(state(6, 0)), Forward),
+        let (unseen, nobody) = (Some(Present::of(&state(5, 0), true)), for_ttl(StateMark::NO_ACCOUNT));
+        for (why, remembered, present, decision) in [
+            ("nothing read", remembered(known, false, false, 1), None, Refuse),
+            ("nothing read, TTL over", remembered(known, true, false, 1), None, Retry),
+            ("same state", remembered(known, true, true, 23), read(5, 0), StillWrong),
+            ("same state, once a day", remembered(known, false, false, 24), read(5, 2), NewChance),
+            ("same state, close to a lock", remembered(known, false, false, 99), read(5, 3), StillWrong),
+            ("changed", remembered(known, false, false, 0), read(6, 3), NewChance),
+            ("changed again", remembered(known, false, true, 99), read(6, 0), Refuse),
+            ("changed again, TTL over", remembered(known, true, true, 1), read(6, 0), NewChance),
+            ("no change shows", remembered(never, false, false, 0), read(0, 1), Refuse),
+            ("no change shows, TTL over", remembered(never, true, false, 0), read(0, 2), Retry),
+            ("no change shows, close to a lock", remembered(never, true, false, 0), read(0, 3), Refuse),
+            ("the first change", remembered(never, false, true, 0), read(6, 0), NewChance),
+            ("changes are unseen, TTL over", remembered(known, true, false, 0), unseen, Retry),
+            ("not counted, TTL over", remembered(for_ttl(known), true, false, 0), read(5, 0), Retry),
+            ("not counted, changed", remembered(for_ttl(known), false, true, 0), read(6, 0), NewChance),
+            ("no account", remembered(nobody, false, true, 0), Some(Present::NOBODY), Refuse),
+            ("a new account", remembered(nobody, false, true, 0), read(0, 0), NewChance),
         ] {
-            assert_eq!(repeated(&remembered, state.as_ref()), decision, "{why}");
+            assert_eq!(repeated(&remembered, present), decision, "{why}");
         }
-    }
-
-    #[test]
-    fn a_password_that_was_not_right_before() {
-        use Decision::{Forward, Refuse};
-        let budget = Budget { max_failures: 5, reserve: 2 };
-        let state = |directory, changed, failures, lock| account(directory, changed, failures, lock);
-        let open = |failures| state(Kind::ActiveDirectory, 5, failures, Lock::Open);
-        for (why, state, first_time, again) in [
-            ("no failure", open(0), Forward, Forward),
-            ("one failure", open(1), Forward, Forward),
-            ("one less than the limit", open(2), Forward, Refuse),
-            ("the limit", open(3), Refuse, Refuse),
-            ("above the limit", open(4), Refuse, Refuse),
-            ("locked", state(Kind::OpenLdap, 5, 5, Lock::Until(at(NOW + 9))), Forward, Forward),
-            ("locked for good", state(Kind::OpenLdap, 5, 5, Lock::ForGood), Forward, Forward),
-            ("lock is over", state(Kind::OpenLdap, 5, 5, Lock::Over), Forward, Forward),
-            ("changed since", state(Kind::ActiveDirectory, NOW - 1, 3, Lock::Open), Forward, Refuse),
-            ("changed since, spent", state(Kind::ActiveDirectory, NOW - 1, 4, Lock::Open), Refuse, Refuse),
-            ("changed since elsewhere", state(Kind::DirectoryServer389, NOW - 1, 3, Lock::Open), Refuse, Refuse),
-        ] {
-            assert_eq!((unproven(&state, budget, false), unproven(&state, budget, true)), (first_time, again), "{why}");
-        }
-    }
-
-    #[test]
-    fn without_a_failure_a_new_password_is_tried_at_any_threshold() {
-        let state = account(Kind::DirectoryServer389, 5, 0, Lock::Open);
-        for max_failures in 1..=3 {
-            assert_eq!(unproven(&state, Budget { max_failures, reserve: 2 }, false), Decision::Forward);
-        }
-    }
-
-    #[test]
-    fn the_attempt_after_a_change_never_locks_the_account() {
-        let state = account(Kind::ActiveDirectory, NOW - 1, 2, Lock::Open);
-        assert_eq!(unproven(&state, Budget { max_failures: 3, reserve: 1 }, false), Decision::Refuse);
-        assert_eq!(unproven(&state, Budget { max_failures: 4, reserve: 2 }, false), Decision::Forward);
     }
 
     #[test]
     fn a_bare_refusal() {
-        let openldap = |changed, failures, lock| Some(account(Kind::OpenLdap, changed, failures, lock));
-        let other = |changed, failures| Some(account(Kind::DirectoryServer389, changed, failures, Lock::Open));
+        use Retention::{AsWithoutState, Briefly, ForTtl, Nothing, UntilChange};
+        use WasRight::{No, Yes};
+        let openldap = |changed, failures, lock| account(Kind::OpenLdap, changed, failures, lock);
+        let server_389 = |changed, failures| account(Kind::DirectoryServer389, changed, failures, Lock::Open);
+        let active = |failures| account(Kind::ActiveDirectory, 5, failures, Lock::Open);
         let (open, locked) = (Lock::Open, Lock::ForGood);
-        let until_change = Retention::UntilChange(openldap(5, 0, open).unwrap().credential);
-        for (why, before, after, was_last_good, retention) in [
-            ("locked before", openldap(5, 3, locked), openldap(5, 3, locked), false, Retention::Nothing),
-            ("last good, locked now", None, openldap(5, 3, locked), true, Retention::Nothing),
-            ("last good, the lock ended just now", None, openldap(5, 3, Lock::Over), true, Retention::Nothing),
-            ("last good, counted", openldap(5, 0, open), openldap(5, 1, open), true, until_change),
-            ("counted", openldap(5, 0, open), openldap(5, 1, open), false, until_change),
-            ("the lock was over", openldap(5, 3, Lock::Over), openldap(5, 4, open), false, until_change),
-            ("locked meanwhile", openldap(5, 2, open), openldap(5, 3, locked), false, Retention::Briefly),
-            ("not counted", openldap(5, 1, open), openldap(5, 1, open), false, Retention::AsWithoutState),
-            ("elsewhere, failures say nothing", other(5, 1), other(5, 1), false, until_change),
-            ("changed in between", other(5, 0), other(6, 1), false, Retention::Briefly),
-            ("changed just now", other(NOW - 1, 0), other(NOW - 1, 1), false, Retention::Briefly),
-            ("changed two seconds ago", openldap(NOW - 2, 0, open), openldap(NOW - 2, 1, open), false, {
-                Retention::UntilChange(openldap(NOW - 2, 0, open).unwrap().credential)
-            }),
-            ("not read before", None, other(5, 1), false, Retention::AsWithoutState),
-            ("not read after", other(5, 1), None, true, Retention::AsWithoutState),
+        let mark = |changed| openldap(changed, 0, open).credential;
+        let just_failed = AccountState { last_failure: Some(at(NOW)), ..openldap(5, 1, open) };
+        let not_yet = AccountState { standing: Standing::NotNow, ..openldap(5, 0, open) };
+        for (why, before, after, was_right, retention) in [
+            ("locked before", Some(openldap(5, 3, locked)), openldap(5, 3, locked), No, Nothing),
+            ("not valid yet", Some(not_yet.clone()), not_yet, No, Nothing),
+            ("last good, locked now", None, openldap(5, 3, locked), Yes(None), Nothing),
+            ("last good, the lock ended just now", None, openldap(5, 3, Lock::Over), Yes(None), Nothing),
+            ("the former password", None, just_failed.clone(), Yes(Some(mark(4))), UntilChange(mark(5))),
+            ("right under the same state", None, just_failed, Yes(Some(mark(5))), AsWithoutState),
+            ("counted", Some(openldap(5, 0, open)), openldap(5, 1, open), No, UntilChange(mark(5))),
+            ("the lock was over", Some(openldap(5, 3, Lock::Over)), openldap(5, 4, open), No, UntilChange(mark(5))),
+            ("locked meanwhile", Some(openldap(5, 2, open)), openldap(5, 3, locked), No, Briefly),
+            ("not counted", Some(openldap(5, 1, open)), openldap(5, 1, open), No, ForTtl(mark(5))),
+            ("a foreign domain", Some(active(1)), active(1), No, ForTtl(mark(5))),
+            ("389 DS counts later", Some(server_389(5, 1)), server_389(5, 1), No, UntilChange(mark(5))),
+            ("changed in between", Some(server_389(5, 0)), server_389(6, 1), No, Briefly),
+            ("changed just now", Some(server_389(NOW - 1, 0)), server_389(NOW - 1, 1), No, Briefly),
+            ("changed 2 s ago", Some(server_389(NOW - 2, 0)), server_389(NOW - 2, 1), No, UntilChange(mark(NOW - 2))),
+            ("not read before", None, server_389(5, 1), No, AsWithoutState),
         ] {
-            assert_eq!(refused(before.as_ref(), after.as_ref(), was_last_good), retention, "{why}");
+            let refused = Refused { before: before.as_ref(), after: &after, elapsed: Duration::ZERO, was_right };
+            assert_eq!(refused.retention(), retention, "{why}");
         }
     }
 }

@@ -61,7 +61,7 @@ pub struct AccountState {
 pub struct AccountId(pub [u8; 16]);
 
 /// A hash of an account and the last change of its password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StateMark(NonZeroU64);
 
 /// The last change that may have been one of the password.
@@ -128,6 +128,9 @@ impl AccountId {
 }
 
 impl StateMark {
+    /// The state of a name that has no account.
+    pub const NO_ACCOUNT: Self = Self(NonZeroU64::MIN);
+
     pub(super) fn of(account: AccountId, change: Change) -> Self {
         let (kind, time) = match change {
             Change::Never => (0, 0),

@@ -485,7 +485,7 @@ pub struct AccountReport {
 pub enum HeldBack {
     /// All but that of the last login.
     Unproven,
-    /// Those that it held back before. One of them may be right.
+    /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
     Repeated,
 }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use zeroize::Zeroizing;
 
 use crate::account::StateMark;
@@ -19,6 +19,7 @@ use super::flight::{Conclusion, Decision, Lease, Release};
 use super::intern::Interner;
 use super::key::{Credential, Keys, LdapVersion, NameKey, NameKeys};
 use super::name_hash_cache::NameHashCache;
+use super::record::{AccountFact, Event, Holder, Records, What};
 use super::rules::{Class, VerdictRules};
 use super::shard::{Inherited, Right, SWEEP_BATCH, Shard, Wrong};
 use super::source::Source;
@@ -136,6 +137,7 @@ pub struct BindCache<W> {
     pub(super) shards: Box<[Mutex<Shard<W>>]>,
     pub(super) policy: ArcSwap<Policy>,
     pub(super) verdicts: Mutex<Interner>,
+    pub(super) records: RwLock<Records>,
     upstreams: Upstreams,
     /// This node's [`Origin`], for the stamps of its attempts.
     origin: AtomicU32,
@@ -155,6 +157,7 @@ impl<W> BindCache<W> {
             shards: (0..count).map(|_| Mutex::new(Shard::new(quota))).collect(),
             policy: ArcSwap::from_pointee(policy),
             verdicts: Mutex::new(Interner::default()),
+            records: RwLock::default(),
             upstreams: Upstreams::default(),
             origin: AtomicU32::new(0),
             by_previous: AtomicBool::new(false),
@@ -166,7 +169,7 @@ impl<W> BindCache<W> {
         self.origin.store(origin.bits(), Ordering::Relaxed);
     }
 
-    fn origin(&self) -> Origin {
+    pub(super) fn origin(&self) -> Origin {
         Origin::new(u64::from(self.origin.load(Ordering::Relaxed)))
     }
 
@@ -220,9 +223,13 @@ impl<W> BindCache<W> {
         self.by_previous.store(by_previous, Ordering::Relaxed);
     }
 
+    pub(super) fn is_by_previous(&self) -> bool {
+        self.by_previous.load(Ordering::Relaxed)
+    }
+
     fn in_order(&self, credential: Credential) -> Credential {
         match credential.previous {
-            Some((name, digest)) if self.by_previous.load(Ordering::Relaxed) => {
+            Some((name, digest)) if self.is_by_previous() => {
                 Credential { name, digest, previous: Some((credential.name, credential.digest)) }
             }
             _ => credential,
@@ -285,17 +292,18 @@ impl<W> BindCache<W> {
         Some(Remembered {
             verdict: fact.verdict,
             failure: decide::Remembered {
-                credential: Some(fact.state?),
+                credential: fact.state?,
                 expired: now >= sent.after(ttls.of_level(fact.level)),
-                survived_a_change: fact.level > 1,
+                is_live: now < fact.expires,
+                has_failed_again: fact.level > 1,
                 age: now.since(sent),
             },
         })
     }
 
-    /// Notes that the directory still shows the state under which this password failed.
-    pub fn confirm(&self, credential: &Credential, now: Tick) {
-        let ttl = self.policy.load().ttl;
+    /// Notes that this password is refused once more. If it `is_proven` to be still wrong, its TTL begins anew.
+    pub fn confirm(&self, credential: &Credential, is_proven: bool, now: Tick) {
+        let ttl = if is_proven { self.policy.load().ttl } else { Duration::ZERO };
         self.shard(&credential.name).entries.confirm(&credential.name, &credential.digest, now.after(ttl), now);
     }
 
@@ -303,28 +311,6 @@ impl<W> BindCache<W> {
     pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<Effect> {
         let ttls = self.policy.load().ttls();
         self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &ttls, now)
-    }
-
-    /// Returns whether this password failed before.
-    #[must_use]
-    pub fn has_failed(&self, credential: &Credential, now: Tick) -> bool {
-        let max_ttl = self.policy.load().max_ttl;
-        self.shard(&credential.name).entries.stored(&credential.name, &credential.digest, max_ttl, now).is_some()
-    }
-
-    /// Returns true if the name was flushed, or its password was changed through a member, within `time`, and no password
-    /// has failed since.
-    #[must_use]
-    pub fn is_fresh(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
-        let shard = self.shard(name);
-        let purged = shard.names.purged_at(name);
-        purged.is_some_and(|purged| now < purged.after(time) && shard.entries.latest(name) < Some(purged))
-    }
-
-    /// Returns the answer to the name's latest failure.
-    #[must_use]
-    pub fn latest_answer(&self, name: &NameKey) -> Option<Arc<Verdict>> {
-        self.shard(name).entries.latest_answer(name)
     }
 
     /// Returns whether this is the password with which the name last logged in.
@@ -369,13 +355,7 @@ impl<W> BindCache<W> {
         };
         let effects = match class {
             Class::WrongPassword | Class::WrongPasswordShort => {
-                let state = match retention {
-                    Retention::UntilChange(state) if class == Class::WrongPassword => Some(state),
-                    Retention::UntilChange(_) | Retention::Nothing | Retention::Briefly | Retention::AsWithoutState => {
-                        None
-                    }
-                };
-                self.learn_wrong(&lease, (class, state), &verdict, &upstream, &ttls, now)
+                self.learn_wrong(&lease, (class, retention), &verdict, &upstream, &ttls, now)
             }
             Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
             Class::NotAboutPassword => Vec::new(),
@@ -418,7 +398,7 @@ impl<W> BindCache<W> {
     fn learn_wrong(
         &self,
         lease: &Lease,
-        (class, state): (Class, Option<StateMark>),
+        (class, retention): (Class, Retention),
         verdict: &Arc<Verdict>,
         upstream: &Arc<str>,
         ttls: &Ttls,
@@ -427,7 +407,7 @@ impl<W> BindCache<W> {
         let Credential { name, digest: _, previous } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
-        let wrong = Wrong { verdict, short, state: state.filter(|_| !short), stamp, ttls };
+        let wrong = Wrong { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
         let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
             self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
         });
@@ -443,7 +423,9 @@ impl<W> BindCache<W> {
                 effects.push(Effect::LastGoodEnded { name });
             }
         }
-        self.judge(upstream, lease, &mut effects, ttls, now);
+        // A former password and a used one-time code are refused for a good reason.
+        let is_explained = lease.is_one_time || retention.is_explained_by_state();
+        self.judge(upstream, (name, is_explained), &mut effects, ttls, now);
         effects
     }
 
@@ -459,13 +441,19 @@ impl<W> BindCache<W> {
     }
 
     /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
-    fn judge(&self, upstream: &Arc<str>, lease: &Lease, effects: &mut Vec<Effect>, ttls: &Ttls, now: Tick) {
-        let name = lease.name();
+    fn judge(
+        &self,
+        upstream: &Arc<str>,
+        (name, is_explained): (NameKey, bool),
+        effects: &mut Vec<Effect>,
+        ttls: &Ttls,
+        now: Tick,
+    ) {
         let (mut believed, mut was_good) = (false, false);
         for effect in effects.iter() {
             match effect {
                 Effect::Learned { life, .. } => believed = *life > ttls.first_ttl,
-                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !lease.is_one_time,
+                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !is_explained,
                 _ => {}
             }
         }
@@ -504,9 +492,7 @@ impl<W> BindCache<W> {
     pub fn name_keys(&self, name: &[u8]) -> NameKeys {
         let NameKeys { current, previous } = self.policy.load().keys.name_keys(name);
         match previous {
-            Some(previous) if self.by_previous.load(Ordering::Relaxed) => {
-                NameKeys { current: previous, previous: Some(current) }
-            }
+            Some(previous) if self.is_by_previous() => NameKeys { current: previous, previous: Some(current) },
             previous => NameKeys { current, previous },
         }
     }
@@ -541,10 +527,22 @@ impl<W> BindCache<W> {
         std::iter::once(current).chain(previous)
     }
 
+    /// Purges the names, and all others of their accounts.
     fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
         let policy = self.policy.load();
         let until = now.after(policy.forgiveness);
         let mut flushed = Flushed { removed: 0, effects: Vec::new() };
+        let mut names: Vec<NameKey> = names.into_iter().collect();
+        let mut records = self.records.write();
+        for place in 0..names.len() {
+            let Some((holder @ Holder::Account(_), record)) = records.of_name(names[place]) else { continue };
+            for other in record.names() {
+                names.extend((!names.contains(&other)).then_some(other));
+            }
+            let pardon = AccountFact { holder, event: Event { at: until, what: What::Pardoned } };
+            flushed.effects.extend(records.add(&pardon, now).then_some(Effect::Recorded(pardon)));
+        }
+        drop(records);
         for name in names {
             let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
             flushed.removed += removed;
@@ -563,6 +561,7 @@ impl<W> BindCache<W> {
     /// time. Call it every second with [`SWEEP_SLOTS`].
     pub fn sweep(&self, now: Tick, slots_per_shard: usize) {
         let max_ttl = self.policy.load().max_ttl;
+        self.records.write().sweep(slots_per_shard, now);
         for shard in &self.shards {
             let mut left = slots_per_shard;
             while left > 0 {
@@ -571,6 +570,12 @@ impl<W> BindCache<W> {
                 left -= batch;
             }
         }
+    }
+
+    /// Returns how often something was removed to make room, in the records of accounts too.
+    #[must_use]
+    pub fn evictions(&self) -> u64 {
+        self.stats().evicted + self.records.read().evicted()
     }
 
     #[must_use]

@@ -7,6 +7,7 @@ use crate::account::StateMark;
 
 use super::fact::Stamp;
 use super::key::{Digest, NameKey, PasswordDigest};
+use super::record::AccountFact;
 use super::verdict::Verdict;
 
 /// A change to what [`super::BindCache`] knows.
@@ -50,6 +51,8 @@ pub enum Effect {
         /// Time for which the fact must be remembered.
         life: Duration,
     },
+    /// The record of an account has a new event.
+    Recorded(AccountFact),
     /// The last good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
     /// An upstream rejected known good passwords of several names at once. From now on its failures are remembered for
@@ -87,6 +90,7 @@ impl Effect {
             Self::Purged { name, .. } => *name,
             Self::Learned { .. }
             | Self::NotRecorded { .. }
+            | Self::Recorded(_)
             | Self::UpstreamDistrusted { .. }
             | Self::UpstreamTrusted { .. }
             | Self::Succeeded { told: false, .. }

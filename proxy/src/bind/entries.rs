@@ -243,11 +243,6 @@ impl Entries {
         entries.map(|entry| ttls.attempts_within(entry.level, entry.stamp.at(), window, now)).sum()
     }
 
-    /// Returns the start of the latest attempt that failed.
-    pub(super) fn latest(&self, name: &NameKey) -> Option<Tick> {
-        self.chain(name).filter_map(|slot| self.slab.get(slot)).map(|entry| entry.stamp.at()).max()
-    }
-
     /// Returns the answer to the name's latest failure.
     pub(super) fn latest_answer(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.chain(name).filter_map(|slot| self.slab.get(slot)).max_by_key(|entry| entry.stamp)?;
@@ -259,8 +254,9 @@ impl Entries {
         let Some(entry) = self.find(name, digest).and_then(|slot| self.slab.get_mut(slot)) else { return };
         entry.hit(now);
         entry.expires = entry.expires.max(expires);
-        self.live += usize::from(!entry.live);
-        entry.live = true;
+        let revives = !entry.live && entry.expires > now;
+        self.live += usize::from(revives);
+        entry.live |= revives;
     }
 
     /// Records a failure, and replaces an earlier one of the same digest. Returns false if there is no room.

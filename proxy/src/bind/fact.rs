@@ -10,6 +10,7 @@ use crate::account::StateMark;
 use crate::clock::Tick;
 
 use super::key::{Digest, NameKey, PasswordDigest};
+use super::record::AccountFact;
 use super::ttl::Past;
 use super::verdict::Verdict;
 
@@ -107,4 +108,5 @@ pub enum Fact {
     Name(NameFacts),
     /// Everything was flushed: attempts that began up to this time are void.
     FlushedAll(Past),
+    Account(AccountFact),
 }

@@ -37,6 +37,11 @@ impl Interner {
         Ok(Arc::clone(verdict))
     }
 
+    /// Returns the same one of those that fit, in whatever order they came.
+    pub(super) fn find(&self, fits: impl Fn(&Verdict) -> bool) -> Option<Arc<Verdict>> {
+        self.verdicts.iter().filter(|verdict| fits(verdict)).min_by_key(|verdict| verdict.octets()).cloned()
+    }
+
     pub(super) fn len(&self) -> usize {
         self.verdicts.len()
     }

@@ -117,12 +117,6 @@ pub struct Digest(pub [u8; 16]);
 const VERSION_2: u8 = 0x80;
 
 impl Digest {
-    /// Returns a short form that is never 0, for lists in which a rare mistake does no harm.
-    pub(crate) fn short(&self) -> u32 {
-        let [a, b, c, d, ..] = self.0;
-        u32::from_be_bytes([a, b, c, d]).max(1)
-    }
-
     fn new(hash: &[u8; 32], version: LdapVersion) -> Self {
         let PasswordDigest(Self(mut octets)) = Self(first_half(hash)).password();
         octets[15] |= match version {
@@ -173,6 +167,30 @@ impl PasswordDigest {
 impl fmt::Debug for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Digest(..)")
+    }
+}
+
+/// The keyed hash of an account and a password, whatever the name.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PasswordTag(pub u64);
+
+impl fmt::Debug for PasswordTag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("PasswordTag(..)")
+    }
+}
+
+/// The tag of a password under the current hashing key and, while it is still accepted, under the previous one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PasswordTags {
+    pub current: PasswordTag,
+    pub previous: Option<PasswordTag>,
+}
+
+impl PasswordTags {
+    #[must_use]
+    pub fn has(self, tag: PasswordTag) -> bool {
+        self.current == tag || self.previous == Some(tag)
     }
 }
 
@@ -278,6 +296,15 @@ impl Keys {
             current: NameKey(first_half(&self.current.name_hash(name))),
             previous: self.previous.as_ref().map(|generation| NameKey(first_half(&generation.name_hash(name)))),
         })
+    }
+
+    pub(super) fn password_tags(&self, account: &[u8; 16], password: &[u8]) -> PasswordTags {
+        // It stands in the place of a name's hash, and nobody can find a name whose hash ends in 16 zeros.
+        let mut holder = [0; 32];
+        holder[..16].copy_from_slice(account);
+        let tag =
+            |generation: &Generation| PasswordTag(generation.digest(LdapVersion::V3, &holder, password).table_hash());
+        PasswordTags { current: tag(&self.current), previous: self.previous.as_ref().map(tag) }
     }
 
     /// Derives keys for another purpose, which `context` names. All members of a cluster derive the same ones. The first

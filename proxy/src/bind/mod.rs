@@ -3,6 +3,7 @@
 //! Pure: no tasks, no clock, no randomness. Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded,
 //! [`BindCache::settle`] when its outcome is known. [`rules`] says what a directory's answer means.
 
+mod accounts;
 mod cache;
 mod effect;
 mod entries;
@@ -15,6 +16,7 @@ pub(crate) mod key;
 mod merge;
 mod name_hash_cache;
 mod name_table;
+pub mod record;
 mod replicate;
 pub(crate) mod rules;
 mod shard;
@@ -32,10 +34,11 @@ pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
 pub use flight::{Conclusion, Decision, Lease, Release};
 pub use key::{
-    Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, ShortHash,
+    Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, PasswordTag,
+    PasswordTags, ShortHash,
 };
 pub use name_hash_cache::NameHashCache;
-pub use replicate::Export;
+pub use replicate::{Compared, Export};
 pub use rules::{Class, VerdictRules};
 pub use source::Source;
 pub use tree::Tree;

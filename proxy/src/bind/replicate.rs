@@ -13,6 +13,7 @@ use super::entries::Entry;
 use super::fact::{Fact, FailureFact, NameFacts};
 use super::flight::{Conclusion, Lease};
 use super::key::{Credential, Digest, NameKey};
+use super::record::AccountFact;
 use super::shard::Merged;
 use super::tree::{self, Selection, Tree};
 use super::ttl::Past;
@@ -35,6 +36,22 @@ pub struct Export {
 enum Held<'a> {
     Failure(&'a Entry),
     Name(&'a NameFacts),
+    Account(&'a AccountFact),
+}
+
+/// The facts that two members compare.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compared {
+    /// Later ones may still be on their way.
+    pub cut: Tick,
+    /// False if the other member keeps no records of accounts, so that the sums would never agree.
+    pub has_records: bool,
+}
+
+impl From<Tick> for Compared {
+    fn from(cut: Tick) -> Self {
+        Self { cut, has_records: true }
+    }
 }
 
 impl<W> BindCache<W> {
@@ -50,6 +67,7 @@ impl<W> BindCache<W> {
                 self.shard(&fact.name).merge_failure(&fact, &ttls, now)
             }
             Fact::Name(facts) => self.shard(&facts.name).merge_name(facts, &ttls),
+            Fact::Account(fact) => Merged { changed: self.records.write().add(fact, now), ..Merged::default() },
             Fact::FlushedAll(until) => {
                 let known = self.flushed_all();
                 if known >= *until {
@@ -72,6 +90,7 @@ impl<W> BindCache<W> {
                 let (expires, verdict) = (now.after(life), Arc::clone(verdict));
                 Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }))
             }
+            Effect::Recorded(fact) => Some(Fact::Account(fact)),
             Effect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
             ref other => other.name_to_tell().and_then(|name| self.name_facts(&name)).map(Fact::Name),
         }
@@ -153,15 +172,24 @@ impl<W> BindCache<W> {
             }
             place = if end < slots { Place { slot: end, ..place } } else { place.next_table() };
         }
+        // The records of accounts follow the last shard.
+        let records = self.records.read();
+        for slot in place.slot..records.slots() {
+            let next = Place { slot, ..place }.cursor();
+            if facts.len() >= limit && next > cursor {
+                return Export { facts, next: Some(next) };
+            }
+            facts.extend(records.at(slot).map(Fact::Account));
+        }
         Export { facts, next: None }
     }
 
-    /// Returns the sums over all facts up to `cut`, except those that expire soon.
+    /// Returns the sums over the compared facts, except those that expire soon.
     #[must_use]
-    pub fn tree(&self, cut: Tick, now: Tick) -> Tree {
-        let mut tree = Tree::new();
-        self.each_selected(cut, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
-        if let Some(flushed) = self.flushed_until(cut) {
+    pub fn tree(&self, compared: impl Into<Compared>, now: Tick) -> Tree {
+        let (mut tree, compared) = (Tree::new(), compared.into());
+        self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
+        if let Some(flushed) = self.flushed_until(compared.cut) {
             tree.add(tree::FLUSH_LEAF, tree::of_flush(flushed));
         }
         tree
@@ -169,18 +197,20 @@ impl<W> BindCache<W> {
 
     /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
     #[must_use]
-    pub fn on_leaves(&self, leaves: &[u16], cut: Tick, now: Tick) -> Vec<(u16, u64, Fact)> {
+    pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<Compared>, now: Tick) -> Vec<(u16, u64, Fact)> {
+        let compared = compared.into();
         let mut wanted = vec![false; 1 << 16];
         leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
         let mut found = Vec::new();
-        if let Some(flushed) = self.flushed_until(cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)]) {
+        if let Some(flushed) = self.flushed_until(compared.cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)]) {
             found.push((tree::FLUSH_LEAF, tree::of_flush(flushed), Fact::FlushedAll(flushed)));
         }
-        self.each_selected(cut, now, |leaf, fingerprint, held| {
+        self.each_selected(compared, now, |leaf, fingerprint, held| {
             if wanted[usize::from(leaf)] {
                 let fact = match held {
                     Held::Failure(entry) => Fact::Failure(entry.fact()),
                     Held::Name(facts) => Fact::Name(*facts),
+                    Held::Account(fact) => Fact::Account(*fact),
                 };
                 found.push((leaf, fingerprint, fact));
             }
@@ -192,6 +222,7 @@ impl<W> BindCache<W> {
     /// longer, so failures are dropped, and purges count as made now. Last good passwords stay. Returns the number of
     /// live failures that were dropped.
     pub fn leap(&self, now: Tick) -> usize {
+        self.records.write().leap();
         self.shards.iter().map(|shard| shard.lock().leap(now)).sum()
     }
 
@@ -199,8 +230,21 @@ impl<W> BindCache<W> {
         Some(self.flushed_all()).filter(|flushed| flushed.tick().is_some_and(|tick| tick <= cut))
     }
 
-    fn each_selected(&self, cut: Tick, now: Tick, mut each: impl FnMut(u16, u64, Held<'_>)) {
+    fn each_selected(
+        &self,
+        Compared { cut, has_records }: Compared,
+        now: Tick,
+        mut each: impl FnMut(u16, u64, Held<'_>),
+    ) {
         let selection = Selection { cut, now, max_ttl: self.policy.load().max_ttl };
+        let slots = if has_records { self.records.read().slots() } else { 0 };
+        for first in (0..slots).step_by(SLICE as usize) {
+            let records = self.records.read();
+            let facts = (first..first.saturating_add(SLICE)).flat_map(|slot| records.at(slot));
+            for fact in facts.filter(|fact| selection.has_event(&fact.event)) {
+                each(tree::leaf_of_record(fact.holder), tree::of_event(&fact), Held::Account(&fact));
+            }
+        }
         let mut place = Place::of_cursor(0);
         while let Some(shard) = self.shards.get(place.shard) {
             let shard = shard.lock();

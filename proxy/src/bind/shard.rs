@@ -193,15 +193,20 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> Option<Effect> {
         let stored = self.entries.stored(name, digest, ttls.max_ttl, now)?;
-        self.names.others_purged(name, PasswordDigest::NONE, Past::at(stored.stamp.at()));
+        Some(self.end_failures(name, stored.stamp.at(), ttls))
+    }
+
+    /// Ends the failures of attempts up to `until`. They keep their levels.
+    pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> Effect {
+        self.names.others_purged(name, PasswordDigest::NONE, Past::at(until));
         let forgiven = self.forgive(name);
-        Some(Effect::Purged {
+        Effect::Purged {
             name: Some(*name),
             except: None,
             cause: PurgeCause::AccountChanged,
             removed: forgiven.purged + forgiven.ended,
             life: ttls.max_ttl,
-        })
+        }
     }
 
     /// Applies the facts about a name to its failures and attempts in flight.

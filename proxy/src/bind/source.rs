@@ -3,6 +3,8 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use super::record::SourceTag;
+
 /// A client's network address, or "local" for Unix sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Source(Option<IpAddr>);
@@ -16,13 +18,22 @@ impl Source {
     /// Maps the source to one of `buckets` (a power of two). Quotas count buckets, so their memory does not grow with
     /// the number of sources. One IPv6 host can use any address of its /64, so all of these are in one bucket.
     pub(crate) fn bucket(self, buckets: usize) -> usize {
+        (self.hash() >> 40) as usize & (buckets - 1)
+    }
+
+    #[must_use]
+    pub fn tag(self) -> SourceTag {
+        SourceTag((self.hash() >> 32) as u32)
+    }
+
+    fn hash(self) -> u64 {
         let bits = match self.0 {
             None => 0,
             Some(IpAddr::V4(address)) => 1 << 32 | u64::from(address.to_bits()),
             Some(IpAddr::V6(address)) => (address.to_bits() >> 64) as u64,
         };
         // Fibonacci hashing: the high bits of the product depend on every bit of the address.
-        (bits.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize & (buckets - 1)
+        bits.wrapping_mul(0x9E37_79B9_7F4A_7C15)
     }
 }
 

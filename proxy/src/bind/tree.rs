@@ -8,6 +8,7 @@ use crate::clock::Tick;
 use super::fact::{NameFacts, Stamp};
 use super::key::{Digest, NameKey};
 use super::name_table::REMEMBERED_LONGER;
+use super::record::{AccountFact, Event, Holder, KEPT, What};
 use super::ttl::Past;
 
 const BRANCHES: usize = 256;
@@ -70,6 +71,10 @@ pub(super) fn leaf_of(name: &NameKey) -> u16 {
     u16::from_be_bytes([name.0[4], name.0[5]])
 }
 
+pub(super) fn leaf_of_record(holder: Holder) -> u16 {
+    leaf_of(&NameKey(holder.octets()))
+}
+
 /// Selects the facts that every node still has if it ever received them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Selection {
@@ -82,6 +87,12 @@ pub(super) struct Selection {
 impl Selection {
     pub(super) fn has_failure(&self, stamp: Stamp, expires: Tick) -> bool {
         stamp.at() <= self.cut && expires > self.now.after(ENDS_SOON)
+    }
+
+    /// Passwords that were held back are many, and matter for a moment only.
+    pub(super) fn has_event(&self, Event { at, what }: &Event) -> bool {
+        let stays = what.lasts() || self.now.after(FORGOTTEN_SOON) < at.after(KEPT);
+        *at <= self.cut && stays && !what.is_held_back()
     }
 
     pub(super) fn has_name(&self, facts: &NameFacts) -> bool {
@@ -110,6 +121,24 @@ pub(super) fn of_name(facts: &NameFacts) -> u64 {
     fold(mix, LAST)
 }
 
+/// Returns the fingerprint of an event. Its kind, subject and time identify it; only who has shown it is added later.
+pub(super) fn of_event(AccountFact { holder, event }: &AccountFact) -> u64 {
+    let (kind, subject) = match event.what {
+        What::LoggedInAs(name) => (1, name.table_hash()),
+        What::Named(name) => (2, name.table_hash()),
+        What::Right { password, mark: _ } => (3, password.0),
+        What::Wrong(wrong) => {
+            (4 | u64::from(wrong.shown_by.map_or(0, |server| server.0)) << 8, wrong.presented.password.0)
+        }
+        What::HeldBack(presented) => (5, presented.password.0),
+        What::HoldBegan { spent } => (6, spent.into()),
+        What::ChangedUnseen(mark) => (7, mark.bits()),
+        What::Pardoned => (8, 0),
+    };
+    let mix = absorb(EVENTS ^ kind, &holder.octets());
+    fold(fold(mix ^ subject, NEXT) ^ event.at.0, LAST)
+}
+
 pub(super) fn of_flush(flushed: Past) -> u64 {
     fold(FLUSHES ^ flushed.bits(), LAST)
 }
@@ -118,6 +147,7 @@ pub(super) fn of_flush(flushed: Past) -> u64 {
 const FAILURES: u64 = 0x243F_6A88_85A3_08D3;
 const NAMES: u64 = 0x1319_8A2E_0370_7345;
 const FLUSHES: u64 = 0xA409_3822_299F_31D1;
+const EVENTS: u64 = 0x3F84_D5B5_B547_0917;
 const LEFT: u64 = 0x082E_FA98_EC4E_6C89;
 const RIGHT: u64 = 0x4528_21E6_38D0_1377;
 const NEXT: u64 = 0xBE54_66CF_34E9_0C6D;

@@ -51,6 +51,16 @@ impl Verdict {
         Self { octets, operation_end: end, controls_end: end, code: 49, password_expired_control: false }
     }
 
+    /// Returns the answer of Active Directory and Samba to a wrong password. Clients read the sub-code in it.
+    #[must_use]
+    pub fn of_active_directory() -> Self {
+        const TEXT: &[u8] = b"80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data 52e, v1db1";
+        const LENGTH: u8 = TEXT.len() as u8;
+        let octets: Box<[u8]> = [&[0x61, 7 + LENGTH, 0x0A, 1, 49, 4, 0, 4, LENGTH], TEXT].concat().into();
+        let end = narrow(octets.len());
+        Self { octets, operation_end: end, controls_end: end, code: 49, password_expired_control: false }
+    }
+
     /// Reads the response in `frame`, which `peek` describes. Accepts any response that contains an LDAPResult, because
     /// Samba sometimes answers a bind with an ExtendedResponse.
     pub fn from_response(frame: &[u8], peek: &Peek) -> Result<Self, ElementError> {

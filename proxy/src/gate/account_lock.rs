@@ -1,11 +1,11 @@
-//! The turn of an account: of all members, one session at a time tries a password that was not right before. So each of
+//! The lock on an account: of all members, one session at a time tries a password that was not right before. So each of
 //! them sees how many failures the directory has counted.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::admit::AccountLock;
 use super::{Attempt, Gate, WaitError, WaitFor, WaitOutcome, wait};
-use crate::account::AccountId;
 use crate::bind::{Decision, LdapVersion, Source};
 use crate::clock::Tick;
 use crate::cluster::peers::{ClusterReport, MemberState, Peers as _};
@@ -13,14 +13,27 @@ use crate::cluster::peers::{ClusterReport, MemberState, Peers as _};
 /// While members are missing, each may try unknown passwords for this long, one after the other.
 const SLICE: Duration = Duration::from_millis(100);
 
+/// Members of all releases lock the budget of an account with this password.
+const PASSWORD: &[u8] = b"turn";
+
+/// Returns what the cache takes for a client's password, so that no bind is identical to a lock.
+#[must_use]
+pub fn without_reserved<'p>(name: &[u8], password: &'p [u8]) -> &'p [u8] {
+    if password == PASSWORD && name.contains(&0) { b"\0turn" } else { password }
+}
+
 impl Gate {
-    /// Waits for the turn of an account. It ends when the returned attempt is dropped.
+    /// Waits for a lock on an account. It ends when the returned attempt is dropped.
     ///
-    /// The turn is the lease of a password that no client sends and that is never recorded, so it passes from one
+    /// The lock is the lease of a password that no client sends and that is never recorded, so it passes from one
     /// session to the next as after a transport error, here and at the owner.
-    pub async fn lock_account(self: &Arc<Self>, account: AccountId, limit: Duration) -> Result<Attempt, WaitError> {
-        let name = [&b"\0account "[..], &account.0].concat();
-        let credential = self.cache.credential(LdapVersion::V3, &name, b"turn");
+    pub async fn lock_account(self: &Arc<Self>, lock: AccountLock, limit: Duration) -> Result<Attempt, WaitError> {
+        let (holder, password) = match lock {
+            AccountLock::Budget(holder) => (holder, PASSWORD.to_vec()),
+            AccountLock::Password(holder, tag) => (holder, tag.0.to_le_bytes().to_vec()),
+        };
+        let name = [&b"\0account "[..], &holder.octets()].concat();
+        let credential = self.cache.credential(LdapVersion::V3, &name, &password);
         let mut waiting = None;
         let decision = self.cache.decide(&credential, Source::local(), self.time.now(), || wait(&mut waiting));
         let turn = match (decision, waiting) {
@@ -30,7 +43,11 @@ impl Gate {
         };
         match self.wait(turn, limit).await {
             WaitOutcome::Go(turn) => {
-                let report = self.cluster.get().and_then(|cluster| cluster.report());
+                let report = self
+                    .cluster
+                    .get()
+                    .filter(|_| matches!(lock, AccountLock::Budget(_)))
+                    .and_then(|cluster| cluster.report());
                 if let Some(pause) = report.and_then(|report| pause(&report, self.time.now())) {
                     tokio::time::sleep(pause).await;
                 }

@@ -2,16 +2,20 @@
 //!
 //! [`Gate::enter`] decides without waiting. A bind that must wait, for an identical one or for the owner of the name,
 //! goes through [`Gate::wait`]. A bind that may be forwarded comes with an [`Attempt`], which must be settled with the
-//! directory's answer.
+//! directory's answer. Before it is sent, [`admit`] judges it by its account.
 
 mod account_lock;
 mod accounts;
+pub mod admit;
 pub mod ask_owner;
 mod attempt;
+pub mod budget;
 mod comparison;
 mod failure_stats;
+pub mod forwarded;
 mod learned;
 mod reading_account;
+mod recheck;
 mod shadow;
 
 use std::collections::VecDeque;
@@ -21,13 +25,14 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-pub use self::account_lock::until_slice;
-pub use self::accounts::{Accounts, Recheck};
+pub use self::account_lock::{until_slice, without_reserved};
+pub use self::accounts::{Accounts, Found, Read};
 use self::ask_owner::{AskOwner, Next, Permit};
 pub use self::attempt::Attempt;
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::reading_account::ReadingAccount;
+pub use self::recheck::Recheck;
 use crate::account::StateMark;
 use crate::bind::{
     BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
@@ -130,7 +135,7 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Entry {
-        let is_same = self.is_same_state(credential, check_after, now);
+        let is_same = self.is_same_state(credential, check_after, self.time.of(now));
         let mut waiting = None;
         let decision =
             self.cache.decide_by_state(credential, source, is_same, self.time.of(now), || wait(&mut waiting));
@@ -163,7 +168,7 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> impl Fn(StateMark) -> Option<bool> {
-        move |state| check_after.map(|time| self.accounts.seen(&credential.name, time, now) == Some(state))
+        move |state| self.accounts.holds(&credential.name, state, check_after?, now)
     }
 
     /// Waits for an identical bind of this process, then for the owner of the name, each for up to `limit`.
@@ -194,14 +199,14 @@ impl Gate {
 
     /// Returns the cluster if another member owns the name and must be asked before the directory.
     fn owner_to_ask(&self, attempt: &Attempt) -> Option<&Arc<ClusterHandle>> {
-        let credential = attempt.credential()?;
+        let credential = attempt.credential();
         self.cluster.get().filter(|cluster| {
             cluster.is_owned_by_another(credential) && !self.cache.was_right_a_moment_ago(credential, self.time.now())
         })
     }
 
     async fn ask_owner(&self, cluster: &Arc<ClusterHandle>, mut attempt: Attempt, limit: Duration) -> WaitOutcome {
-        let Some(credential) = attempt.credential().copied() else { return WaitOutcome::Failed(WaitError::TimedOut) };
+        let credential = *attempt.credential();
         let mut rules = AskOwner::new(cluster.is_strict(), self.clock.now(), limit);
         let mut question = cluster.ask(&credential);
         let mut next = Next::Await;
@@ -257,7 +262,7 @@ impl Gate {
     }
 
     /// Counts and logs what the cache learned, and sends it to the other members.
-    fn learned(&self, effects: Vec<Effect>) {
+    pub fn learned(&self, effects: Vec<Effect>) {
         if effects.is_empty() {
             return;
         }

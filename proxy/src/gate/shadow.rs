@@ -8,8 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Attempt, Gate};
-use crate::account::AccountState;
-use crate::bind::{Credential, Remembered, Source};
+use crate::bind::{Credential, Source};
 use crate::clock::Tick;
 use crate::metrics::Would;
 
@@ -23,7 +22,7 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Attempt {
-        let is_same = self.is_same_state(credential, check_after, now);
+        let is_same = self.is_same_state(credential, check_after, self.time.of(now));
         let (is_known, lease) = self.cache.decide_in_shadow(credential, source, is_same, self.time.of(now));
         self.metrics.cache_lookup(is_known);
         let would = if is_known { Would::Refuse } else { Would::Forward };
@@ -34,27 +33,9 @@ impl Gate {
 }
 
 impl Attempt {
-    /// Returns true if the bind is forwarded whatever was decided.
-    #[must_use]
-    pub fn is_in_shadow(&self) -> bool {
-        self.would.is_some()
-    }
-
-    /// Returns true if the state of the account can change the decision.
-    #[must_use]
-    pub fn is_undecided(&self) -> bool {
-        self.would == Some(Would::Forward)
-    }
-
-    /// Decides by the state of the account, as [`super::Recheck::settle`] does. `state` is `None` if it cannot be read.
-    pub fn decide_in_shadow(&mut self, state: Option<&AccountState>) {
-        let Some(credential) = self.credential().copied().filter(|_| self.is_undecided()) else { return };
-        let remembered = self.gate.cache.remembered(&credential, self.gate.time.now());
-        if let Some(Remembered { verdict: _, failure }) = remembered
-            && self.gate.is_still_wrong(&credential, &failure, state)
-        {
-            self.would = Some(Would::Refuse);
-        }
+    /// Notes that the account has shown what the name alone could not: `Enforce` would have refused the password.
+    pub fn would_be_refused(&mut self) {
+        self.would = self.would.map(|_| Would::Refuse);
     }
 }
 
@@ -95,7 +76,7 @@ mod tests {
         // Somebody made it the right password.
         in_shadow().settle(answer(0), Retention::AsWithoutState);
         assert!(matches!(enforced(), Entry::Go(_)));
-        assert!(in_shadow().is_undecided());
+        assert_eq!(in_shadow().would, Some(Would::Forward));
         let counted = |would, result| gate.metrics.shadow_bind_count(would, result);
         assert_eq!(counted(Would::Forward, BindResult::InvalidCredentials), 1);
         assert_eq!(counted(Would::Refuse, BindResult::InvalidCredentials), 21);

@@ -8,11 +8,13 @@ use std::sync::Arc;
 use rand::RngExt;
 
 use super::bind_plan::{BindPlan, Refusal};
+use super::forward_bind::Unanswered;
+use super::state::Login;
 use super::{Flow, Session};
 use crate::bind::Verdict;
 use crate::codec::bind::Bind;
 use crate::codec::{build, code};
-use crate::gate::{WaitError, WaitFor, WaitOutcome};
+use crate::gate::{Attempt, WaitError, WaitFor, WaitOutcome};
 use crate::metrics::{BindDecision, BindResult};
 use crate::stats::PasswordCounter;
 use crate::upstream::attachment::Attachment;
@@ -24,9 +26,9 @@ impl Session {
                 self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
             }
             BindPlan::Check(recheck) => {
-                let state = self.state_of_account(&bind).await;
+                let read = self.read_account(&bind).await.ok();
                 let password = recheck.password();
-                match recheck.settle(state.as_ref()) {
+                match recheck.settle(read.as_ref()) {
                     Ok(turn) => self.wait_for_turn(&bind, turn).await,
                     Err(verdict) => {
                         self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
@@ -39,7 +41,42 @@ impl Session {
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(&bind, layer).await,
             BindPlan::Refuse(refusal) => self.refuse(&bind, refusal),
         }
+        self.counted_at = None;
         Flow::Continue
+    }
+
+    /// Forwards the bind if it may be, records the verdict, and answers the client.
+    async fn ask_directory(&mut self, bind: &Bind, attempt: Option<Attempt>) {
+        let admitted = match attempt {
+            None => None,
+            Some(attempt) => match self.admit(bind, attempt).await {
+                None => return,
+                admitted => admitted,
+            },
+        };
+        self.note_bind_for_searches();
+        let serial = self.worker.groups.next_serial();
+        let mut answer = match self.send_bind(bind).await {
+            Ok(answer) => answer,
+            Err(Unanswered { code, text }) => {
+                // Dropping the attempt counts as a transport error, and the next waiting bind gets its turn.
+                drop(admitted);
+                self.answer_unavailable(bind, code, &text);
+                return;
+            }
+        };
+        self.login = Login::after(bind, answer.verdict.as_ref());
+        self.record_bind(bind, &answer);
+        self.log_answer(bind, &answer);
+        if let Some(admitted) = admitted {
+            self.learn(bind, admitted, &mut answer).await;
+        }
+        let membership =
+            matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
+        if let Err(held) = self.keep_or_detach(membership).await {
+            self.login = Login::Unattached(held);
+        }
+        self.client.queue().extend_from_slice(&answer.message);
     }
 
     /// Answers with a known verdict, after the configured delay. `password` is for the report about devices, and may be

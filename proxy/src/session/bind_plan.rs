@@ -9,7 +9,7 @@ use crate::bind::{LdapVersion, NameKey, Verdict};
 use crate::clock::Tick;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
-use crate::gate::{Attempt, Entry, Recheck, WaitFor};
+use crate::gate::{Attempt, Entry, Recheck, WaitFor, without_reserved};
 use crate::metrics::{BindDecision, BindResult};
 use crate::stats::{Device, Failed, PasswordCounter};
 
@@ -89,7 +89,7 @@ impl Session {
             return BindPlan::Forward;
         };
         let with_controls = password_with_controls(password, controls);
-        let password = with_controls.as_ref().map_or(password, |joined| joined.as_slice());
+        let password = with_controls.as_ref().map_or(without_reserved(name, password), |joined| joined.as_slice());
         let shared = &self.worker.shared;
         let credential =
             shared.gate.cache.credential_with(&mut self.worker.name_hashes.borrow_mut(), version, name, password);

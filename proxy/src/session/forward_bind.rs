@@ -1,28 +1,25 @@
-//! Sends one bind to the directory, at most once, records the verdict, and answers the client.
+//! Sends one bind to the directory, at most once.
 
 use std::sync::Arc;
 
 use super::Session;
 use super::attach::code_of;
 use super::state::Login;
-use crate::account::{AccountState, decide};
-use crate::bind::{Outcome, PolicyError, Verdict};
+use crate::bind::{PolicyError, Verdict};
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
-use crate::gate::Attempt;
 use crate::logging::LoggedName;
-use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult, Would};
+use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult};
 use crate::net::stream::Liveness;
-use crate::stats::Failed;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
-use crate::upstream::pool::CheckoutError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
 
-/// Active Directory's sub-code for a locked account.
-const AD_LOCKED: &[u8] = b"data 775";
+/// How Active Directory and FreeIPA say that an account is locked.
+const LOCKED: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
 
 pub(super) struct Answer {
     pub(super) message: Vec<u8>,
@@ -45,56 +42,6 @@ impl From<CheckoutError> for Unanswered {
 }
 
 impl Session {
-    /// Forwards the bind, records the verdict, and answers the client.
-    pub(super) async fn ask_directory(&mut self, bind: &Bind, attempt: Option<Attempt>) {
-        let Some(admitted) = self.admit(bind, attempt).await else { return };
-        self.note_bind_for_searches();
-        let serial = self.worker.groups.next_serial();
-        let answer = match self.send_bind(bind).await {
-            Ok(answer) => answer,
-            Err(Unanswered { code, text }) => {
-                // Dropping the attempt counts as a transport error, and the next waiting bind gets its turn.
-                drop(admitted);
-                self.answer_unavailable(bind, code, &text);
-                return;
-            }
-        };
-        self.login = Login::after(bind, answer.verdict.as_ref());
-        self.record_bind(bind, &answer);
-        self.log_answer(bind, &answer);
-        if let Some(mut attempt) = admitted.attempt {
-            attempt.inspect(bind.password().unwrap_or_default());
-            let refused = answer.verdict.as_ref().is_some_and(|verdict| verdict.code() == code::INVALID_CREDENTIALS);
-            let (before, was_last_good) = (admitted.state, admitted.was_last_good);
-            let after =
-                if refused && (before.is_some() || was_last_good) { self.state_of_account(bind).await } else { None };
-            let is_locked = |state: &Option<AccountState>| state.as_ref().map(|state| state.lock.is_in_force());
-            let was_locked_now = is_locked(&before) == Some(false) && is_locked(&after) == Some(true);
-            let lesson = decide::refused(before.as_ref(), after.as_ref(), was_last_good);
-            let upstream = answer.upstream;
-            let outcome = answer.verdict.map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream });
-            let passwords = attempt.password();
-            let would = attempt.settle(outcome, lesson);
-            if refused {
-                let name = self.worker.shared.gate.cache.name_key(bind.name());
-                let failed = match would {
-                    None => Failed::Forwarded(passwords),
-                    Some(would) => Failed::InShadow { passwords, avoidable: would == Would::Refuse },
-                };
-                self.record_failure(name, bind.name(), failed, self.worker.now());
-                if would.is_some() && was_locked_now {
-                    self.worker.shared.gate.record_lockout(name);
-                }
-            }
-        }
-        let membership =
-            matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
-        if let Err(held) = self.keep_or_detach(membership).await {
-            self.login = Login::Unattached(held);
-        }
-        self.client.queue().extend_from_slice(&answer.message);
-    }
-
     /// Sends the bind to a directory, at most once, and returns the answer.
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
         let worker = self.worker.clone();
@@ -156,13 +103,17 @@ impl Session {
             self.login = Login::Anonymous;
         }
         if self.attached.is_none() {
-            let need = worker.pool.need_of(bind);
+            let need = self.need_of(bind);
             self.attached = Some(match self.take_dedicated(need).await? {
                 Some(dedicated) => dedicated,
                 None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
             });
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
+    }
+
+    fn need_of(&self, bind: &Bind) -> Need {
+        self.counted_at.map_or_else(|| self.worker.pool.need_of(bind), |account| Need::SimpleBind(Some(account)))
     }
 
     /// All steps of a SASL or NTLM login must use the same connection.
@@ -178,7 +129,8 @@ impl Session {
         }
         let Some(attached) = &self.attached else { return Ok(()) };
         let continues = self.continues_login(bind);
-        let is_fit = continues || (attached.takes_binds() && self.worker.pool.is_right_server(attached.target(), bind));
+        let is_fit = continues
+            || (attached.takes_binds() && self.worker.pool.is_right_server(attached.target(), self.need_of(bind)));
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {
             Liveness::Quiet => false,
@@ -202,7 +154,7 @@ impl Session {
         Ok(())
     }
 
-    fn record_bind(&self, bind: &Bind, answer: &Answer) {
+    pub(super) fn record_bind(&self, bind: &Bind, answer: &Answer) {
         let anonymous = bind.method() == Method::NoPassword;
         let decision = if anonymous { BindDecision::Anonymous } else { BindDecision::Upstream };
         let verdict = answer.verdict.as_ref();
@@ -214,7 +166,7 @@ impl Session {
     }
 
     /// Logs the answer. The name is redacted unless the configuration says otherwise.
-    fn log_answer(&self, bind: &Bind, answer: &Answer) {
+    pub(super) fn log_answer(&self, bind: &Bind, answer: &Answer) {
         if !tracing::enabled!(tracing::Level::DEBUG) || bind.method() == Method::Unreadable {
             return;
         }
@@ -266,7 +218,7 @@ impl Session {
 fn shows_lock(verdict: &Verdict) -> bool {
     verdict.password_policy_error() == Some(PolicyError::AccountLocked)
         || verdict.code() == code::CONSTRAINT_VIOLATION
-        || verdict.diagnostic().windows(AD_LOCKED.len()).any(|window| window == AD_LOCKED)
+        || LOCKED.iter().any(|words| verdict.diagnostic().windows(words.len()).any(|window| window == *words))
 }
 
 fn upstream_result(verdict: Option<&Verdict>) -> UpstreamResult {

@@ -5,6 +5,7 @@
 //! ([`start_tls`]), an upstream connection ([`attach`]), a SASL security layer ([`carry`]), the end ([`close`]).
 
 mod account;
+mod admit;
 pub mod attach;
 pub mod bind;
 mod bind_controls;
@@ -52,6 +53,7 @@ use crate::metrics::CloseReason;
 use crate::net::stream::Transport;
 use crate::session::listener::ListenerContext;
 use crate::upstream::attachment::Attachment;
+use crate::upstream::select::affinity::NameHash;
 use crate::upstream::target::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
@@ -74,6 +76,8 @@ pub struct Session {
     dedicated: Option<Box<Dedicated>>,
     /// The server of the connection that the session gave up last.
     last_server: Option<Arc<TargetState>>,
+    /// Set during a bind that must go to the one server that counts the failures of its account.
+    counted_at: Option<NameHash>,
     paging: Paging,
     large_request: Option<Box<LargeRequest>>,
     /// True once the client has done something that a shared connection serves badly.
@@ -145,6 +149,7 @@ impl Session {
             attached: None,
             dedicated: (!reuses).then(Box::default),
             last_server: None,
+            counted_at: None,
             paging: Paging::default(),
             large_request: None,
             shares_last: false,

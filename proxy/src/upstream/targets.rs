@@ -9,8 +9,8 @@ use super::select::affinity::NameHash;
 use super::target::mark::{CheckMark, Origin};
 use super::target::session_slots::HeldByClients;
 use super::target::{Target, TargetState};
-use crate::account::Lockout;
 use crate::account::safety::Lives;
+use crate::account::{Kind, Lockout};
 use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
@@ -110,7 +110,7 @@ impl Targets {
         turn: u64,
         is_usable: fn(&TargetState) -> bool,
     ) -> impl Iterator<Item = &Arc<Target>> {
-        let strategy = self.policy.strategy;
+        let strategy = if name.is_some() { Strategy::Affinity } else { self.policy.strategy };
         let candidates: Vec<_> = self.upstreams.iter().map(|upstream| upstream.candidate(is_usable)).collect();
         let order = select::order(strategy, &candidates, name, turn, &mut rand::rng());
         order.into_iter().flat_map(move |index| self.upstreams[index].in_order(strategy, name, is_usable))
@@ -120,6 +120,14 @@ impl Targets {
     #[must_use]
     pub fn affinity_of(&self, name: &[u8]) -> Option<NameHash> {
         (self.policy.strategy == Strategy::Affinity && !name.is_empty()).then(|| NameHash::of(name))
+    }
+
+    /// Returns true if the failures at several servers add up where they cannot be read: at the PDC emulator of an Active
+    /// Directory.
+    #[must_use]
+    pub fn counts_apart(&self) -> bool {
+        let kind = |target: &Arc<Target>| Some(self.reader.as_ref()?.directory(&target.name)?.kind);
+        self.list.len() > 1 && self.list.iter().any(|target| kind(target) == Some(Kind::ActiveDirectory))
     }
 
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.

@@ -127,7 +127,7 @@ fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
         Fact::Failure(FailureFact { name, digest, stamp, expires, level, state: _, verdict: _ }) => {
             Some((name.0, digest.0, stamp.bits(), level, Some(expires).filter(|&expires| expires > now)))
         }
-        Fact::Name(_) | Fact::FlushedAll(_) => None,
+        Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
     };
     everything(cache, 7, now).into_iter().filter_map(failure).collect()
 }
@@ -136,7 +136,7 @@ fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
 fn forgives(fact: &Fact, name: &NameKey, password: &Digest, sent: Tick) -> bool {
     let reaches = |past: Past| past.tick().is_some_and(|tick| sent <= tick);
     match fact {
-        Fact::Failure(_) => false,
+        Fact::Failure(_) | Fact::Account(_) => false,
         Fact::FlushedAll(until) => reaches(*until),
         Fact::Name(known) if known.name != *name => false,
         Fact::Name(known) => {

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use bindproxy::account::StateMark;
+use bindproxy::account::{AccountId, StateMark};
+use bindproxy::bind::record::{AccountFact, Event, Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
 use bindproxy::bind::{
-    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, Past, Stamp, Success, Verdict, verdict,
+    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, PasswordTag, Past, Stamp, Success, Verdict, verdict,
 };
 use bindproxy::clock::Tick;
 use bindproxy::cluster::message::{
@@ -67,8 +68,37 @@ fn name_facts() -> impl Strategy<Value = Fact> {
     )
 }
 
+fn event() -> impl Strategy<Value = Fact> {
+    let mark = || prop_oneof![Just(0), any::<u64>()].prop_map(StateMark::from_bits);
+    let presented = || {
+        (any::<u64>(), any::<u32>(), mark(), any::<bool>()).prop_map(|(password, source, mark, is_old)| Presented {
+            password: PasswordTag(password),
+            source: SourceTag(source),
+            mark,
+            is_old,
+        })
+    };
+    let holds = prop::sample::select(vec![Holds::NotAtAll, Holds::ForTtl, Holds::Settling, Holds::UntilChange]);
+    let wrong = (presented(), holds, tick(), any::<u8>(), any::<u32>(), option::of((1_u32..).prop_map(ServerTag)));
+    let what = prop_oneof![
+        name_key().prop_map(What::LoggedInAs),
+        name_key().prop_map(What::Named),
+        (any::<u64>(), mark()).prop_map(|(password, mark)| What::Right { password: PasswordTag(password), mark }),
+        wrong.prop_map(|(presented, holds, until, level, spent, shown_by)| {
+            What::Wrong(Wrong { presented, holds, until, level, spent, shown_by })
+        }),
+        presented().prop_map(What::HeldBack),
+        any::<u32>().prop_map(|spent| What::HoldBegan { spent }),
+        mark().prop_map(|mark| mark.map_or(What::Pardoned, What::ChangedUnseen)),
+    ];
+    let holder =
+        prop_oneof![name_key().prop_map(Holder::Name), name_key().prop_map(|key| Holder::Account(AccountId(key.0)))];
+    (holder, tick(), what)
+        .prop_map(|(holder, at, what)| Fact::Account(AccountFact { holder, event: Event { at, what } }))
+}
+
 fn facts() -> impl Strategy<Value = Vec<Fact>> {
-    vec(prop_oneof![4 => failure(), 2 => name_facts(), 1 => past().prop_map(Fact::FlushedAll)], 0..40)
+    vec(prop_oneof![4 => failure(), 2 => name_facts(), 3 => event(), 1 => past().prop_map(Fact::FlushedAll)], 0..40)
 }
 
 fn keys() -> impl Strategy<Value = KeyIds> {

@@ -107,6 +107,11 @@ impl Directory {
         Self { settings: self.settings, accounts: vec![account], locks: 0 }.bind(0, password, now)
     }
 
+    /// OpenLDAP shows the same for a password that was never changed as for one that is kept elsewhere.
+    pub(super) fn shows_changes(&self, name: usize) -> bool {
+        self.accounts[name].changed.is_some() || !matches!(self.settings.kind, Kind::OpenLdap { .. })
+    }
+
     /// Returns true if the account still has a failure of this time.
     pub(super) fn has_failure(&self, name: usize, at: Tick) -> bool {
         self.accounts[name].failures.contains(&at)

@@ -404,6 +404,7 @@ impl Simulation {
                 Effect::Learned { .. }
                 | Effect::Succeeded { .. }
                 | Effect::PasswordWasRight { .. }
+                | Effect::Recorded(_)
                 | Effect::LastGoodEnded { .. } => {}
             }
         }

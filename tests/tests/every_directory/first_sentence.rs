@@ -53,13 +53,23 @@ pub(crate) fn lock_by_guesses(directory: &dyn TestDirectory, proxy: &Proxy, name
 fn a_right_password_that_is_held_back_is_told() {
     let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
     let (proxy, dn) = (&reading.proxy, directory.add_user("told-held-back", "right"));
-    assert_eq!(login(&directory.endpoint(), &dn, "guess"), 49);
-    directory.assert_failures(&dn, 1);
+    let fails_elsewhere = |failures| {
+        assert_eq!(login(&directory.endpoint(), &dn, &format!("guess-{failures}")), 49);
+        directory.assert_failures(&dn, failures);
+    };
+    fails_elsewhere(1);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
-    let expected = "told-held-back cannot log in for now: after 1 failure, bindproxy holds back every password";
+    let expected = "told-held-back may need two tries: after 1 failure, bindproxy holds back a new password";
     assert!(sentence(proxy, &dn).starts_with(expected), "{}", sentence(proxy, &dn));
 
+    fails_elsewhere(2);
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
+    let expected = "told-held-back cannot log in for now: after 2 failures, bindproxy holds back every password";
+    assert!(sentence(proxy, &dn).starts_with(expected), "{}", sentence(proxy, &dn));
     super::pasted_names::run(proxy, &["flush", "told-held-back"]);
+    assert!(sentence(proxy, &dn).starts_with(expected), "the next failure would lock: {}", sentence(proxy, &dn));
+
+    assert_eq!(login(&directory.endpoint(), &dn, "right"), 0);
     assert!(sentence(proxy, &dn).starts_with("told-held-back can log in."), "{}", sentence(proxy, &dn));
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }

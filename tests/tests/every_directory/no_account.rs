@@ -16,6 +16,6 @@ fn a_bind_as_any_entry_leaves_the_soft_lockout_on() {
         assert_ne!(login(&front, entries[guess % entries.len()], &format!("anything-{guess}")), 0);
         assert_eq!(login(&front, &dn, &format!("guess-{guess}")), 49);
     }
-    directory.assert_failures(&dn, 2);
+    directory.assert_failures(&dn, 1);
     assert!(!directory.locked(&dn));
 }

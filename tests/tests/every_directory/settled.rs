@@ -13,7 +13,7 @@ use crate::WAYS;
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
 pub(crate) const READER_PASSWORD: &str = "reader-password";
 
-/// Each belongs to one test, and has the password `right`.
+/// Each belongs to one test, and has the password `right` at first.
 const USERS: [&str; 14] = [
     "changed-elsewhere",
     "flushed-owner",
@@ -48,7 +48,9 @@ impl Settled {
             // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset
             // password may read nothing.
             reset(directory, &directory.add_user("changed-once", "former"), "present");
-            let users = USERS.map(|user| (user, directory.add_user(user, "right"))).into();
+            let users: BTreeMap<_, _> = USERS.map(|user| (user, directory.add_user(user, "right"))).into();
+            // OpenLDAP shows the same for a password that was never changed as for one that is kept elsewhere.
+            reset(directory, &users["stale-for-good"], "right-anew");
             std::thread::sleep(SETTLED);
             Self { directory, reader, users }
         }))

@@ -41,7 +41,8 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
                 });
             }
         });
-        directory.assert_failures(dn, 2);
+        // The second attempt is kept for the owner.
+        directory.assert_failures(dn, 1);
         assert!(!directory.locked(dn));
         let known = if is_known { login(&front, dn, "right") } else { 0 };
         assert_eq!(known, 0, "the owner is let in while others guess");
@@ -63,7 +64,7 @@ fn after_a_flush_the_next_password_is_tried() {
     }
     assert_eq!(login(&front, dn, "right"), 49);
     let said = reading.explain(dn);
-    assert_eq!((&said["account"]["failures"], &said["account"]["heldBackFrom"]), (&1.into(), &1.into()), "{said}");
+    assert_eq!((&said["account"]["failures"], &said["account"]["heldBackFrom"]), (&1.into(), &2.into()), "{said}");
     let flush = || process::run(Command::new(binary()).args(["flush", dn, "--admin"]).arg(reading.proxy.admin_url()));
     flush();
     assert_eq!(login(&front, dn, "right"), 0);

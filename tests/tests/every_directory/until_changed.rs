@@ -116,6 +116,6 @@ mod slow {
         println!("{attempts} attempts");
         assert_eq!(directory.binds(dn), 1, "one bind for {attempts} attempts");
         assert_eq!(directory.failures(dn), 1);
-        assert_eq!(login(&front, dn, "right"), 0);
+        assert_eq!(login(&front, dn, "right-anew"), 0);
     }
 }

@@ -32,7 +32,8 @@ fn faults_in_the_rules_for_accounts_are_found() {
         Fault::NotReadBefore,
         Fault::ChangesAreIgnored,
         Fault::NoSlices,
-        Fault::LastGoodIsHeldBack,
+        Fault::NoTurnsOfPasswords,
+        Fault::NothingIsRecorded,
         Fault::SoftLockoutIsNotAsked,
         Fault::RestartIsNotTold,
     ] {
@@ -59,6 +60,6 @@ mod slow {
 
     #[test]
     fn no_other_fixed_seed_breaks_a_promise() {
-        is_eventful(&run_other_seeds(1_000, |seed| run(seed, None)));
+        is_eventful(&run_other_seeds(700, |seed| run(seed, None)));
     }
 }

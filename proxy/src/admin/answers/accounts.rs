@@ -1,5 +1,7 @@
 //! What the directories say about an account.
 
+use std::sync::Arc;
+
 use super::inquirer::Inquirer;
 use crate::account::people::{People, Person, bind_names};
 use crate::account::{AccountId, AccountState, read};
@@ -13,7 +15,6 @@ use crate::upstream::unpooled_reads::{self, InquiryError};
 /// The answer of one upstream about an account.
 pub(super) struct Asked {
     upstream: String,
-    max_failures: Option<u32>,
     state: Result<AccountState, InquiryError>,
 }
 
@@ -35,7 +36,7 @@ pub(super) async fn ask(inquirer: &Inquirer, name: &str) -> Vec<Asked> {
     for (upstream, asking) in asked {
         // A task that panicked has no answer.
         let Ok(state) = asking.await else { continue };
-        answers.push(Asked { max_failures: inquirer.max_failures(&upstream), upstream, state });
+        answers.push(Asked { upstream, state });
     }
     answers
 }
@@ -46,13 +47,14 @@ pub(super) fn id(asked: &[Asked]) -> Option<AccountId> {
 
 /// Returns the evidence about the account, and each server's part of it. `was_searched`: "not found" means that there
 /// is no such account, and not that it was asked for by a name that only a search could have resolved.
-pub(super) fn evidence(asked: &[Asked], protection: Protection, was_searched: bool) -> (Account, Vec<DirectoryReport>) {
-    let report = |Asked { upstream, max_failures, state }: &Asked| DirectoryReport {
+pub(super) fn evidence(
+    asked: &[Asked],
+    protection: impl Fn(&AccountState, &str) -> Protection,
+    was_searched: bool,
+) -> (Account, Vec<DirectoryReport>) {
+    let report = |Asked { upstream, state }: &Asked| DirectoryReport {
         upstream: upstream.clone(),
-        account: state
-            .as_ref()
-            .ok()
-            .map(|state| AccountReport::of(state, Protection { max_failures: *max_failures, ..protection })),
+        account: state.as_ref().ok().map(|state| AccountReport::of(state, protection(state, upstream))),
         error: state.as_ref().err().map(InquiryError::to_string),
     };
     let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
@@ -74,7 +76,7 @@ pub(super) fn evidence(asked: &[Asked], protection: Protection, was_searched: bo
 /// The locked accounts of a directory.
 pub(super) struct Locked {
     pub(super) accounts: Vec<LockedEntry>,
-    pub(super) max_failures: Option<u32>,
+    pub(super) upstream: Arc<str>,
     pub(super) truncated: bool,
 }
 
@@ -96,5 +98,5 @@ pub(super) async fn locked(inquirer: &Inquirer) -> Result<Locked, String> {
         let state = read::state(&entry, &directory, now).ok().filter(|state| state.lock.is_in_force())?;
         Some(LockedEntry { person, names: bind_names(&entry, &directory), state })
     });
-    Ok(Locked { accounts: accounts.collect(), max_failures: inquirer.max_failures(&upstream), truncated })
+    Ok(Locked { accounts: accounts.collect(), upstream, truncated })
 }

@@ -8,9 +8,10 @@ use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api, explained};
-use crate::account::AccountId;
+use crate::account::{AccountId, AccountState};
 use crate::admin::api::{AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
 use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
+use crate::bind::record::Holder;
 use crate::bind::{self, NameKey, NameKeys, NameQuery, ShortHash};
 use crate::config::CacheMode;
 
@@ -34,14 +35,11 @@ impl Api {
         let query = Query::Explain { keys: keys.iter().map(|key| Hex(key.0)).collect() };
         let (Answers { views, missing }, mut records) =
             tokio::join!(self.ask_all(&query, explained::View::of(cached.as_ref())), self.records(&sought));
-        let Recorded { mut devices, record, has_held_back } = records.pop().ok_or(Unresolved::Nobody)?;
+        let Recorded { mut devices, record } = records.pop().ok_or(Unresolved::Nobody)?;
         self.describe(&mut devices).await;
 
         let last_login = cached.and_then(|cached| cached.last_good);
-        let is_after_flush =
-            names.iter().all(|name| self.shared.gate.is_after_flush(&self.shared.gate.cache.name_key(name.as_bytes())));
-        let may_have_held_back_right_one = has_held_back && last_login.is_none();
-        let protection = Protection { is_after_flush, may_have_held_back_right_one, ..self.protection() };
+        let protection = |state: &AccountState, server: &str| self.protection(state, server);
         let (account, directories) = accounts::evidence(&asked, protection, was_searched);
         if account == Account::Missing && devices.is_empty() && missing.is_empty() && !explained::is_known(&views) {
             return Err(Unresolved::Nobody);
@@ -90,7 +88,7 @@ impl Api {
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
-        let Locked { accounts: found, max_failures, truncated } = match accounts::locked(&self.inquirer()).await {
+        let Locked { accounts: found, upstream, truncated } = match accounts::locked(&self.inquirer()).await {
             Ok(found) => found,
             Err(problem) => return LockedAccounts { error: Some(problem), ..LockedAccounts::default() },
         };
@@ -102,13 +100,13 @@ impl Api {
         let mut accounts = Vec::with_capacity(found.len());
         for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
         {
-            let Recorded { mut devices, record, has_held_back: _ } = recorded;
+            let Recorded { mut devices, record } = recorded;
             self.describe(&mut devices).await;
             // Every member has all wrong passwords, so the others are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));
             let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
             let failures = Failures { devices, remembered, last_login: cached.and_then(|it| it.last_good), record };
-            let account = AccountReport::of(&state, Protection { max_failures, ..self.protection() });
+            let account = AccountReport::of(&state, self.protection(&state, &upstream));
             let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
             let diagnosis = Diagnosis::of(&evidence, &failures);
             let (finding, sentence, cause) =
@@ -122,12 +120,14 @@ impl Api {
         self.shared.gate.cache.explain(query, self.shared.gate.time.now())
     }
 
-    /// Returns the soft lockout as the configuration has it. Listeners in shadow mode hold nothing back.
-    fn protection(&self) -> Protection {
+    /// Returns what the soft lockout does with an account. Listeners in shadow mode hold nothing back.
+    fn protection(&self, state: &AccountState, server: &str) -> Protection {
         let config = &self.settings.load().config;
         let enforces = config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce));
         let reserve = config.soft_lockout.as_ref().filter(|_| enforces).map(|soft_lockout| soft_lockout.reserve);
-        Protection { reserve, ..Protection::default() }
+        let gate = &self.shared.gate;
+        let record = gate.cache.record(Holder::Account(state.account));
+        reserve.map(|reserve| Protection::of(state, server, &record, reserve, gate.time.now())).unwrap_or_default()
     }
 
     /// Collects the keys of an account's names: those under the present hashing key first, because members with an
@@ -137,7 +137,8 @@ impl Api {
         let keys = names.iter().map(|name| gate.cache.name_keys(name.as_bytes()));
         let (current, previous): (Vec<_>, Vec<_>) =
             keys.map(|NameKeys { current, previous }| (current, previous)).unzip();
-        let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key);
+        let record = id.map(|id| gate.cache.record(Holder::Account(id))).unwrap_or_default();
+        let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
         let mut known = HashSet::new();
         let all = current.into_iter().chain(previous.into_iter().flatten()).chain(aliases);
         Sought { keys: all.filter(|key| known.insert(*key)).take(MOST_KEYS).collect(), id }

@@ -100,9 +100,4 @@ impl Inquirer {
         };
         entries.into_iter().map(with_person).collect()
     }
-
-    /// Returns the failure with which an upstream locks an account, if it is known.
-    pub(crate) fn max_failures(&self, upstream: &str) -> Option<u32> {
-        Some(self.targets.reader.as_ref()?.directory(upstream)?.policy()?.max_failures)
-    }
 }

@@ -27,15 +27,12 @@ pub(super) struct View {
     pairs: Vec<Pair>,
     unlisted: u64,
     truncated: bool,
-    /// Set if `pairs` has all that were wanted. Earlier versions do not send this and the next two fields.
+    /// Set if `pairs` has all that were wanted. Earlier versions do not send this and the next field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) complete: Option<Complete>,
     /// The wanted accounts, with the short hash of each name under which a client has tried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) aliases: Vec<(Hex, u32)>,
-    /// Those of these names of which the soft lockout has held back a password.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) held_back: Vec<u32>,
 }
 
 /// The extent of a member's record.
@@ -98,7 +95,7 @@ impl View {
         self.pairs.truncate(fitting);
         // These lists share the room that the pairs leave.
         if query::encoded(&self).len() > MAX_QUERY_OCTETS {
-            (self.complete, self.aliases, self.held_back) = (None, Vec::new(), Vec::new());
+            (self.complete, self.aliases) = (None, Vec::new());
         }
         self
     }

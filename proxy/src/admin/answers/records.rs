@@ -30,7 +30,6 @@ pub(super) struct Sought {
 pub(super) struct Recorded {
     pub(super) devices: Vec<Offender>,
     pub(super) record: Record,
-    pub(super) has_held_back: bool,
 }
 
 impl Api {
@@ -73,11 +72,7 @@ impl Found {
         let names: Vec<u32> = account.keys.iter().map(NameKey::short).chain(aliases).collect();
         let is_own =
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
-        Recorded {
-            devices: self.devices.iter().filter(is_own).cloned().collect(),
-            record: self.record.clone(),
-            has_held_back: self.views.iter().flat_map(|view| &view.held_back).any(|short| names.contains(short)),
-        }
+        Recorded { devices: self.devices.iter().filter(is_own).cloned().collect(), record: self.record.clone() }
     }
 }
 
@@ -100,8 +95,6 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     };
     let mut view = View::of(&ranking, now);
     view.complete = Some(complete);
-    view.held_back =
-        aliases.iter().filter(|(_, key)| gate.accounts.has_held_back_any(key)).map(|(_, key)| key.short()).collect();
     view.aliases = aliases.iter().map(|(id, key)| (Hex(id.0), key.short())).collect();
     view
 }

@@ -1,8 +1,10 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
-use crate::account::decide::{self, Budget, Decision};
 use crate::account::{AccountState, Change, DirectoryTime, Lock, Standing};
 use crate::admin::api::{AccountReport, HeldBack};
+use crate::bind::record::{Record, ServerTag};
+use crate::clock::Tick;
+use crate::gate::budget::{Budget, Left};
 use crate::status::rfc3339;
 
 /// What the directories say about an account.
@@ -22,16 +24,11 @@ pub enum Account {
     Hidden,
 }
 
-/// What the soft lockout decides by, besides the state of the account.
+/// What the soft lockout does with the passwords of an account now. The default is that it is off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
-    /// `None` if the lockout policy is not known, or locks nobody.
-    pub max_failures: Option<u32>,
-    /// `None` if the soft lockout is off.
-    pub reserve: Option<u32>,
-    pub is_after_flush: bool,
-    /// True if a password was held back, and none is known to be right.
-    pub may_have_held_back_right_one: bool,
+    held_back_from: Option<u32>,
+    held_back: Option<HeldBack>,
 }
 
 /// Proof that every server that takes binds has shown the account without an obstacle. Only [`Account::condition`]
@@ -106,16 +103,22 @@ impl Account {
 }
 
 impl Protection {
-    fn held_back(self, state: &AccountState) -> Option<HeldBack> {
-        let budget = Budget { max_failures: self.max_failures?, reserve: self.reserve? };
-        let refuses = |budget, is_known| decide::unproven(state, budget, is_known) == Decision::Refuse;
-        if self.is_after_flush {
-            refuses(budget.after_flush(), false).then_some(HeldBack::Unproven)
-        } else if refuses(budget, false) {
-            Some(HeldBack::Unproven)
-        } else {
-            (self.may_have_held_back_right_one && refuses(budget, true)).then_some(HeldBack::Repeated)
-        }
+    /// Asks the budget as a bind at `server` would. `reserve` is the configured one.
+    #[must_use]
+    pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
+        let Some(policy) = state.policy.limits() else { return Self::default() };
+        let (server, pardoned) = (ServerTag::of(server), record.pardoned());
+        let budget = Budget { policy, reserve, record, state: Some(state), server, pardoned, now };
+        // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
+        let has_guesses = record.unproven().any(|presented| !presented.is_old) || !budget.welcomes_newcomers();
+        let is_known =
+            record.last_success().is_some_and(|at| record.held_back().all(|(held, it)| held < at || it.is_old));
+        let held_back = match budget.left() {
+            Left::Free => None,
+            Left::Kept => (has_guesses && !is_known).then_some(HeldBack::Repeated),
+            Left::Nothing => Some(HeldBack::Unproven),
+        };
+        Self { held_back_from: Some(budget.limit()), held_back }
     }
 }
 
@@ -133,7 +136,7 @@ impl AccountReport {
             Lock::Until(time) => Some(time),
             Lock::Open | Lock::Over | Lock::ForGood | Lock::Hidden => None,
         };
-        let Protection { max_failures, reserve, .. } = protection;
+        let Protection { held_back_from, held_back } = protection;
         let usable = Self {
             locked: state.lock.is_in_force(),
             locked_until: until.map(text),
@@ -141,9 +144,9 @@ impl AccountReport {
             password_changed,
             entry_changed,
             failures: state.failures.unwrap_or(0),
-            held_back_from: max_failures.zip(reserve).map(|(most, reserve)| most.saturating_sub(reserve)),
-            held_back: protection.held_back(state),
-            max_failures,
+            held_back_from,
+            held_back,
+            max_failures: state.policy.limits().map(|policy| policy.max_failures),
             failures_within_seconds: state.failures_began.map(age),
             last_failure_seconds_ago: state.last_failure.map(age),
             ..Self::default()

@@ -28,7 +28,7 @@ impl Diagnosis<'_> {
                     }
                     (HeldBack::Repeated, _) => {
                         format!(
-                            "{who} may be kept out: bindproxy still holds back the passwords that it held back before."
+                            "{who} may need two tries: {after} a new password until it is sent again after a pause."
                         )
                     }
                 }
@@ -68,10 +68,15 @@ impl Diagnosis<'_> {
             }
             Case::Open(_, seen) => about(seen, who),
             Case::Unknown(_, seen) => [one("Look at the account in the directory."), about(seen, who)].concat(),
-            Case::HeldBack { seen, .. } => {
-                let wait = "Wait until the directory forgets the failures, or reset its count. Or make bindproxy forget \
-                            the failed logins (flush): it then tries the next password, unless that could lock the \
-                            account.";
+            Case::HeldBack { passwords, seen, .. } => {
+                let wait = match passwords {
+                    HeldBack::Unproven => {
+                        "Wait until the directory forgets the failures, or reset its count. Or make bindproxy forget the \
+                         failed logins (flush): it then tries one more password, unless that could lock the account. While \
+                         somebody guesses, that is one that is typed twice, a few seconds apart."
+                    }
+                    HeldBack::Repeated => "Have the password typed carefully, and once more after a few seconds.",
+                };
                 match seen {
                     Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), one(wait)].concat(),
                     Seen::Few(_) | Seen::Nothing(_) => one(wait),

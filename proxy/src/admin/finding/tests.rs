@@ -141,7 +141,7 @@ fn every_obstacle_has_its_sentence() {
         (account(|it| it.disabled = true), Finding::Disabled, "The account of Alice is disabled."),
         (account(|it| it.not_now = true), Finding::NotNow, "The directory does not let Alice in at this time."),
         (account(|it| it.held_back = Some(HeldBack::Unproven)), Finding::HeldBack, "Alice cannot log in for now"),
-        (account(|it| it.held_back = Some(HeldBack::Repeated)), Finding::HeldBack, "Alice may be kept out"),
+        (account(|it| it.held_back = Some(HeldBack::Repeated)), Finding::HeldBack, "Alice may need two tries"),
         (Account::Down, Finding::DirectoryDown, "The directory is down."),
         (Account::Missing, Finding::NoAccount, "No account has the name Alice."),
     ] {

@@ -90,7 +90,7 @@ fn account_state(account: &AccountReport) -> String {
     });
     parts.extend(held_back_from.map(|limit| match held_back {
         Some(HeldBack::Unproven) => "unknown passwords are held back".to_owned(),
-        Some(HeldBack::Repeated) => "passwords that were held back still are".to_owned(),
+        Some(HeldBack::Repeated) => "the last attempt is kept for the owner".to_owned(),
         None => format!("unknown passwords are held back from {limit} on"),
     }));
     parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));

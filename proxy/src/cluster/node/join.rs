@@ -175,6 +175,6 @@ impl Node {
 fn reckoned(fact: &Fact) -> usize {
     match fact {
         Fact::Failure(failure) => FACT_OCTETS + failure.verdict.len(),
-        Fact::Name(_) | Fact::FlushedAll(_) => FACT_OCTETS,
+        Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => FACT_OCTETS,
     }
 }

@@ -22,7 +22,9 @@ use crate::clock::Tick;
 
 use super::event::{Count, Direction, Effect, Event, LinkId};
 use super::members::{self, Beat, Member, Members};
-use super::message::{Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE, Standing};
+use super::message::{
+    ACCOUNT_RECORDS, Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE, Standing,
+};
 use super::owners::Owners;
 use super::waiter::Waiter;
 
@@ -144,7 +146,7 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: SEARCH_CACHE,
+            features: SEARCH_CACHE | ACCOUNT_RECORDS,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),

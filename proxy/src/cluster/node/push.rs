@@ -1,5 +1,6 @@
 //! Sends facts to the other members as soon as they are learned, and merges those that they send.
 
+use crate::bind::record::What;
 use crate::bind::{Effect as BindEffect, Fact, FailureFact, Past, Stamp};
 use crate::clock::Tick;
 
@@ -82,8 +83,12 @@ impl Node {
 /// Sends facts in messages of limited size. Facts that forgive go first, in messages of their own: a full queue may
 /// drop failures, which a comparison brings later, but a flush that was acknowledged must have arrived.
 pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
-    let (failures, pardons): (Vec<Fact>, Vec<Fact>) =
-        facts.into_iter().partition(|fact| matches!(fact, Fact::Failure(_)));
+    let may_be_dropped = |fact: &Fact| match fact {
+        Fact::Failure(_) => true,
+        Fact::Account(fact) => fact.event.what != What::Pardoned,
+        Fact::Name(_) | Fact::FlushedAll(_) => false,
+    };
+    let (failures, pardons): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(may_be_dropped);
     for (facts, repairable) in [(pardons, false), (failures, true)] {
         let mut rest = facts.as_slice();
         while !rest.is_empty() {
@@ -107,5 +112,6 @@ fn happened(fact: &Fact) -> Tick {
             latest(&[one.at, other.at, facts.purged, facts.last_good_ended, facts.others_purged])
         }
         Fact::FlushedAll(at) => latest(&[*at]),
+        Fact::Account(fact) => fact.event.at,
     }
 }

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use rand::RngExt;
 
-use crate::bind::{Fact, Tree};
+use crate::bind::{Compared, Fact, Tree};
 use crate::clock::Tick;
 
 use super::super::event::{Count, LinkId};
 use super::super::members::Beat;
-use super::super::message::{Leaf, Message, Standing, Sums, SyncId};
+use super::super::message::{ACCOUNT_RECORDS, Leaf, Message, Standing, Sums, SyncId};
 use super::clock::BOUND;
 use super::push::send_facts;
 use super::{Node, Step};
@@ -55,7 +55,7 @@ enum Extent {
 struct Active {
     link: LinkId,
     sync: SyncId,
-    cut: Tick,
+    compared: Compared,
     tree: Tree,
     since: Beat,
     /// Leaves whose sums differ.
@@ -100,6 +100,13 @@ impl Node {
         }
     }
 
+    fn compared(&self, link: LinkId, cut: Tick) -> Compared {
+        Compared {
+            cut,
+            has_records: self.members.at(link).is_some_and(|member| member.features & ACCOUNT_RECORDS != 0),
+        }
+    }
+
     /// Now and then compares with a random member, even if nothing seems to be missing.
     pub(super) fn schedule_sync<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
@@ -108,7 +115,7 @@ impl Node {
         if !beat.0.is_multiple_of(EVERY) || self.standing != Standing::Joined {
             return;
         }
-        let evicted = step.cache.stats().evicted;
+        let evicted = step.cache.evictions();
         if std::mem::replace(&mut self.syncs.evicted, evicted) != evicted {
             // A full store evicts entries that others keep. Fetching them back would evict something else.
             return;
@@ -139,18 +146,18 @@ impl Node {
                 Extent::All => step.now.after(BOUND),
                 Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(YOUNG.as_millis()).unwrap_or(0))),
             };
-            let tree = step.cache.tree(cut, step.now);
-            let root = tree.root();
+            let tree = step.cache.tree(self.compared(link, cut), step.now);
+            let (root, compared) = (tree.root(), self.compared(link, cut));
             let since = self.beat;
             self.syncs.active =
-                Some(Active { link, sync, cut, tree, since, differing: Vec::new(), to_show: Vec::new() });
+                Some(Active { link, sync, compared, tree, since, differing: Vec::new(), to_show: Vec::new() });
             return self.say(step, vec![link], Message::Compare { sync, cut, root });
         }
     }
 
     /// Answers a comparison that another member begins.
     pub(super) fn compare<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, root: u64) {
-        let tree = step.cache.tree(cut, step.now);
+        let tree = step.cache.tree(self.compared(link, cut), step.now);
         if tree.root() == root {
             return self.say(step, vec![link], Message::Same { sync });
         }
@@ -170,7 +177,7 @@ impl Node {
     pub(super) fn branches<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, theirs: &Sums) {
         let Some(active) = self.syncs.active(link, sync) else { return };
         let branches = differing(theirs, |branch| active.tree.branch(branch));
-        let cut = active.cut;
+        let cut = active.compared.cut;
         step.count(Count::SyncDiffered);
         if branches.is_empty() {
             self.syncs.active = None;
@@ -189,7 +196,7 @@ impl Node {
     ) {
         let tree = match self.syncs.lent.remove(&link) {
             Some(Lent { sync: lent, tree, since: _ }) if lent == sync => tree,
-            _ => step.cache.tree(cut, step.now),
+            _ => step.cache.tree(self.compared(link, cut), step.now),
         };
         for (place, &branch) in branches.iter().enumerate() {
             let leaf = |low: u8| u16::from(branch) << 8 | u16::from(low);
@@ -218,7 +225,7 @@ impl Node {
             return;
         }
         let mut leaves: HashMap<u16, Vec<u64>> = HashMap::new();
-        for (leaf, fingerprint, _) in step.cache.on_leaves(&active.differing, active.cut, step.now) {
+        for (leaf, fingerprint, _) in step.cache.on_leaves(&active.differing, active.compared, step.now) {
             leaves.entry(leaf).or_default().push(fingerprint);
         }
         active.to_show = active
@@ -252,7 +259,7 @@ impl Node {
         let count = active.to_show.iter().take(most).take_while(fits).count().max(1);
         let rest = active.to_show.split_off(count);
         let leaves = std::mem::replace(&mut active.to_show, rest);
-        let (sync, cut) = (active.sync, active.cut);
+        let (sync, cut) = (active.sync, active.compared.cut);
         self.say(step, vec![link], Message::Leaves { sync, cut, leaves });
     }
 
@@ -260,7 +267,7 @@ impl Node {
     pub(super) fn leaves<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, leaves: &[Leaf]) {
         let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
         let mut mine: HashMap<u16, Vec<(u64, Fact)>> = HashMap::new();
-        for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, cut, step.now) {
+        for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, self.compared(link, cut), step.now) {
             mine.entry(leaf).or_default().push((fingerprint, fact));
         }
         let mut lacking = Vec::new();
@@ -287,7 +294,7 @@ impl Node {
         if !leaves.is_empty() {
             let wanted: HashSet<u64> = leaves.iter().flat_map(|leaf| &leaf.fingerprints).copied().collect();
             let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
-            let held = step.cache.on_leaves(&indexes, active.cut, step.now).into_iter();
+            let held = step.cache.on_leaves(&indexes, active.compared, step.now).into_iter();
             let facts = held.filter(|(_, print, _)| wanted.contains(print)).map(|(_, _, fact)| fact).collect();
             send_facts(step, &[link], facts);
         }

@@ -15,8 +15,8 @@ use crate::bind::key::{Digest, NameKey};
 use crate::bind::verdict::Verdict;
 use crate::clock::Tick;
 
-use super::octets::{Octets, put_records, short};
-use super::{DecodeError, EncodeError, OPTIONAL};
+use super::octets::{Octets, part, put_records, short};
+use super::{DecodeError, EncodeError, OPTIONAL, events};
 
 /// A failure: name 16, digest 16, stamp 8, remaining life 8 (signed), verdict 2, level 1, state of the account 8.
 const FAILURE: usize = 59;
@@ -30,6 +30,7 @@ const FLUSHED_ALL: usize = 8;
 const FAILURES: u8 = 1;
 const NAMES: u8 = 2;
 const FLUSHES: u8 = 3;
+const EVENTS: u8 = OPTIONAL | 0x10;
 
 /// The kind, record size and count of a run.
 const RUN_HEADER: usize = 5;
@@ -68,6 +69,7 @@ fn kind(fact: &Fact) -> (u8, usize) {
         Fact::Failure(_) => (FAILURES, FAILURE),
         Fact::Name(_) => (NAMES, NAME),
         Fact::FlushedAll(_) => (FLUSHES, FLUSHED_ALL),
+        Fact::Account(_) => (EVENTS, events::RECORD),
     }
 }
 
@@ -146,6 +148,7 @@ pub(super) fn put(out: &mut Vec<u8>, sent: Tick, facts: &[Fact]) -> Result<(), E
                 }
                 Fact::Name(name) => put_name(out, name),
                 Fact::FlushedAll(at) => out.extend_from_slice(&past_number(*at).to_le_bytes()),
+                Fact::Account(fact) => events::put(out, fact),
             }
         }
     }
@@ -223,6 +226,10 @@ pub(super) fn read(octets: &mut Octets<'_>, sent: Tick) -> Result<Vec<Fact>, Dec
                 let records = octets.records::<FLUSHED_ALL>()?;
                 facts.extend(records.iter().map(|at| Fact::FlushedAll(past(u64::from_le_bytes(*at)))));
             }
+            EVENTS => {
+                let records = octets.records::<{ events::RECORD }>()?;
+                facts.extend(records.iter().filter_map(|record| events::read(record, tick)).map(Fact::Account));
+            }
             kind if kind & OPTIONAL != 0 => octets.skip_records()?,
             _ => return Err(DecodeError::Value("kind of facts")),
         }
@@ -256,14 +263,4 @@ fn name(record: &[u8; NAME]) -> NameFacts {
         others_purged: past_at(80),
         others_except: Digest(part(record, 88)).password(),
     }
-}
-
-/// Copies `N` octets of a record. The layouts above never reach beyond their records.
-#[inline(always)]
-fn part<const N: usize>(record: &[u8], start: usize) -> [u8; N] {
-    let mut octets = [0; N];
-    if let Some(part) = record.get(start..start + N) {
-        octets.copy_from_slice(part);
-    }
-    octets
 }

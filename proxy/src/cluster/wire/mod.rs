@@ -8,6 +8,7 @@
 //! again as the directory's answer that it claims to be.
 
 mod body;
+mod events;
 mod facts;
 mod member;
 mod octets;

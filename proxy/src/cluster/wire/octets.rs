@@ -126,3 +126,13 @@ pub(super) fn flag(octets: &mut Octets<'_>) -> Result<bool, DecodeError> {
         _ => Err(DecodeError::Value("flag")),
     }
 }
+
+/// Copies `N` octets of a record. The layouts never reach beyond their records.
+#[inline(always)]
+pub(super) fn part<const N: usize>(record: &[u8], start: usize) -> [u8; N] {
+    let mut octets = [0; N];
+    if let Some(part) = record.get(start..start + N) {
+        octets.copy_from_slice(part);
+    }
+    octets
+}

@@ -151,10 +151,10 @@ impl Pool {
         if bind.is_simple() { Need::SimpleBind(self.targets().affinity_of(bind.name())) } else { Need::OpaqueBind }
     }
 
-    /// Returns whether the strategy lets a session send this bind on the connection that it has.
+    /// Returns whether the strategy lets a session send a bind on the connection that it has.
     #[must_use]
-    pub fn is_right_server(&self, attached: &Target, bind: &Bind) -> bool {
-        let Some(name) = self.need_of(bind).name() else { return self.targets().has_server_of(attached) };
+    pub fn is_right_server(&self, attached: &Target, need: Need) -> bool {
+        let Some(name) = need.name() else { return self.targets().has_server_of(attached) };
         // A reload may replace the target of the same server, but not its state.
         match self.targets().upstream_of(name) {
             Some(target) => Arc::ptr_eq(&target.state, &attached.state),

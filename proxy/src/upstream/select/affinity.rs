@@ -4,6 +4,7 @@
 //! a server goes, comes or changes its weight, only the names that must move do. All members of a cluster compute the
 //! same without asking each other, so a release that changes these hashes makes them disagree during its rollout.
 
+use crate::account::AccountId;
 use crate::codec::name::FoldedName;
 
 /// The hash of a bind name, the same for all spellings of one DN.
@@ -21,6 +22,11 @@ impl NameHash {
     #[must_use]
     pub fn of(name: &[u8]) -> Self {
         Self(hash(FoldedName::new(name).as_bytes()))
+    }
+
+    #[must_use]
+    pub fn of_account(AccountId(octets): AccountId) -> Self {
+        Self(hash(&octets))
     }
 
     /// Returns a number between 0 and 1, which is always the same for one name and one upstream.

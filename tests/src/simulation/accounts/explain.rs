@@ -6,12 +6,13 @@ use std::time::Duration;
 use bindproxy::admin::api::{AccountReport, Offender};
 use bindproxy::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
 use bindproxy::bind::NameQuery;
+use bindproxy::bind::record::Holder;
 use bindproxy::clock::Tick;
 
 use super::super::directory::Check;
 use super::Fault;
-use super::plan::{Name, START};
-use super::world::{Member, World};
+use super::plan::{GUESSES, Login, Name, START};
+use super::world::World;
 
 /// A directory writes the time of a lock in whole seconds.
 const ROUNDED: Duration = Duration::from_secs(1);
@@ -74,11 +75,9 @@ impl World {
         }
     }
 
-    /// A password is about to be held back. If it could be the owner's new one, she cannot log in.
-    pub(super) fn must_not_be_called_open(&self, member: usize, server: usize, name: Name, password: u32) {
-        let Member { cache, accounts } = &self.members[member];
-        let credential = self.credential(member, name, password);
-        if cache.has_failed(&credential, self.now()) || accounts.has_held_back(&credential) {
+    /// A password was held back. If it could be the owner's new one, she cannot log in at once.
+    pub(super) fn must_not_be_called_open(&self, Login { member, name, password, source: _ }: Login, server: usize) {
+        if password < GUESSES || self.plan.reads_fail || self.plan.members > 1 {
             return;
         }
         let sentence = self.sentence(member, server, name.account, Knows::All);
@@ -89,15 +88,14 @@ impl World {
 
     fn sentence(&self, member: usize, server: usize, account: usize, knows: Knows) -> String {
         let now = self.now();
-        let protection = Protection {
-            max_failures: Some(self.plan.settings.threshold as u32),
-            reserve: self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked)),
-            ..Protection::default()
-        };
         let state = match knows {
             Knows::NoState => Account::Hidden,
             Knows::All | Knows::NoFailures => {
-                let report = AccountReport::of(&self.servers.borrow()[server].read(account, now), protection);
+                let state = self.servers.borrow()[server].read(account, now);
+                let record = self.members[member].cache.record(Holder::Account(state.account));
+                let reserve = self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked));
+                let protection = |reserve| Protection::of(&state, &Self::server_name(server), &record, reserve, now);
+                let report = AccountReport::of(&state, reserve.map(protection).unwrap_or_default());
                 // The others would only add obstacles.
                 Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
             }

@@ -1,10 +1,10 @@
 //! Members that read the state of accounts, in front of directories whose replicas lag, with devices that keep old
-//! passwords, owners, changes and unlocks at the directory, and attackers.
+//! passwords, owners, changes and unlocks at the directory, flushes, reads that fail, and attackers.
 //!
 //! Checked against what the directory itself counts:
 //! * With soft lockout, binds through the members never lock an account.
-//! * A wrong password reaches the directory once until the account changes.
-//! * A right password is accepted `checkSeconds` after the directory has it, and the last good one always.
+//! * A wrong password reaches the directory once until the account changes, under all names together.
+//! * A right password is accepted `checkSeconds` after the directory has it, and the last good one always, under every name.
 //! * The first sentence of `explain` agrees with a direct bind of the right password, and with the soft lockout.
 //!
 //! The turn that one session has for an account, or for a password, is a lock here: `super::cluster` shows that members
@@ -13,6 +13,7 @@
 mod bind;
 mod explain;
 mod plan;
+mod promises;
 mod timeline;
 mod world;
 
@@ -29,8 +30,10 @@ pub enum Fault {
     ChangesAreIgnored,
     /// Members that are cut off from each other try passwords at the same time.
     NoSlices,
-    /// The soft lockout also holds back the password of the last login.
-    LastGoodIsHeldBack,
+    /// A password is tried under several names at the same time.
+    NoTurnsOfPasswords,
+    /// Answers do not go into the record of the account.
+    NothingIsRecorded,
     /// `explain` does not ask the soft lockout.
     SoftLockoutIsNotAsked,
     /// `explain` takes a record that has just begun for a complete one.

@@ -1,8 +1,11 @@
 //! What a seed decides in advance.
 
+use std::fmt;
+use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
+use bindproxy::bind::Source;
 use bindproxy::clock::Tick;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -16,10 +19,27 @@ pub(super) struct Name {
     pub(super) is_second: bool,
 }
 
+/// A password that a client presents to a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Login {
+    pub(super) member: usize,
+    pub(super) name: Name,
+    pub(super) password: u32,
+    pub(super) source: Source,
+}
+
+impl fmt::Display for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { member, name, password, source } = self;
+        write!(f, "{password} of {name:?} from {source} at member {member}")
+    }
+}
+
 /// A device, program, person or attacker.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) name: Name,
+    pub(super) source: Source,
     pub(super) presents: Presents,
     pub(super) every: Duration,
     /// Binds at the same time.
@@ -41,6 +61,8 @@ pub(super) enum Deed {
     /// An administrator sets a password at the first server.
     Change(usize),
     Unlock(usize),
+    /// The help desk flushes the account at a member.
+    Flush(usize),
     /// Another application sends a wrong password, past the proxies.
     Elsewhere(usize),
 }
@@ -48,7 +70,7 @@ pub(super) enum Deed {
 impl Deed {
     pub(super) fn account(self) -> usize {
         match self {
-            Self::Change(account) | Self::Unlock(account) | Self::Elsewhere(account) => account,
+            Self::Change(account) | Self::Unlock(account) | Self::Flush(account) | Self::Elsewhere(account) => account,
         }
     }
 }
@@ -63,6 +85,8 @@ pub(super) struct Plan {
     pub(super) settings: Settings,
     /// Failures that the soft lockout leaves to others. `None`: off.
     pub(super) reserve: Option<u32>,
+    /// True if one in twenty reads of an account fails.
+    pub(super) reads_fail: bool,
     pub(super) accounts: usize,
     pub(super) clients: Vec<Client>,
     pub(super) deeds: Vec<(Tick, Deed)>,
@@ -111,6 +135,7 @@ impl Plan {
             affinity: random.random_bool(0.5),
             settings: Settings { kind, threshold, lock },
             reserve,
+            reads_fail: random.random_bool(0.2),
             accounts,
             clients: Vec::new(),
             deeds: Vec::new(),
@@ -125,6 +150,7 @@ impl Plan {
             }
             for _ in 0..random.random_range(0..3) {
                 plan.deeds.push((at(random), Deed::Unlock(account)));
+                plan.deeds.push((at(random), Deed::Flush(account)));
             }
             for _ in 0..if others_fail_too { random.random_range(0..20) } else { 0 } {
                 plan.deeds.push((at(random), Deed::Elsewhere(account)));
@@ -137,13 +163,15 @@ impl Plan {
         let mut client = |presents, every: Range<u64>, at_once, active| {
             let name = Name { account, is_second: random.random_bool(0.3) };
             let every = Duration::from_millis(random.random_range(every));
-            self.clients.push(Client { name, presents, every, at_once, active });
+            let source = IpAddr::from([192, 0, 2, random.random_range(1..3)]).into();
+            self.clients.push(Client { name, source, presents, every, at_once, active });
         };
         client(Presents::Right, 5_000..300_000, 1, START..self.end);
         // Password 0 is right at first, and others become so.
         for device in 0..account as u32 + 1 {
             client(Presents::Always(device), 500..60_000, 1 + device, START..self.end);
         }
+        client(Presents::Always(0), 2_000..60_000, 1, START..self.end);
         let from = START.after(Duration::from_secs(60 * account as u64));
         client(Presents::Guesses, 100..3_000, 1 + account as u32 * 2, from..from.after(Duration::from_secs(30)));
     }

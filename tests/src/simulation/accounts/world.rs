@@ -1,16 +1,18 @@
 //! The members, the servers and everybody around them.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy::account::Lockout;
 use bindproxy::account::decide::Retention;
-use bindproxy::account::{AccountId, AccountState};
-use bindproxy::bind::{BindCache, Credential, Effect, Fact, LdapVersion, Release, Servers};
+use bindproxy::bind::record::ServerTag;
+use bindproxy::bind::{BindCache, Credential, Effect, Fact, FlushScope, LdapVersion, Release, Servers};
 use bindproxy::clock::Tick;
-use bindproxy::gate::Accounts;
+use bindproxy::gate::admit::AccountLock;
+use bindproxy::gate::{Accounts, Found, Read};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
@@ -21,7 +23,7 @@ use super::super::pod::policy;
 use super::super::{Report, Violation};
 use super::Fault;
 use super::explain::Device;
-use super::plan::{Client, Deed, GUESSES, Name, Plan, Presents, START};
+use super::plan::{Client, Deed, GUESSES, Login, Name, Plan, Presents, START};
 use super::timeline::Timeline;
 
 pub(super) type Waiter = oneshot::Sender<Release>;
@@ -48,7 +50,7 @@ pub(super) struct Member {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Turn {
     Password(Name, u32),
-    Account(AccountId),
+    Account(AccountLock),
 }
 
 /// The last attempt with a password.
@@ -58,7 +60,7 @@ pub(super) struct Tried {
     pub(super) at: Tick,
     /// Failures in a row.
     pub(super) failures: u32,
-    /// Its number among the failures of the name.
+    /// Its number among the failures of the account.
     pub(super) number: u32,
     pub(super) retention: Retention,
     /// The members may refuse the password until then, although it has become right.
@@ -76,7 +78,9 @@ pub(super) struct History {
     /// The last failure that came from a member.
     pub(super) failed_here: Tick,
     /// Failures of former passwords since a success.
-    pub(super) unread: u32,
+    pub(super) former: u32,
+    /// True once a member has said that it cannot protect the account.
+    pub(super) was_unprotected: bool,
 }
 
 pub(super) struct World {
@@ -86,15 +90,16 @@ pub(super) struct World {
     pub(super) members: Vec<Member>,
     pub(super) servers: RefCell<Vec<Directory>>,
     pub(super) histories: RefCell<BTreeMap<(usize, usize), History>>,
-    pub(super) tried: RefCell<HashMap<(Name, u32), Tried>>,
-    /// Failures of each name through members.
-    pub(super) failures: RefCell<HashMap<Name, u32>>,
-    /// When a member forgot the failures of a name.
-    pub(super) pardoned: RefCell<HashMap<Name, Tick>>,
+    pub(super) tried: RefCell<HashMap<(usize, u32), Tried>>,
+    /// Failures of each account through members.
+    pub(super) failures: RefCell<HashMap<usize, u32>>,
+    pub(super) flushed: RefCell<HashMap<usize, Tick>>,
+    /// The passwords with which an account has logged in through a member.
+    pub(super) were_right: RefCell<HashSet<(usize, u32)>>,
     /// When a member found that it cannot believe a server.
     pub(super) distrusted: Cell<Tick>,
-    /// The last login with a name, with its password.
-    pub(super) let_in: RefCell<HashMap<Name, (u32, Tick)>>,
+    /// The password of an account's last login, and its first success.
+    pub(super) let_in: RefCell<HashMap<usize, (u32, Tick)>>,
     /// What the tables of devices have about each account.
     pub(super) devices: RefCell<HashMap<usize, Device>>,
     pub(super) report: RefCell<Report>,
@@ -119,7 +124,8 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
         histories: RefCell::default(),
         tried: RefCell::default(),
         failures: RefCell::default(),
-        pardoned: RefCell::default(),
+        flushed: RefCell::default(),
+        were_right: RefCell::default(),
         distrusted: Cell::default(),
         let_in: RefCell::default(),
         devices: RefCell::default(),
@@ -154,7 +160,7 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
 }
 
 async fn present(world: Rc<World>, client: Client) {
-    let Client { name, presents, every, at_once, active } = client;
+    let Client { name, source, presents, every, at_once, active } = client;
     world.time.sleep(active.start.since(START)).await;
     while world.time.now() < active.end {
         for _ in 0..at_once {
@@ -164,7 +170,7 @@ async fn present(world: Rc<World>, client: Client) {
                 Presents::Guesses => GUESSES + world.fresh_password(),
             };
             let (world, member) = (world.clone(), world.pick(world.members.len()));
-            world.clone().time.spawn(async move { world.present(member, name, password).await });
+            world.clone().time.spawn(async move { world.present(Login { member, name, password, source }).await });
         }
         let pause = world.pick_time(every / 2..every * 3 / 2);
         world.time.sleep(pause).await;
@@ -213,11 +219,21 @@ impl World {
         if self.plan.affinity { (name.account + usize::from(name.is_second)) % servers } else { self.pick(servers) }
     }
 
+    fn spelling(Name { account, is_second }: Name) -> String {
+        if is_second { format!("user{account}@example") } else { format!("uid=user{account}") }
+    }
+
+    pub(super) fn text_of(password: u32) -> String {
+        format!("password {password}")
+    }
+
+    pub(super) fn server_name(server: usize) -> String {
+        format!("dc{server}")
+    }
+
     pub(super) fn credential(&self, member: usize, name: Name, password: u32) -> Credential {
-        let Name { account, is_second } = name;
-        let spelling = if is_second { format!("user{account}@example") } else { format!("uid=user{account}") };
-        let password = format!("password {password}");
-        self.members[member].cache.credential(LdapVersion::V3, spelling.as_bytes(), password.as_bytes())
+        let (name, password) = (Self::spelling(name), Self::text_of(password));
+        self.members[member].cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes())
     }
 
     pub(super) fn is_parted(&self) -> bool {
@@ -238,12 +254,17 @@ impl World {
     }
 
     /// Reads an account on the connection to a server.
-    pub(super) async fn read(&self, member: usize, server: usize, name: Name) -> AccountState {
+    pub(super) async fn read(&self, server: usize, name: Name) -> Read {
         self.time.sleep(self.pick_time(Duration::from_micros(500)..Duration::from_millis(3))).await;
-        let state = self.servers.borrow()[server].read(name.account, self.now());
-        let Member { cache: _, accounts } = &self.members[member];
-        accounts.read(self.credential(member, name, 0).name, state.clone(), self.now());
-        state
+        let mut state = self.servers.borrow()[server].read(name.account, self.now());
+        state.dn = Self::spelling(Name { is_second: false, ..name }).into();
+        let (kind, lockout) = (Some(state.directory), state.policy.limits().map(Lockout::After));
+        let found = match self.plan.reads_fail.then(|| self.pick(40)) {
+            Some(0) => Found::Late,
+            Some(1) => Found::Unreadable,
+            Some(_) | None => Found::Account(state),
+        };
+        Read { found, server: ServerTag::of(&Self::server_name(server)), kind, lockout }
     }
 
     /// Tells the other members what one learned.
@@ -295,6 +316,13 @@ impl World {
                     history.unlocked = at;
                 })
                 .await;
+            }
+            Deed::Flush(account) => {
+                self.flushed.borrow_mut().insert(account, now);
+                let member = self.pick(self.members.len());
+                let name = Self::spelling(Name { account, is_second: false });
+                self.publish(member, self.members[member].cache.flush(FlushScope::Name(name.as_bytes()), now).effects)
+                    .await;
             }
             Deed::Elsewhere(account) => {
                 let server = self.pick(self.plan.lags.len());

@@ -88,7 +88,7 @@ fn the_file_of_the_first_release_with_one_opens_whole() {
                 let life = failure.expires.since(failure.stamp.at()).as_secs();
                 Some((lately(failure.stamp.at()), life, failure.level, failure.state.is_some(), failure.verdict.code()))
             }
-            Fact::Failure(_) | Fact::Name(_) | Fact::FlushedAll(_) => None,
+            Fact::Failure(_) | Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
         })
     };
     assert_eq!(failure(login("alice", "correct-horse")), Some((true, 900, 1, true, 49)));

@@ -1,0 +1,181 @@
+//! Takes a bind through the steps of [`Admit`] and, if it may be sent, records the answer.
+
+use zeroize::Zeroizing;
+
+use super::Session;
+use super::bind_controls::password_with_controls;
+use super::forward_bind::{Answer, Unanswered};
+use crate::bind::{Outcome, Verdict};
+use crate::codec::bind::Bind;
+use crate::codec::bind_request::{Authentication, BindRequest};
+use crate::codec::code;
+use crate::gate::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
+use crate::gate::forwarded::{Answered, Forwarded};
+use crate::gate::{Attempt, WaitError};
+use crate::logging::LoggedName;
+use crate::metrics::{BindDecision, Would};
+use crate::stats::Failed;
+use crate::upstream::select::affinity::NameHash;
+
+/// A bind that may be sent.
+pub(super) struct Admitted {
+    attempt: Attempt,
+    forwarded: Forwarded,
+    /// Ends after the attempt, so that the next session knows its outcome.
+    _lock: Option<Attempt>,
+}
+
+/// The password of a bind as the cache takes it.
+enum Password<'b> {
+    AsSent(&'b [u8]),
+    WithControls(Zeroizing<Vec<u8>>),
+}
+
+impl<'b> Password<'b> {
+    fn of(bind: &'b Bind) -> Self {
+        match bind.parsed() {
+            Some(BindRequest { authentication: Authentication::Simple(password), controls, .. }) => {
+                password_with_controls(password, controls).map_or(Self::AsSent(password), Self::WithControls)
+            }
+            Some(_) | None => Self::AsSent(&[]),
+        }
+    }
+
+    fn octets(&self) -> &[u8] {
+        match self {
+            Self::AsSent(password) => password,
+            Self::WithControls(joined) => joined,
+        }
+    }
+}
+
+impl Session {
+    /// If the password must not be tried, answers the client and returns `None`.
+    pub(super) async fn admit(&mut self, bind: &Bind, mut attempt: Attempt) -> Option<Admitted> {
+        let worker = self.worker.clone();
+        let (gate, protection) = (&worker.shared.gate, self.protection());
+        let password =
+            if matches!(protection, Protection::ByName) { Password::AsSent(&[]) } else { Password::of(bind) };
+        let presented =
+            admit::Bind { credential: *attempt.credential(), password: password.octets(), source: self.source };
+        let mut admit = Admit::new(&gate.cache, &gate.accounts, protection, presented);
+        let (mut next, mut lock) = (admit.start(gate.time.of(worker.now())), None);
+        loop {
+            gate.learned(admit.take_effects());
+            let account = admit.counted_account().filter(|_| worker.with_settings(|it| it.targets.counts_apart()));
+            self.counted_at = account.map(NameHash::of_account);
+            next = match next {
+                Next::Lock(wanted) => {
+                    drop(lock.take());
+                    match (Box::pin(self.lock_account(wanted)).await, wanted) {
+                        (Ok(taken), _) => lock = Some(taken),
+                        (Err(_), AccountLock::Password(..)) => {}
+                        (Err(error), AccountLock::Budget(_)) => {
+                            self.answer_without_turn(bind, error);
+                            return None;
+                        }
+                    }
+                    admit.locked(gate.time.now())
+                }
+                Next::Read => match Box::pin(self.read_account(bind)).await {
+                    Ok(read) => admit.read(read, gate.time.now()),
+                    Err(Unanswered { code, text }) => {
+                        self.answer_unavailable(bind, code, &text);
+                        return None;
+                    }
+                },
+                Next::Send(forwarded) => {
+                    if forwarded.was_known_wrong {
+                        attempt.would_be_refused();
+                    }
+                    if let Some(reason) = forwarded.unprotected {
+                        worker.shared.metrics.unprotected_attempt(reason);
+                    }
+                    return Some(Admitted { attempt, forwarded, _lock: lock });
+                }
+                Next::Refuse(verdict, refusal) => {
+                    let password = attempt.password();
+                    drop(lock);
+                    attempt.refuse(&verdict);
+                    let decision = self.note_refusal(bind, refusal);
+                    self.answer_locally(bind, &verdict, decision, password).await;
+                    return None;
+                }
+                Next::Busy => {
+                    let text = "the directory does not tell how many failed binds the account has; try again";
+                    self.answer_unavailable(bind, code::BUSY, text);
+                    return None;
+                }
+            };
+        }
+    }
+
+    /// Records the directory's answer for the name, its account and the reports.
+    pub(super) async fn learn(&mut self, bind: &Bind, admitted: Admitted, answer: &mut Answer) {
+        let Admitted { mut attempt, forwarded, _lock } = admitted;
+        let worker = self.worker.clone();
+        let (gate, verdict) = (&worker.shared.gate, answer.verdict.take());
+        let is_refused = verdict.as_ref().is_some_and(|verdict| verdict.code() == code::INVALID_CREDENTIALS);
+        let needs_read = verdict.as_ref().is_some_and(|verdict: &Verdict| forwarded.needs_read(verdict));
+        let after = if needs_read { Box::pin(self.read_account(bind)).await.ok() } else { None };
+        let has_locked = forwarded.has_locked(after.as_ref());
+        let is_usual_login = forwarded.is_usual() && verdict.as_ref().is_some_and(|it| it.code() == code::SUCCESS);
+        let password = if is_usual_login { Password::AsSent(&[]) } else { Password::of(bind) };
+        if is_refused {
+            attempt.inspect(bind.password().unwrap_or_default());
+        }
+        let (credential, passwords, now) = (*attempt.credential(), attempt.password(), gate.time.of(worker.now()));
+        let (cache, accounts) = (&*gate.cache, &gate.accounts);
+        let answered =
+            Answered { cache, accounts, credential, password: password.octets(), source: self.source, after, now };
+        let upstream = answer.upstream.clone();
+        let outcome = verdict.map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream });
+        let retention = forwarded.retention(&answered);
+        let would =
+            attempt.settle_with(outcome, retention, |meaning, learned| forwarded.record(&answered, meaning, learned));
+        if is_refused {
+            let failed = match would {
+                None => Failed::Forwarded(passwords),
+                Some(would) => Failed::InShadow { passwords, avoidable: would == Would::Refuse },
+            };
+            self.record_failure(credential.name, bind.name(), failed, worker.now());
+            if would.is_some() && has_locked {
+                gate.record_lockout(credential.name);
+            }
+        }
+    }
+
+    fn protection(&self) -> Protection {
+        let configured = self
+            .worker
+            .with_settings(|settings| settings.targets.reader.as_ref().map(|_| settings.config.soft_lockout.clone()));
+        match configured {
+            None => Protection::ByName,
+            Some(_) if self.is_in_shadow() => Protection::Shadow,
+            Some(soft_lockout) => soft_lockout.map_or(Protection::ByAccount, Protection::SoftLockout),
+        }
+    }
+
+    async fn lock_account(&mut self, lock: AccountLock) -> Result<Attempt, WaitError> {
+        // A session that waits must not keep a connection, because the one that has the lock needs one.
+        self.become_anonymous();
+        self.detach();
+        let limit = self.worker.with_settings(|settings| settings.request_timeout);
+        self.worker.shared.gate.lock_account(lock, limit).await
+    }
+
+    fn note_refusal(&self, bind: &Bind, refusal: Refusal) -> BindDecision {
+        let Refusal::HeldBack { began_at } = refusal else { return BindDecision::CacheRejected };
+        if let Some(failures) = began_at {
+            let name = self.worker.shared.gate.cache.name_key(bind.name());
+            let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);
+            tracing::warn!(
+                name = %LoggedName::new(bind.name(), name.short(), redact),
+                source = %self.source,
+                failures,
+                "passwords that were not right before are held back, because more failures would lock the account"
+            );
+        }
+        BindDecision::LockoutRefused
+    }
+}

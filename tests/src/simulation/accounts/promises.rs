@@ -1,0 +1,174 @@
+//! What must be true of every bind, by what the directories themselves have counted.
+
+use std::time::Duration;
+
+use bindproxy::account::decide::Retention;
+use bindproxy::bind::Effect;
+use bindproxy::clock::Tick;
+use bindproxy::gate::forwarded::Forwarded;
+
+use super::super::directory::Check;
+use super::plan::Login;
+use super::world::{CHECK, History, LIVES, Tried, World};
+
+/// A member keeps at least so many failures of an account.
+const KEPT: u32 = 8;
+/// The time in which all members learn something.
+const MARGIN: Duration = Duration::from_millis(100);
+
+/// How a client learns whether it is let in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Told {
+    /// By the directory.
+    Directory(Check),
+    /// The password is remembered as wrong.
+    Remembered,
+    /// The soft lockout does not try it.
+    HeldBack,
+    /// By the answer to an identical bind.
+    Waited,
+    /// The account could not be read.
+    Unread,
+}
+
+impl World {
+    fn history(&self, server: usize, account: usize) -> History {
+        self.histories.borrow().get(&(server, account)).copied().unwrap_or_default()
+    }
+
+    /// The directory checks a password, and counts. Returns true if that locks the account.
+    pub(super) fn receive(&self, login: Login, server: usize, forwarded: &Forwarded, is_blind: bool) -> (Check, bool) {
+        let (Login { name, password, .. }, now) = (login, self.now());
+        if !is_blind {
+            self.must_be_new(server, login);
+        }
+        let (check, has_locked) = {
+            let directory = &mut self.servers.borrow_mut()[server];
+            let locks = directory.locks;
+            (directory.bind(name.account, password, now), directory.locks > locks)
+        };
+        let was_right = self.were_right.borrow().contains(&(name.account, password));
+        let history = {
+            let mut histories = self.histories.borrow_mut();
+            let history = histories.entry((server, name.account)).or_default();
+            history.former = if check == Check::Right { 0 } else { history.former + u32::from(was_right) };
+            history.was_unprotected |= forwarded.unprotected.is_some();
+            *history
+        };
+        self.record_for_explain(server, name.account, password, check);
+        self.note(name.account, || format!("server {server}: {login} is {check:?}"));
+        self.report.borrow_mut().received += 1;
+        let is_protected = self.plan.reserve.is_some() && history.failed_elsewhere.0 == 0 && !history.was_unprotected;
+        // A password that was right at the last look is sent without another one, also beside a guess.
+        if has_locked && is_protected && history.former == 0 {
+            self.violated(name.account, format!("{login} locks the account at server {server}"));
+        }
+        (check, has_locked)
+    }
+
+    /// Notes what the members have made of an attempt.
+    pub(super) fn note_attempt(
+        &self,
+        login: Login,
+        server: usize,
+        is_right: bool,
+        retention: Retention,
+        effects: &[Effect],
+    ) {
+        let (account, now) = (login.name.account, self.now());
+        let has = |is: fn(&Effect) -> bool| effects.iter().any(is);
+        if has(|effect| matches!(effect, Effect::UpstreamDistrusted { .. })) {
+            self.distrusted.set(now);
+        }
+        let mut tried = self.tried.borrow_mut();
+        if is_right {
+            tried.remove(&(account, login.password));
+            self.were_right.borrow_mut().insert((account, login.password));
+            let mut let_in = self.let_in.borrow_mut();
+            if let_in.get(&account).is_none_or(|&(last, _)| last != login.password) {
+                let_in.insert(account, (login.password, now));
+            }
+            return;
+        }
+        self.let_in.borrow_mut().retain(|&of, &mut (password, _)| (of, password) != (account, login.password));
+        let retention = match retention {
+            // Another member purged the name meanwhile, or had the same failure.
+            _ if !has(|effect| matches!(effect, Effect::Learned { .. })) => Retention::Nothing,
+            // What a server says that is not believed is remembered for a short time only.
+            Retention::UntilChange(_) if has(|effect| matches!(effect, Effect::Learned { state: None, .. })) => {
+                Retention::Briefly
+            }
+            retention => retention,
+        };
+        let earlier = tried.get(&(account, login.password));
+        let failures = earlier.map_or(0, |tried| tried.failures) + 1;
+        let number = *self.failures.borrow_mut().entry(account).and_modify(|number| *number += 1).or_insert(1);
+        // Unless something else is known, the next read shows a change.
+        let lasts = match retention {
+            Retention::UntilChange(_) if failures == 1 => Duration::ZERO,
+            Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
+            Retention::Briefly => LIVES.first_ttl,
+            Retention::UntilChange(_) | Retention::AsWithoutState => LIVES.max_ttl,
+        };
+        // The earlier failure may stay in place, under this name or the other one.
+        let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));
+        tried.insert((account, login.password), Tried { server, at: now, failures, number, retention, refused_until });
+    }
+
+    /// A wrong password reaches a server once, under all names together, until the account changes there.
+    fn must_be_new(&self, server: usize, login: Login) {
+        let account = login.name.account;
+        let Some(tried) = self.tried.borrow().get(&(account, login.password)).copied() else { return };
+        let history = self.history(server, account);
+        let is_known = matches!(tried.retention, Retention::UntilChange(_))
+            && tried.server == server
+            && self.servers.borrow()[server].shows_changes(account)
+            // Guesses may displace it at members that never refused it.
+            && self.failures.borrow().get(&account).is_some_and(|&failures| failures < tried.number + KEPT)
+            && self.flushed.borrow().get(&account).is_none_or(|at| at.after(MARGIN) < tried.at)
+            // A server that refuses the last good passwords of several names gives all a new chance.
+            && self.distrusted.get() < tried.at;
+        if is_known && history.changed < tried.at && !self.was_parted_since(tried.at) {
+            self.violated(account, format!("server {server} gets {login} again, after {tried:?}: {history:?}"));
+        }
+    }
+
+    /// A right password is refused only for as long as nobody can know that it is right.
+    pub(super) fn must_be_fair(&self, login: Login, told: Told, began: Tick) {
+        let (account, servers) = (login.name.account, self.servers.borrow());
+        let mut report = self.report.borrow_mut();
+        report.presented += 1;
+        report.cached += u64::from(told == Told::Remembered);
+        report.held_back += u64::from(told == Told::HeldBack);
+        let is_right = |server: usize| {
+            servers[server].accounts[account].password == login.password
+                && !servers[server].is_locked(account, self.now())
+        };
+        if !matches!(told, Told::Remembered | Told::HeldBack) || !(0..servers.len()).all(is_right) {
+            return;
+        }
+        report.right_refused += 1;
+        let histories = || (0..servers.len()).map(|server| self.history(server, account));
+        let known = histories().map(|history| history.changed.max(history.unlocked)).max().unwrap_or_default();
+        let tried = self.tried.borrow().get(&(account, login.password)).copied();
+        let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, _)| last == login.password);
+        let is_unfair = match (told, tried) {
+            // It has been right under one of the names since the last change, and all members know.
+            (Told::HeldBack, _) => let_in.is_some_and(|(_, at)| {
+                at > known.after(MARGIN)
+                    && began > at.after(MARGIN)
+                    && !self.was_parted_since(at)
+                    && !self.plan.reads_fail
+            }),
+            (_, None) => let_in.is_none_or(|(_, at)| {
+                began > at.after(CHECK) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
+            }),
+            (_, Some(tried)) => {
+                began > known.after(CHECK).max(tried.refused_until).after(MARGIN) && !self.was_parted_since(tried.at)
+            }
+        };
+        if is_unfair {
+            self.violated(account, format!("{login} is right since {known:?}, but {told:?}: {tried:?}"));
+        }
+    }
+}
