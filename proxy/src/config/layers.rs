@@ -21,6 +21,7 @@ pub(crate) struct Layer {
 }
 
 /// The files of one configuration. Each one overrides those before it.
+#[derive(Clone)]
 pub struct Layers(pub(crate) Vec<Layer>);
 
 impl Layers {

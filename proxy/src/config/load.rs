@@ -16,6 +16,7 @@ use super::watch::Fingerprint;
 use super::{Admin, Config, ConfigHash, named_files, read, rules, shape};
 
 /// A valid configuration, with the contents of all files that it names.
+#[derive(Clone)]
 pub struct Loaded {
     /// The paths are absolute.
     pub config: Config,
@@ -30,6 +31,30 @@ pub struct Loaded {
     pub fingerprint: Option<Fingerprint>,
     /// Settings that work but are probably not intended.
     pub warnings: Vec<Problem>,
+}
+
+impl Loaded {
+    /// Returns the files whose contents are in `material`.
+    #[must_use]
+    pub fn named_files(&self) -> Vec<PathBuf> {
+        named_files::contents(&self.config)
+    }
+
+    /// Returns the same configuration with the present contents of the files that it names. If some cannot be used, only
+    /// the certificates that can are taken.
+    #[must_use]
+    pub fn renewed(&self) -> Self {
+        let mut report = Report::default();
+        let fresh = material::load(&self.config, &Surroundings::present(), &mut report);
+        let (problems, warnings) = report.finish();
+        let mut renewed = Self { warnings, ..self.clone() };
+        if problems.is_empty() {
+            renewed.material = fresh;
+        } else {
+            renewed.material.renew_tls(fresh);
+        }
+        renewed
+    }
 }
 
 impl fmt::Debug for Loaded {

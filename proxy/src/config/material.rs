@@ -17,7 +17,7 @@ use super::{ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMo
 use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, Skipped, Trust};
 
 /// Everything that the proxy needs besides the fields of the configuration.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Material {
     /// For listeners with TLS; present if `serverTLS` is.
     pub server_tls: Option<Arc<rustls::ServerConfig>>,
@@ -40,6 +40,32 @@ pub struct Material {
     pub certificates: Vec<CertificateExpiry>,
     /// Absolute paths of the files whose changes require a reload.
     pub files: Vec<PathBuf>,
+}
+
+impl Material {
+    /// Takes each TLS configuration that `fresh` has, and keeps the others.
+    pub(super) fn renew_tls(&mut self, fresh: Self) {
+        self.certificates.retain(|certificate| !fresh.has_tls_for(&certificate.role));
+        self.certificates.extend(fresh.certificates.iter().filter(|new| fresh.has_tls_for(&new.role)).cloned());
+        self.server_tls = fresh.server_tls.or(self.server_tls.take());
+        self.upstream_tls.extend(fresh.upstream_tls);
+        self.relay_tls.extend(fresh.relay_tls);
+        self.syslog_tls = fresh.syslog_tls.or(self.syslog_tls.take());
+        self.cluster = fresh.cluster.or(self.cluster.take());
+    }
+
+    fn has_tls_for(&self, role: &str) -> bool {
+        match role.split_once('/').unwrap_or((role, "")) {
+            ("server" | "client-ca", _) => self.server_tls.is_some(),
+            ("upstream-ca" | "upstream-client", name) => self.upstream_tls.contains_key(name),
+            ("relay-ca" | "relay-client", name) => {
+                self.relay_tls.keys().any(|(relay, target)| name.split_once('/') == Some((relay, target)))
+            }
+            ("syslog-ca" | "syslog-client", _) => self.syslog_tls.is_some(),
+            ("cluster" | "cluster-ca", _) => self.cluster.is_some(),
+            _ => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! Reloads the configuration at runtime.
 //!
 //! A configuration is rejected as a whole if it does not parse, refers to a missing file, or changes a field that needs
-//! a restart. The previous one stays active, and `/configz` and a metric show the error.
+//! a restart. The previous one stays active, and `/configz` and a metric show the error. Its certificates and keys
+//! are still renewed.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -44,6 +45,7 @@ pub struct Reloader {
     admin_token: Arc<ArcSwapOption<AdminToken>>,
     /// The files as last loaded, so that an invalid file is reported only once.
     seen: parking_lot::Mutex<Seen>,
+    active: parking_lot::Mutex<Active>,
     /// One change of the settings at a time, because each builds on the one before.
     turn: Semaphore,
 }
@@ -52,6 +54,26 @@ struct Seen {
     files: Vec<PathBuf>,
     fingerprint: Fingerprint,
     certificate_roles: Vec<String>,
+}
+
+/// The configuration in use.
+struct Active {
+    loaded: Loaded,
+    /// Of the files that it names, as last read. `None` if they changed while they were read.
+    fingerprint: Option<Fingerprint>,
+}
+
+impl Active {
+    fn of(loaded: Loaded) -> Self {
+        let fingerprint = Fingerprint::of(&loaded.named_files());
+        let settled = loaded.fingerprint == Some(Fingerprint::of(&loaded.material.files));
+        Self { loaded, fingerprint: settled.then_some(fingerprint) }
+    }
+
+    /// Returns the fingerprint of the named files if they have changed.
+    fn changed(&self) -> Option<Fingerprint> {
+        Some(Fingerprint::of(&self.loaded.named_files())).filter(|now| Some(*now) != self.fingerprint)
+    }
 }
 
 /// The reason why a configuration was rejected. The previous one stays active.
@@ -92,6 +114,7 @@ impl Reloader {
             log,
             admin_token: Arc::new(ArcSwapOption::empty()),
             seen: parking_lot::Mutex::new(seen),
+            active: parking_lot::Mutex::new(Active::of(loaded.clone())),
             turn: Semaphore::new(1),
         };
         reloader.announce(loaded);
@@ -122,7 +145,9 @@ impl Reloader {
                 let seen = self.seen.lock();
                 Fingerprint::of(&seen.files) != seen.fingerprint
             };
-            if changed {
+            // A rejected configuration may name other files than the active one.
+            let is_rejecting = self.shared.status.config().error.is_some();
+            if changed || (is_rejecting && self.active.lock().changed().is_some()) {
                 tracing::info!("a configuration file changed, reloading");
                 self.reload().await;
             }
@@ -141,12 +166,32 @@ impl Reloader {
                 self.announce(&loaded);
                 self.shared.metrics.reload(true);
                 tracing::info!(hash = %loaded.hash, "configuration reloaded");
+                *self.active.lock() = Active::of(loaded);
             }
             Err(error) => {
+                self.renew().await;
                 self.shared.metrics.reload(false);
                 self.shared.status.set_config_error(&error.to_string(), unix_now());
                 tracing::error!(%error, "new configuration rejected; the previous one stays active");
             }
+        }
+    }
+
+    /// Applies the active configuration again if the files that it names have changed.
+    async fn renew(&self) {
+        let renewed = {
+            let mut active = self.active.lock();
+            let Some(fingerprint) = active.changed() else { return };
+            active.fingerprint = Some(fingerprint);
+            active.loaded.renewed()
+        };
+        match self.apply(&renewed).await {
+            Ok(()) => {
+                self.announce_material(&renewed);
+                tracing::info!(hash = %renewed.hash, "read the files of the active configuration again");
+                self.active.lock().loaded = renewed;
+            }
+            Err(error) => tracing::error!(%error, "cannot use the changed files of the active configuration"),
         }
     }
 
@@ -225,12 +270,16 @@ impl Reloader {
     /// Publishes the active configuration in the status, the metrics and the log.
     fn announce(&self, loaded: &Loaded) {
         let hash = loaded.hash.to_string();
-        self.admin_token.store(loaded.material.admin_token.clone().map(Arc::new));
         let loaded_at = unix_now();
         self.shared.status.set_config(&hash, loaded_at);
         self.shared.metrics.set_config(&hash, loaded_at);
         self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));
         self.shared.metrics.connections_limit(self.settings.load().most_clients);
+        self.announce_material(loaded);
+    }
+
+    fn announce_material(&self, loaded: &Loaded) {
+        self.admin_token.store(loaded.material.admin_token.clone().map(Arc::new));
         let mut roles = Vec::new();
         for certificate in &loaded.material.certificates {
             self.shared.metrics.certificate_not_after(&certificate.role, certificate.not_after_unix);

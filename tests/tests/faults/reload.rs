@@ -118,6 +118,41 @@ fn another_certificate() {
     assert_eq!(old.who_am_i(), format!("dn:{ALICE}"), "a connection that stands is not touched");
 }
 
+#[test]
+fn a_certificate_is_renewed_while_a_configuration_is_refused() {
+    let directory = directory();
+    let keys = tempfile::tempdir().expect("a directory for the key");
+    let key = keys.path().join("key");
+    std::fs::write(&key, (0..32).collect::<Vec<u8>>()).expect("write the key");
+    let good = Configuration::in_front_of(&endpoint(&directory))
+        .section("upstreamPolicy", PATIENT)
+        .section("cache", &format!("keyFile: {}", key.display()));
+    let proxy = good.start();
+    let hash = proxy.configuration_hash();
+    assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
+    let files = proxy.file().parent().expect("the proxy's directory").to_owned();
+
+    // This text names no file, and no signal announces the certificate.
+    proxy.write_text("listeners: [");
+    proxy.reload();
+    proxy.wait_for_metric("bindproxy_config_reloads_total", &REFUSED, 1.0);
+    for damaged_key in [false, true] {
+        if damaged_key {
+            std::fs::write(&key, "short").expect("write the key");
+            proxy.write(&good);
+        }
+        let _identity = bindproxy_tests::certificates::Authority::new(&files).server("server", &[]);
+        if damaged_key {
+            proxy.reload();
+        }
+        wait::until_true("the new certificate", PATIENCE, || (0..8).all(|_| proxy.ldaps().try_connect().is_ok()));
+        assert!(!error(&proxy).contains("\"error\":null"), "{}", error(&proxy));
+        assert_eq!(proxy.configuration_hash(), hash);
+        assert_eq!(login(&proxy.ldaps(), ALICE, "stale"), 49);
+        assert_eq!(directory.binds(ALICE), 1, "what is remembered stays");
+    }
+}
+
 /// The hashing key is rotated in two steps: while the old one is named as the previous one, what
 /// was remembered under it is still answered; afterwards it is asked once more.
 #[test]
