@@ -17,6 +17,8 @@ pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// The label that contains the name of the BindProxy.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
 
+const SUFFIX_DIGITS: usize = 8;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub namespace: String,
@@ -52,8 +54,20 @@ impl Identity {
         format!("{}-status", self.name)
     }
 
+    /// Returns the name of the first ConfigMap.
     pub fn config_map(&self) -> String {
         format!("{}-config", self.name)
+    }
+
+    /// Returns the name of the ConfigMap of a later revision.
+    pub fn later_config_map(&self, hash: &blake3::Hash) -> String {
+        format!("{}-{:.SUFFIX_DIGITS$}", self.config_map(), hash.to_hex().as_str())
+    }
+
+    pub fn is_config_map(&self, name: &str) -> bool {
+        let is_hash = |digits: &str| digits.len() == SUFFIX_DIGITS && digits.bytes().all(|one| one.is_ascii_hexdigit());
+        name.strip_prefix(&self.config_map())
+            .is_some_and(|rest| rest.is_empty() || rest.strip_prefix('-').is_some_and(is_hash))
     }
 
     /// Returns the name of the Secret with the hashing key and the certificate for connections between pods.
@@ -118,8 +132,61 @@ impl Identity {
     pub fn owns(&self, metadata: &ObjectMeta) -> bool {
         metadata.owner_references.iter().flatten().any(|owner| owner.uid == self.uid && owner.controller == Some(true))
     }
+
+    /// Returns true for an object with all our labels and no living owner. A BindProxy of our name with another UID
+    /// cannot exist any more; about other owners nothing is known.
+    pub fn may_adopt(&self, metadata: &ObjectMeta) -> bool {
+        let own = self.owner_reference();
+        let is_former_self = |owner: &OwnerReference| {
+            (&owner.api_version, &owner.kind, &owner.name) == (&own.api_version, &own.kind, &own.name)
+        };
+        let has =
+            |(key, value): (&String, &String)| metadata.labels.as_ref().and_then(|all| all.get(key)) == Some(value);
+        metadata.deletion_timestamp.is_none()
+            && metadata.owner_references.iter().flatten().all(is_former_self)
+            && self.labels().iter().all(has)
+    }
+
+    /// Returns true if the object is ours, or will be.
+    pub fn claims(&self, metadata: &ObjectMeta) -> bool {
+        self.owns(metadata) || self.may_adopt(metadata)
+    }
 }
 
 fn labels<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> BTreeMap<String, String> {
     pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn identity(name: &str, uid: &str) -> Identity {
+        Identity { namespace: "mail".to_owned(), name: name.to_owned(), uid: uid.to_owned(), generation: 1 }
+    }
+
+    #[test]
+    fn only_an_object_with_our_labels_and_no_living_owner_is_adopted() {
+        let (corp, other) = (identity("corp", "1"), identity("other", "2"));
+        let release = OwnerReference { kind: "Release".to_owned(), controller: None, ..corp.owner_reference() };
+        for (name, labels, owner, expected) in [
+            ("restored", corp.labels(), None, true),
+            ("restored with its owner", corp.labels(), Some(identity("corp", "0").owner_reference()), true),
+            ("of another BindProxy", corp.labels(), Some(other.owner_reference()), false),
+            ("of another kind of owner", corp.labels(), Some(release), false),
+            ("left by another BindProxy", other.labels(), None, false),
+            ("made by a user", corp.selector(), None, false),
+        ] {
+            let owner_references = owner.map(|owner| vec![owner]);
+            let metadata = ObjectMeta { labels: Some(labels), owner_references, ..ObjectMeta::default() };
+            assert_eq!(corp.may_adopt(&metadata), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_users_copy_of_the_config_map_is_not_ours() {
+        let corp = identity("corp", "1");
+        assert!(corp.is_config_map("corp-config") && corp.is_config_map(&corp.later_config_map(&blake3::hash(b""))));
+        assert!(!corp.is_config_map("corp-config-backup") && !corp.is_config_map("corp-configs"));
+    }
 }

@@ -17,7 +17,7 @@ pub mod kinds;
 mod leader;
 mod metrics;
 mod names;
-mod owned;
+pub mod owned;
 pub mod reconcile;
 pub mod rights;
 pub mod run;

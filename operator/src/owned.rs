@@ -43,10 +43,10 @@ where
         self.stores.get(&Some(namespace.to_owned())).or_else(|| self.stores.get(&None))
     }
 
-    /// Returns the object if it belongs to this BindProxy.
+    /// Returns the object if it belongs to this BindProxy, or may be adopted by it.
     fn get(&self, identity: &Identity, name: &str) -> Option<Arc<K>> {
         let found = self.store(&identity.namespace)?.get(&ObjectRef::new(name).within(&identity.namespace))?;
-        identity.owns(found.meta()).then_some(found)
+        identity.claims(found.meta()).then_some(found)
     }
 
     /// Waits until all watches have synced. Returns false if one has ended.
@@ -75,7 +75,8 @@ pub struct Owned {
 #[derive(Clone, Debug, Default)]
 pub struct Ours {
     pub service_account: Option<Arc<ServiceAccount>>,
-    pub config_map: Option<Arc<ConfigMap>>,
+    /// One for each revision of the pods that needs its own configuration, sorted by name.
+    pub config_maps: Vec<Arc<ConfigMap>>,
     pub client_service: Option<Arc<Service>>,
     pub peers_service: Option<Arc<Service>>,
     pub status_service: Option<Arc<Service>>,
@@ -85,12 +86,18 @@ pub struct Ours {
     pub pods: Vec<Arc<Pod>>,
 }
 
+impl Ours {
+    pub fn config_map(&self, name: &str) -> Option<&ConfigMap> {
+        self.config_maps.iter().map(Arc::as_ref).find(|known| known.metadata.name.as_deref() == Some(name))
+    }
+}
+
 impl Owned {
     pub fn of(&self, identity: &Identity) -> Ours {
         let main = identity.main();
         Ours {
             service_account: self.service_accounts.get(identity, &main),
-            config_map: self.config_maps.get(identity, &identity.config_map()),
+            config_maps: self.config_maps_of(identity),
             client_service: self.services.get(identity, &main),
             peers_service: self.services.get(identity, &identity.peers()),
             status_service: self.services.get(identity, &identity.status_page()),
@@ -99,6 +106,18 @@ impl Owned {
             network_policy: self.network_policies.get(identity, &main),
             pods: self.pods_of(identity),
         }
+    }
+
+    fn config_maps_of(&self, identity: &Identity) -> Vec<Arc<ConfigMap>> {
+        let Some(store) = self.config_maps.store(&identity.namespace) else { return Vec::new() };
+        let mut found = store.state_filter(|known| {
+            known.metadata.namespace.as_ref() == Some(&identity.namespace)
+                && known.metadata.name.as_ref().is_some_and(|name| name.starts_with(&identity.name))
+                && identity.is_config_map(&known.name_any())
+                && identity.claims(&known.metadata)
+        });
+        found.sort_by_cached_key(|known| known.name_any());
+        found
     }
 
     /// Selects pods by their labels. The observer checks that they belong to the StatefulSet.

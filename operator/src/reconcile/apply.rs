@@ -8,16 +8,18 @@ use std::sync::Arc;
 
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::Secret;
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::adopt::adopt;
 use super::build::Objects;
-use super::quantity;
+use super::revisions::Earlier;
+use super::{quantity, refusal};
 use crate::identity::{FIELD_MANAGER, Identity};
 use crate::kinds::Kinds;
 use crate::metrics::Metrics;
@@ -27,7 +29,7 @@ use crate::owned::Ours;
 /// contains everything that is wanted.
 const APPLIED_HASH: &str = "bindproxy.io/applied-hash";
 
-/// Objects before the failed one have been applied.
+/// The object is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     #[error("cannot {verb} {kind} {name}")]
@@ -40,6 +42,8 @@ pub enum ApplyError {
     },
     #[error("{kind} {name} exists and was not created by the operator")]
     Foreign { kind: String, name: String },
+    #[error("the BindProxy is being deleted, so it adopts nothing")]
+    OwnerGone,
     #[error("cannot serialize {0}")]
     Serialize(String, #[source] serde_json::Error),
 }
@@ -49,7 +53,26 @@ impl ApplyError {
     pub fn answer(&self) -> Option<&kube::Error> {
         match self {
             Self::Write { kind: _, name: _, verb: _, source } => Some(source),
-            Self::Foreign { kind: _, name: _ } | Self::Serialize(_, _) => None,
+            Self::Foreign { kind: _, name: _ } | Self::OwnerGone | Self::Serialize(_, _) => None,
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Applied {
+    /// `None` if it was refused, or if its pods would lack an object that was refused.
+    pub stateful_set: Option<StatefulSet>,
+    pub failed: Vec<ApplyError>,
+}
+
+impl Applied {
+    fn note<T>(&mut self, result: Result<T, ApplyError>) -> Result<Option<T>, ApplyError> {
+        match result {
+            Err(error) if refusal::concerns_one_object(&error) => {
+                self.failed.push(error);
+                Ok(None)
+            }
+            result => result.map(Some),
         }
     }
 }
@@ -63,19 +86,9 @@ pub struct Applier<'a> {
 }
 
 impl Applier<'_> {
-    /// Creates the Secret that the pods share, unless it exists. It is never read.
-    pub async fn create_once(&self, secret: &Secret) -> Result<(), ApplyError> {
-        let api: Api<Secret> = Api::namespaced(self.client.clone(), &self.identity.namespace);
-        let options = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
-        match api.create(&options, secret).await {
-            Ok(_) => Ok(()),
-            Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
-            Err(source) => Err(write_error("Secret", &secret.name_any(), "create", source)),
-        }
-    }
-
-    /// Applies objects that are not up to date, and deletes those that are no longer needed.
-    pub async fn apply(&self, objects: Objects) -> Result<StatefulSet, ApplyError> {
+    /// Applies objects that are not up to date, and deletes those that are no longer needed. An object that the API
+    /// server refuses does not stop the others.
+    pub async fn apply(&self, objects: Objects, earlier: Earlier) -> Result<Applied, ApplyError> {
         // Without `..`: a new kind does not compile until it is applied.
         let Objects {
             service_account,
@@ -93,7 +106,7 @@ impl Applier<'_> {
         } = objects;
         let Ours {
             service_account: account_now,
-            config_map: config_now,
+            config_maps: _,
             client_service: client_service_now,
             peers_service: peers_service_now,
             status_service: status_service_now,
@@ -109,23 +122,64 @@ impl Applier<'_> {
             certificate: certificates,
         } = self.kinds;
         let (main, tls) = (self.identity.main(), self.identity.server_tls_secret());
-        self.ensure(service_account, account_now.as_deref()).await?;
-        // Before the pods, which read it when they start.
-        self.ensure(config_map, config_now.as_deref()).await?;
-        self.ensure(peers_service, peers_service_now.as_deref()).await?;
+        let mut applied = Applied::default();
+        applied.note(self.ensure(service_account, account_now.as_deref()).await)?;
+        let has_config_map = self.config_maps(config_map, earlier, &mut applied).await?;
+        applied.note(self.ensure(peers_service, peers_service_now.as_deref()).await)?;
         if let Some(client_service) = client_service {
-            self.ensure(client_service, client_service_now.as_deref()).await?;
+            applied.note(self.ensure(client_service, client_service_now.as_deref()).await)?;
         }
-        self.ensure_or_remove(status_service, status_service_now).await?;
-        self.ensure_dynamic(certificates.as_ref(), &tls, certificate).await?;
-        self.ensure_or_remove(network_policy, policy_now).await?;
-        let stateful_set = self.ensure(stateful_set, set_now.as_deref()).await?;
-        // After the pods: a budget that expects more pods than exist would block evictions.
-        self.ensure_or_remove(pod_disruption_budget, budget_now).await?;
-        self.ensure_dynamic(pod_monitors.as_ref(), &main, pod_monitor).await?;
-        self.ensure_dynamic(service_monitors.as_ref(), &main, service_monitor).await?;
-        self.ensure_dynamic(prometheus_rules.as_ref(), &main, prometheus_rule).await?;
-        Ok(stateful_set)
+        applied.note(self.ensure_or_remove(status_service, status_service_now).await)?;
+        let needs_new_certificate = certificate.is_some() && set_now.as_ref().is_some_and(|set| !mounts(set, &tls));
+        let certificate = applied.note(self.ensure_dynamic(certificates.as_ref(), &tls, certificate).await)?;
+        applied.note(self.ensure_or_remove(network_policy, policy_now).await)?;
+        // Otherwise a working pod would be replaced by one that waits for a volume.
+        if has_config_map && (certificate.is_some() || !needs_new_certificate) {
+            applied.stateful_set = applied.note(self.stateful_set(stateful_set, set_now.as_deref()).await)?;
+        }
+        // Only with the pods: a budget that expects more pods than exist would block evictions.
+        if applied.stateful_set.is_some() {
+            applied.note(self.ensure_or_remove(pod_disruption_budget, budget_now).await)?;
+        }
+        applied.note(self.ensure_dynamic(pod_monitors.as_ref(), &main, pod_monitor).await)?;
+        applied.note(self.ensure_dynamic(service_monitors.as_ref(), &main, service_monitor).await)?;
+        applied.note(self.ensure_dynamic(prometheus_rules.as_ref(), &main, prometheus_rule).await)?;
+        Ok(applied)
+    }
+
+    /// Returns true if the wanted ConfigMap exists afterwards.
+    async fn config_maps(
+        &self,
+        wanted: ConfigMap,
+        earlier: Earlier,
+        applied: &mut Applied,
+    ) -> Result<bool, ApplyError> {
+        let Earlier { kept, unused } = earlier;
+        // First, to make room in a quota.
+        for config_map in unused {
+            applied.note(self.ensure_or_remove(None, &Some(config_map)).await)?;
+        }
+        for config_map in kept {
+            let now = self.ours.config_map(&config_map.name_any());
+            applied.note(self.ensure(config_map, now).await)?;
+        }
+        let now = self.ours.config_map(&wanted.name_any());
+        Ok(applied.note(self.ensure(wanted, now).await)?.is_some() || now.is_some())
+    }
+
+    /// A partition belongs to the user who set it, so an apply would keep it, and `OnDelete` is invalid beside one.
+    async fn stateful_set(&self, wanted: StatefulSet, now: Option<&StatefulSet>) -> Result<StatefulSet, ApplyError> {
+        let strategy =
+            |set: &StatefulSet| set.spec.as_ref().and_then(|set| set.update_strategy.clone()).unwrap_or_default();
+        let kind = strategy(&wanted).type_;
+        if kind.as_deref() == Some("OnDelete") && now.is_some_and(|now| strategy(now).rolling_update.is_some()) {
+            let patch = json!({"spec": {"updateStrategy": {"type": kind, "rollingUpdate": null}}});
+            let options = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+            let name = wanted.name_any();
+            let patched = self.api::<StatefulSet>().patch(&name, &options, &Patch::Merge(patch)).await;
+            patched.map_err(|source| write_error("StatefulSet", &name, "apply", source))?;
+        }
+        self.ensure(wanted, now).await
     }
 
     fn api<K>(&self) -> Api<K>
@@ -140,6 +194,9 @@ impl Applier<'_> {
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Serialize + DeserializeOwned + Clone + Debug,
     {
         let wanted = Wanted::of(&wanted, K::api_version(&()).as_ref(), K::kind(&()).as_ref())?;
+        if !now.is_some_and(|now| self.identity.owns(now.meta())) {
+            adopt(self.client, self.identity, &self.api::<K>(), &wanted.kind, &wanted.name).await?;
+        }
         match now {
             Some(now) if wanted.is_there(now)? => Ok(now.clone()),
             Some(_) | None => self.write(&self.api::<K>(), &wanted).await,
@@ -177,13 +234,16 @@ impl Applier<'_> {
             Err(kube::Error::Api(status)) if status.is_forbidden() && wanted.is_none() => return Ok(()),
             Err(source) => return Err(write_error(&kind.kind, name, "read", source)),
         };
-        let foreign = now.as_ref().is_some_and(|now| !self.identity.owns(&now.metadata));
+        let foreign = now.as_ref().is_some_and(|now| !self.identity.claims(&now.metadata));
         match (wanted, now) {
             (Some(_), Some(_)) if foreign => {
                 Err(ApplyError::Foreign { kind: kind.kind.clone(), name: name.to_owned() })
             }
             (Some(wanted), now) => {
                 let wanted = Wanted::of(&wanted, &kind.api_version, &kind.kind)?;
+                if now.as_ref().is_some_and(|now| !self.identity.owns(&now.metadata)) {
+                    adopt(self.client, self.identity, &api, &kind.kind, name).await?;
+                }
                 if let Some(now) = &now
                     && wanted.is_there(now)?
                 {
@@ -229,7 +289,12 @@ impl Applier<'_> {
     }
 }
 
-fn write_error(kind: &str, name: &str, verb: &'static str, source: kube::Error) -> ApplyError {
+fn mounts(set: &StatefulSet, secret: &str) -> bool {
+    let volumes = set.spec.iter().flat_map(|set| &set.template.spec).flat_map(|pod| &pod.volumes).flatten();
+    volumes.flat_map(|volume| &volume.secret).any(|source| source.secret_name.as_deref() == Some(secret))
+}
+
+pub(super) fn write_error(kind: &str, name: &str, verb: &'static str, source: kube::Error) -> ApplyError {
     ApplyError::Write { kind: kind.to_owned(), name: name.to_owned(), verb, source: Box::new(source) }
 }
 
@@ -306,8 +371,6 @@ fn is_empty(value: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

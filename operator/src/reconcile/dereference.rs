@@ -72,7 +72,7 @@ pub async fn dereference(
     let ours = owned.of(identity);
     let mut check = OwnerCheck { client, identity, foreign: Vec::new() };
     check.object::<ServiceAccount>("ServiceAccount", &main, ours.service_account.is_some()).await?;
-    check.object::<ConfigMap>("ConfigMap", &identity.config_map(), ours.config_map.is_some()).await?;
+    check.object::<ConfigMap>("ConfigMap", &identity.config_map(), !ours.config_maps.is_empty()).await?;
     check.object::<Service>("Service", &main, ours.client_service.is_some()).await?;
     check.object::<Service>("Service", &peers, ours.peers_service.is_some()).await?;
     if spec.status_page.enabled {
@@ -107,7 +107,7 @@ impl OwnerCheck<'_> {
         let api: Api<K> = Api::namespaced(self.client.clone(), &self.identity.namespace);
         let found = api.get_metadata_opt(name).await.map_err(|source| read(kind, name, source))?;
         if let Some(found) = found
-            && !self.identity.owns(&found.metadata)
+            && !self.identity.claims(&found.metadata)
         {
             self.foreign.push(Foreign { kind, name: name.to_owned(), owner: controller(&found.metadata) });
         }

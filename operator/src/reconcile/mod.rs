@@ -14,28 +14,33 @@ use kube::runtime::events::Recorder;
 use serde_json::json;
 use tokio::time::Instant;
 
+pub(crate) mod adopt;
 pub(crate) mod apply;
 pub mod build;
 pub mod dereference;
 pub(crate) mod events;
 pub(crate) mod failure;
 pub mod keep_pods;
+pub(crate) mod note_releases;
 pub(crate) mod nudge;
 pub(crate) mod observation;
 pub(crate) mod observe;
 pub mod outcome;
 pub(crate) mod quantity;
 pub(crate) mod refusal;
+pub mod revisions;
+pub(crate) mod secret;
 pub mod status;
 pub mod validate;
 pub mod validated;
 
-use apply::{Applier, ApplyError};
+use apply::{Applied, Applier, ApplyError};
 use build::BuildError;
-use build::cluster_secret::{ClusterMaterial, ClusterMaterialError, cluster_secret};
+use build::cluster_secret::ClusterMaterialError;
 use dereference::DereferenceError;
 use observe::Observer;
-use outcome::Refusal;
+use outcome::{Refusal, RefusalReason};
+use secret::SecretState;
 use validated::ValidatedBindProxy;
 
 use crate::clock::Clock;
@@ -43,7 +48,7 @@ use crate::crd::{BindProxy, BindProxyStatus};
 use crate::identity::{Identity, STATUS_FIELD_MANAGER};
 use crate::kinds::{Kinds, KindsCache};
 use crate::metrics::{ErrorReason, Metrics};
-use crate::owned::{Ours, Owned};
+use crate::owned::Owned;
 use crate::settings::Defaults;
 
 /// Shared by all reconciles.
@@ -173,11 +178,15 @@ async fn reconcile_spec(
     let kinds = context.kinds.get(&context.client).await.map_err(ReconcileError::Discover)?;
     let validation = fetch_and_validate(bind_proxy, identity, &kinds, context).await?;
     let mut stateful_set = None;
-    let validation = match validation {
+    let mut secret = SecretState::There;
+    let mut validation = match validation {
         Ok(validated) if !bind_proxy.spec.paused => {
-            build_and_apply(&validated, &kinds, context).await?.map(|applied| {
+            if validated.makes_cluster_secret {
+                secret = secret::create_if_missing(identity, &context.owned.of(identity), context).await?;
+            }
+            build_and_apply(&validated, &kinds, context).await?.map(|(applied, refused)| {
                 stateful_set = Some(applied);
-                validated
+                ValidatedBindProxy { refused, ..validated }
             })
         }
         validation => validation,
@@ -187,8 +196,14 @@ async fn reconcile_spec(
     let stateful_set = stateful_set.or_else(|| ours.stateful_set.as_deref().cloned());
     let now = context.clock.now();
     let observation = context.observer.observe(&context.client, identity, stateful_set, ours.pods.clone(), now).await;
-    if let Ok(validated) = &validation {
+    if let Ok(validated) = &mut validation {
+        if let Some(error) = secret.error(identity, &observation) {
+            validated.refused.push(refusal::of_apply(&error).ok_or(error)?);
+        }
         nudge::nudge(&context.client, validated, &ours, &observation).await;
+        if !bind_proxy.spec.paused {
+            note_releases::note_releases(&context.client, validated, &ours, &observation).await;
+        }
     }
     let previous = bind_proxy.status.clone().unwrap_or_default();
     let next = status::status(&previous, identity, &bind_proxy.spec, validation.as_ref(), &observation, now);
@@ -196,7 +211,7 @@ async fn reconcile_spec(
         write_status(bind_proxy, identity, &next, context).await?;
         events::publish(&context.recorder, bind_proxy, &previous, &next).await;
     }
-    let accepted = validation.is_ok_and(|validated| validated.denied.is_empty());
+    let accepted = validation.is_ok_and(|validated| validated.is_accepted_whole());
     Ok(Reconciled { accepted, next: status::requeue_after(&next, now, context.resync) })
 }
 
@@ -215,36 +230,33 @@ async fn fetch_and_validate(
     }
 }
 
+/// Returns the StatefulSet and the refusals of other objects. Without the StatefulSet, the spec counts as refused.
 async fn build_and_apply(
     validated: &ValidatedBindProxy,
     kinds: &Kinds,
     context: &Context,
-) -> Result<Result<StatefulSet, Refusal>, ReconcileError> {
+) -> Result<Result<(StatefulSet, Vec<Refusal>), Refusal>, ReconcileError> {
     let identity = &validated.identity;
     let ours = context.owned.of(identity);
     let mut objects = build::build(validated)?;
+    let earlier = match revisions::make_room(validated, &mut objects, &ours, context.clock.now()) {
+        Ok(earlier) => earlier,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
     if let Some(existing) = &ours.stateful_set {
         keep_pods::keep_pods(&validated.spec, &mut objects.stateful_set, existing);
     }
     let applier = Applier { client: &context.client, identity, ours: &ours, kinds, metrics: &context.metrics };
-    let written = async {
-        if validated.makes_cluster_secret && may_lack_secret(&ours, validated.spec.replicas) {
-            let material = ClusterMaterial::generate(&identity.cluster_name(), context.clock.now().as_second())?;
-            applier.create_once(&cluster_secret(identity, material)).await?;
-        }
-        Ok::<StatefulSet, ReconcileError>(applier.apply(objects).await?)
-    };
-    match written.await {
-        Ok(applied) => Ok(Ok(applied)),
-        Err(ReconcileError::Apply(error)) => refusal::of_apply(&error).map(Err).ok_or(error.into()),
-        Err(error) => Err(error),
-    }
-}
-
-/// The Secret is never read, so it is created again until all pods are ready, which proves that they have it.
-fn may_lack_secret(ours: &Ours, replicas: i32) -> bool {
-    let ready = ours.stateful_set.as_ref().and_then(|set| set.status.as_ref()?.ready_replicas).unwrap_or_default();
-    ready < replicas || ours.stateful_set.is_none()
+    let Applied { stateful_set, failed } = applier.apply(objects, earlier).await?;
+    let refused = failed.into_iter().map(|error| refusal::of_apply(&error).ok_or(error));
+    let refused = refused.collect::<Result<Vec<Refusal>, ApplyError>>()?;
+    Ok(match stateful_set {
+        Some(applied) => Ok((applied, refused)),
+        None => Err(Refusal {
+            reason: refused.first().map_or(RefusalReason::InvalidSpec, |first| first.reason),
+            message: refused.into_iter().map(|refusal| refusal.message).collect::<Vec<_>>().join("; "),
+        }),
+    })
 }
 
 async fn write_status(

@@ -106,7 +106,7 @@ fn ordinal(name: &str) -> (usize, String) {
     (ordinal.unwrap_or(usize::MAX), name.to_owned())
 }
 
-fn has_condition(pod: &Pod, condition: &str) -> bool {
+pub(super) fn has_condition(pod: &Pod, condition: &str) -> bool {
     let conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
     conditions.into_iter().any(|one| one.type_ == condition && one.status == "True")
 }

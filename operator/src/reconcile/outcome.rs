@@ -46,7 +46,7 @@ pub enum RefusalReason {
 
 named!(RefusalReason { InvalidSpec, ReferenceNotFound, ConflictingOwner, CertManagerMissing, PermissionDenied });
 
-/// A refused spec. Nothing was changed, and the pods keep running.
+/// A refused spec or object. The pods keep running.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {message}", reason.as_str())]
 pub struct Refusal {

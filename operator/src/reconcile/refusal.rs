@@ -25,7 +25,18 @@ pub fn of_apply(error: &ApplyError) -> Option<Refusal> {
             ),
         }),
         ApplyError::Write { kind, name, verb, source } => of_write(kind, name, verb, source),
-        ApplyError::Serialize(..) => None,
+        ApplyError::Serialize(..) | ApplyError::OwnerGone => None,
+    }
+}
+
+/// Returns true if other objects may still be applied after this error.
+pub fn concerns_one_object(error: &ApplyError) -> bool {
+    match error {
+        ApplyError::Write { kind: _, name: _, verb: _, source } => {
+            matches!(**source, kube::Error::Api(_)) && !is_of_terminating_namespace(source)
+        }
+        ApplyError::Foreign { kind: _, name: _ } => true,
+        ApplyError::Serialize(..) | ApplyError::OwnerGone => false,
     }
 }
 
@@ -34,8 +45,9 @@ fn of_write(kind: &str, name: &str, verb: &str, source: &kube::Error) -> Option<
         kube::Error::Api(status) if is_refused(status) => {
             Some(forbidden(&format!("{verb} {kind} {name}"), &status.message))
         }
-        // The API server validates parts of the spec that are passed on unchanged: resources, affinity, service.
-        kube::Error::Api(status) if status.is_invalid() => Some(Refusal {
+        // The API server validates parts of the spec that are passed on unchanged: resources, affinity, service. An
+        // admission webhook denies with 400 unless it chooses a code.
+        kube::Error::Api(status) if status.is_invalid() || status.code == 400 => Some(Refusal {
             reason: RefusalReason::InvalidSpec,
             message: format!("the API server rejected the {kind} {name}: {}", status.message),
         }),

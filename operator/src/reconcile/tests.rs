@@ -151,7 +151,7 @@ async fn requests(withheld: &[Right], forbidden: &'static [&'static str]) -> Vec
 #[tokio::test]
 async fn an_object_without_a_right_to_it_is_left_alone_and_the_rest_is_applied() {
     const FORBIDDEN: &[&str] = &["/networkpolicies", "/podmonitors"];
-    // An operator that is not told about a missing permission stops at the first forbidden request.
+    // An operator that is not told about a missing permission cannot rule out that the object belongs to another.
     let stopped = requests(&[], FORBIDDEN).await;
     assert!(!stopped.iter().any(|request| request.contains("/statefulsets/corp") && request.starts_with("PATCH")));
 
@@ -164,4 +164,13 @@ async fn an_object_without_a_right_to_it_is_left_alone_and_the_rest_is_applied()
     assert!(!written("/services/corp"), "{requests:#?}");
     let asked = |part: &str| requests.iter().any(|request| request.contains(part));
     assert!(!asked("/networkpolicies") && !asked("monitoring.coreos.com"), "{requests:#?}");
+}
+
+#[tokio::test]
+async fn a_refused_object_does_not_stop_the_others() {
+    let requests = requests(&[], &["/secrets", "/podmonitors"]).await;
+    for path in ["/configmaps/corp-config", "/statefulsets/corp", "/poddisruptionbudgets/corp"] {
+        assert!(requests.iter().any(|one| one.starts_with("PATCH") && one.ends_with(path)), "{path}: {requests:#?}");
+    }
+    assert_eq!(requests.iter().filter(|request| request.ends_with("/secrets")).count(), 1, "only the dry run");
 }

@@ -2,10 +2,13 @@
 
 use bindproxy::config::ConfigHash;
 
+use super::outcome::Refusal;
 use crate::crd::{BindProxySpec, IssuerRef, PullPolicy};
 use crate::identity::Identity;
 use crate::rights::{Denied, Right};
 
+/// The folder below which a pod has all its volumes.
+pub const FILES_FOLDER: &str = "/etc/bindproxy";
 /// The folder of the configuration file in a pod.
 pub const CONFIG_FOLDER: &str = "/etc/bindproxy/config";
 /// The name of the configuration file, and its key in the ConfigMap.
@@ -38,9 +41,15 @@ pub struct ValidatedBindProxy {
     /// Parts of the spec that need a permission which the operator lacks. Their objects are left alone; everything else
     /// is applied.
     pub denied: Vec<Denied>,
+    /// Objects that the API server has refused, while the others were applied. Empty until then.
+    pub refused: Vec<Refusal>,
 }
 
 impl ValidatedBindProxy {
+    pub fn is_accepted_whole(&self) -> bool {
+        self.denied.is_empty() && self.refused.is_empty()
+    }
+
     pub fn is_denied(&self, right: Right) -> bool {
         self.denied.iter().any(|denied| denied.right == right)
     }

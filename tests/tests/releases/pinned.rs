@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use bindproxy_operator::reconcile::revisions;
 use bindproxy_operator::reconcile::validated::ValidatedBindProxy;
 use bindproxy_tests::releases::{self, Release, repository};
 use kube_cel::apply_defaults;
@@ -92,6 +93,26 @@ fn the_release_knows_each_field_that_is_written_or_hashed() {
                 "{name}: pods of {release} report a hash that the operator does not expect, and never become Ready; \
                  give a new field of the configuration `skip_serializing_if` for its default"
             );
+        }
+    }
+}
+
+#[test]
+fn the_operator_knows_which_configurations_the_release_rejects() {
+    let cases = fs::read_dir(repository().join(CASES)).unwrap();
+    let paths = cases.map(|entry| format!("{CASES}/{}", entry.unwrap().file_name().display()));
+    let crd = schema_of(&current_crd());
+    let files: Vec<_> = paths
+        .flat_map(|path| in_file(&path, &current(&path)))
+        .map(|(name, object)| (parsed(&validated(&name, &apply_defaults(&crd, &object)).configuration.text), name))
+        .collect();
+    for release in releases::all() {
+        let known = revisions::releases::Release::named(&release.to_string())
+            .unwrap_or_else(|| panic!("add the fields of {release} to operator/src/reconcile/revisions/releases.rs"));
+        let schema = configuration_schema(release);
+        for (file, name) in &files {
+            let (unknown, refused) = (known.unknown_in(file), refusals("", file, &schema));
+            assert_eq!(unknown.is_empty(), refused.is_empty(), "{release}, {name}: {unknown:?}, {refused:?}");
         }
     }
 }

@@ -1,7 +1,11 @@
 //! This operator can apply its StatefulSet over that of a release, and replaces no pod whose image stays the same.
 
+use std::sync::Arc;
+
+use bindproxy_operator::owned::Ours;
 use bindproxy_operator::reconcile::build::{RESTART_HASH, build};
 use bindproxy_operator::reconcile::keep_pods::keep_pods;
+use bindproxy_operator::reconcile::revisions::make_room;
 use bindproxy_tests::releases::{self, Release};
 use kube_cel::apply_defaults;
 use serde_json::{Value, json};
@@ -31,8 +35,17 @@ fn before_and_after(release: Release) -> (Value, Value) {
     });
     let stored = apply_defaults(&schema_of(&released_crd(release)), &object);
     let proxy = validated("the minimal BindProxy", &apply_defaults(&schema_of(&current_crd()), &stored));
-    let mut after = build(&proxy).unwrap().stateful_set;
-    keep_pods(&proxy.spec, &mut after, &serde_json::from_value(before.clone()).unwrap());
+    let existing = Arc::new(serde_json::from_value(before.clone()).unwrap());
+    let mut objects = build(&proxy).unwrap();
+    make_room(
+        &proxy,
+        &mut objects,
+        &Ours { stateful_set: Some(Arc::clone(&existing)), ..Ours::default() },
+        Default::default(),
+    )
+    .unwrap();
+    let mut after = objects.stateful_set;
+    keep_pods(&proxy.spec, &mut after, &existing);
     (before, serde_json::to_value(after).unwrap())
 }
 

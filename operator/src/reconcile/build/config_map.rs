@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 
 use crate::reconcile::validated::{CONFIG_FILE, ValidatedBindProxy};
 
-/// Builds the ConfigMap NAME-config. It is not immutable, because pods reload it when it changes.
+/// Builds the ConfigMap NAME-config; `revisions` may give it another name. It is not immutable, because pods reload it.
 pub(super) fn config_map(proxy: &ValidatedBindProxy) -> ConfigMap {
     ConfigMap {
         metadata: proxy.identity.metadata(proxy.identity.config_map()),

@@ -161,6 +161,7 @@ pub(super) fn from_yaml(spec: &str) -> ValidatedBindProxy {
         runbook_base_url: "https://runbooks.example".to_owned(),
         warnings: Vec::new(),
         denied: Vec::new(),
+        refused: Vec::new(),
         spec,
     }
 }

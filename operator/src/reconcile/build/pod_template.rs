@@ -26,6 +26,8 @@ pub const CONTAINER: &str = "bindproxy";
 pub(super) const ADMIN_PORT_NAME: &str = "admin";
 pub(super) const STATUS_PORT_NAME: &str = "status";
 pub(super) const PEERS_PORT_NAME: &str = "peers";
+/// The ports that are no listeners.
+pub const OWN_PORT_NAMES: [&str; 3] = [ADMIN_PORT_NAME, STATUS_PORT_NAME, PEERS_PORT_NAME];
 /// The annotation that replaces all pods when it changes.
 pub const RESTART_HASH: &str = "bindproxy.io/restart-hash";
 

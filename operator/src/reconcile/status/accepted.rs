@@ -9,7 +9,7 @@ pub enum Reason {
     /// The message lists options that are ignored.
     Accepted,
     /// Nothing was applied, and the pods keep running. Exception: if the operator lacks the permission for a part of
-    /// the spec, the rest is applied.
+    /// the spec, or the API server refuses an object, the rest is applied.
     Refused(RefusalReason),
 }
 
@@ -24,10 +24,11 @@ impl Reason {
 
 pub fn judge(validation: Result<&ValidatedBindProxy, &Refusal>) -> Judgement<Reason> {
     match validation {
-        Ok(validated) if !validated.denied.is_empty() => {
-            let denied: Vec<String> = validated.denied.iter().map(ToString::to_string).collect();
-            let message = format!("{}; the rest of the spec is applied", denied.join("; "));
-            Judgement::fails(Reason::Refused(RefusalReason::PermissionDenied), message)
+        Ok(validated) if !validated.is_accepted_whole() => {
+            let refused = validated.refused.iter().map(|refusal| refusal.message.clone());
+            let causes: Vec<String> = refused.chain(validated.denied.iter().map(ToString::to_string)).collect();
+            let reason = validated.refused.first().map_or(RefusalReason::PermissionDenied, |refusal| refusal.reason);
+            Judgement::fails(Reason::Refused(reason), format!("{}; the rest of the spec is applied", causes.join("; ")))
         }
         Ok(validated) if validated.warnings.is_empty() => Judgement::holds(Reason::Accepted, "the spec is valid"),
         Ok(validated) => {

@@ -52,6 +52,7 @@ pub fn validate(
         runbook_base_url: defaults.runbook_base_url.clone(),
         warnings: warnings(bind_proxy, monitoring, &denied),
         denied,
+        refused: Vec::new(),
     })
 }
 

@@ -6,9 +6,8 @@ use crate::crd::{BindProxySpec, CaKind, CaRef, ClientTls, KeyRef, Relay, RelayTa
 use crate::identity::Identity;
 use crate::reconcile::dereference::References;
 use crate::reconcile::outcome::{Refusal, RefusalReason};
-use crate::reconcile::validated::{Mount, MountSource};
+use crate::reconcile::validated::{FILES_FOLDER, Mount, MountSource};
 
-const ROOT: &str = "/etc/bindproxy";
 const CERTIFICATE: &str = "tls.crt";
 const KEY: &str = "tls.key";
 const HASH_KEY: &str = "hash.key";
@@ -119,7 +118,7 @@ impl Server {
 }
 
 fn path(folder: &str, file: &str) -> PathBuf {
-    PathBuf::from(format!("{ROOT}/{folder}/{file}"))
+    PathBuf::from(format!("{FILES_FOLDER}/{folder}/{file}"))
 }
 
 pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
@@ -136,7 +135,7 @@ pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
         if let Some(KeyRef { name, key }) = key {
             mounts.push(Mount {
                 volume: folder.to_owned(),
-                folder: format!("{ROOT}/{folder}"),
+                folder: format!("{FILES_FOLDER}/{folder}"),
                 source: MountSource::Secret(name.clone()),
                 items: vec![(key.clone(), HASH_KEY.to_owned())],
             });
@@ -173,7 +172,7 @@ pub(super) fn mounts(spec: &BindProxySpec, identity: &Identity) -> Vec<Mount> {
 fn secret_mount(volume: &str, folder: &str, secret: String) -> Mount {
     Mount {
         volume: volume.to_owned(),
-        folder: format!("{ROOT}/{folder}"),
+        folder: format!("{FILES_FOLDER}/{folder}"),
         source: MountSource::Secret(secret),
         items: Vec::new(),
     }
@@ -183,7 +182,7 @@ fn certificate_mount(volume: &str, folder: &str, from: &CaRef, file: &str) -> Mo
     let CaRef { kind, name, key } = from;
     Mount {
         volume: volume.to_owned(),
-        folder: format!("{ROOT}/{folder}"),
+        folder: format!("{FILES_FOLDER}/{folder}"),
         source: match kind {
             CaKind::ConfigMap => MountSource::ConfigMap(name.clone()),
             CaKind::Secret => MountSource::Secret(name.clone()),

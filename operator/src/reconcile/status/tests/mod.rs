@@ -178,6 +178,7 @@ fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
         runbook_base_url: "https://runbooks.example".to_owned(),
         warnings: Vec::new(),
         denied: Vec::new(),
+        refused: Vec::new(),
     }
 }
 

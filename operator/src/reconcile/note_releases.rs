@@ -1,0 +1,48 @@
+//! Notes on each ConfigMap which release its pods run, so that it gets no field that they do not know.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{Api, Patch, PatchParams};
+use kube::{Client, ResourceExt as _};
+use serde_json::json;
+
+use super::observation::{Observation, PodAnswer};
+use super::revisions::releases::{RELEASE, Release};
+use super::revisions::{mounted, text};
+use super::validated::ValidatedBindProxy;
+use crate::identity::FIELD_MANAGER;
+use crate::owned::Ours;
+
+/// A failure does no harm, because the next reconcile tries again.
+pub async fn note_releases(client: &Client, validated: &ValidatedBindProxy, ours: &Ours, observation: &Observation) {
+    let api: Api<ConfigMap> = Api::namespaced(client.clone(), &validated.identity.namespace);
+    for config_map in &ours.config_maps {
+        let name = config_map.name_any();
+        let pods = ours.pods.iter().filter(|pod| pod.spec.as_ref().and_then(mounted) == Some(&name));
+        let answers = pods.filter_map(|pod| observation.pods.iter().find(|seen| seen.name == pod.name_any()));
+        let reports: BTreeSet<(&str, &str)> = answers
+            .filter_map(|seen| match &seen.answer {
+                PodAnswer::Status(status) => Some((status.version.as_str(), status.config_hash.as_str())),
+                PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
+            })
+            .collect();
+        let release_of = |(version, hash): (&str, &str)| {
+            // The usual case needs no parsing.
+            if version == env!("CARGO_PKG_VERSION") && hash == validated.configuration.hash.as_str() {
+                return Some(Release::Own);
+            }
+            Release::reporting(version, hash, text(config_map)?)
+        };
+        // A tag can move, so pods with the same image may differ. One that is unknown may be the oldest.
+        let Some(oldest) = reports.into_iter().map(release_of).min().flatten() else { continue };
+        if Release::noted_on(config_map) == Some(oldest) {
+            continue;
+        }
+        let patch = json!({"metadata": {"annotations": {RELEASE: oldest.to_string()}}});
+        let options = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+        if let Err(error) = api.patch_metadata(&name, &options, &Patch::Merge(patch)).await {
+            tracing::debug!(name, %error, "cannot note the release of the pods on their ConfigMap");
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Gives pods of an earlier revision the changes that they can load.
+//!
+//! A section of the file is taken whole or not at all: a part of `upstreams`, for example, could leave the pods with
+//! only a spare server.
+
+use std::collections::BTreeSet;
+
+use bindproxy::config::{self, Config, RestartOnly};
+use serde_json::{Map, Value, json};
+
+use super::releases::Release;
+use super::shape::Shape;
+
+pub(super) struct Carried {
+    pub(super) text: String,
+    /// The sections that differ from the wanted configuration.
+    pub(super) held_back: BTreeSet<String>,
+}
+
+/// Returns the text for the `old` pods, whose release may be unknown. A text that this operator cannot read stays.
+pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&str, &Shape)) -> Carried {
+    let ((old_text, old_shape), (new_text, new_shape)) = (old, new);
+    let mut text = old_text.to_owned();
+    let (Some((running, mut file)), Some((_, wanted))) = (read(old_text), read(new_text)) else {
+        return Carried { text, held_back: BTreeSet::new() };
+    };
+    let release = release.unwrap_or(if old_shape.image == new_shape.image { Release::Own } else { Release::FIRST });
+    let in_use = release.unknown_in(&Value::Object(file.clone()));
+    let fits = |section: &str| {
+        wanted.get(section).is_none_or(|value| {
+            !has_text(value, &|text| new_shape.has_other_file(old_shape, text))
+                && release.unknown_in(&json!({section: value})).is_subset(&in_use)
+        })
+    };
+    let sections = file.keys().chain(wanted.keys());
+    let mut held_back: BTreeSet<String> =
+        sections.filter(|section| file.get(*section) != wanted.get(*section)).cloned().collect();
+    // One section may need another, so those that are left are tried again after each success.
+    while let Some((section, changed, written)) = held_back.iter().filter(|section| fits(section)).find_map(|section| {
+        let mut changed = file.clone();
+        match wanted.get(section) {
+            Some(value) => changed.insert(section.clone(), value.clone()),
+            None => changed.remove(section),
+        };
+        let written = serde_saphyr::to_string(&changed).ok()?;
+        let loaded = config::review(&written).ok()?.config;
+        (RestartOnly::of(&loaded) == RestartOnly::of(&running)).then(|| (section.clone(), changed, written))
+    }) {
+        held_back.remove(&section);
+        (file, text) = (changed, written);
+    }
+    Carried { text, held_back }
+}
+
+fn read(text: &str) -> Option<(Config, Map<String, Value>)> {
+    let config = config::review(text).ok()?.config;
+    let Value::Object(sections) = config::brief(&config).ok()? else { return None };
+    Some((config, sections))
+}
+
+fn has_text(value: &Value, is_it: &impl Fn(&str) -> bool) -> bool {
+    match value {
+        Value::String(text) => is_it(text),
+        Value::Array(items) => items.iter().any(|item| has_text(item, is_it)),
+        Value::Object(fields) => fields.values().any(|field| has_text(field, is_it)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}

@@ -1,0 +1,96 @@
+//! The release that pods run, and the fields of the configuration that it knows.
+//!
+//! The name of an image says nothing about its release. The hash that a pod reports for a known file does.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use bindproxy::config::{self, ConfigHash};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::ResourceExt as _;
+use serde_json::Value;
+
+/// The annotation of a ConfigMap with the release of its pods. It also answers while no pod does.
+pub const RELEASE: &str = "bindproxy.io/release";
+
+/// The releases of [`ConfigHash::in_earlier_releases`], oldest first, each with the fields that it added. A line has a
+/// field and, for an enumeration, its values.
+const EARLIER: [(&str, &str); 2] =
+    [("e53b5ad", include_str!("fields/e53b5ad.txt")), ("a7f345f", include_str!("fields/a7f345f.txt"))];
+
+/// Ordered by age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Release {
+    /// The position in the list of earlier releases.
+    Earlier(usize),
+    /// The release of this operator.
+    Own,
+}
+
+impl Release {
+    pub const FIRST: Self = Self::Earlier(0);
+
+    pub fn named(name: &str) -> Option<Self> {
+        let earlier = EARLIER.iter().position(|(known, _)| *known == name).map(Self::Earlier);
+        earlier.or_else(|| (name == env!("CARGO_PKG_VERSION")).then_some(Self::Own))
+    }
+
+    pub fn noted_on(config_map: &ConfigMap) -> Option<Self> {
+        Self::named(config_map.annotations().get(RELEASE)?)
+    }
+
+    /// Returns the release of a pod that reports this version and hash, or `None` if the pod does not run `text`.
+    pub fn reporting(version: &str, hash: &str, text: &str) -> Option<Self> {
+        let reviewed = config::review(text).ok()?;
+        // Releases without a tag share a version, and others may share a hash.
+        if version == env!("CARGO_PKG_VERSION") && reviewed.hash.as_str() == hash {
+            return Some(Self::Own);
+        }
+        // Releases that reject the text have no hash, and they are the oldest.
+        let mut earlier =
+            ConfigHash::in_earlier_releases(&reviewed.config).into_iter().rev().zip((0..EARLIER.len()).rev());
+        earlier.find_map(|(known, position)| (known.as_str() == hash).then_some(Self::Earlier(position)))
+    }
+
+    /// Lists the fields of a configuration that this release rejects, as `path` or as `path: value`.
+    pub fn unknown_in(self, configuration: &Value) -> BTreeSet<String> {
+        let mut unknown = BTreeSet::new();
+        if let Self::Earlier(position) = self {
+            let lines = EARLIER.iter().take(position + 1).flat_map(|(_, fields)| fields.lines());
+            let known: Vec<_> = lines.map(|line| line.split_once(' ').unwrap_or((line, ""))).collect();
+            find_unknown("", configuration, &known, &mut unknown);
+        }
+        unknown
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Earlier(position) => EARLIER.get(*position).ok_or(fmt::Error)?.0,
+            Self::Own => env!("CARGO_PKG_VERSION"),
+        })
+    }
+}
+
+fn find_unknown(path: &str, value: &Value, known: &[(&str, &str)], unknown: &mut BTreeSet<String>) {
+    match value {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+                if !known.iter().any(|(field, _)| *field == path) {
+                    unknown.insert(path.clone());
+                }
+                find_unknown(&path, value, known, unknown);
+            }
+        }
+        Value::Array(items) => items.iter().for_each(|item| find_unknown(path, item, known, unknown)),
+        Value::String(text) => {
+            let choices = known.iter().rfind(|(field, _)| *field == path).map_or("", |(_, choices)| choices);
+            if !choices.is_empty() && !choices.split(' ').any(|choice| choice == text) {
+                unknown.insert(format!("{path}: {text}"));
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}

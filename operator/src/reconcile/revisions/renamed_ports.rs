@@ -1,0 +1,44 @@
+//! Renames a port of the Service without an interruption.
+//!
+//! kube-proxy finds the endpoints of a port by its name, and the EndpointSlices follow the Service a moment later. In
+//! between, it has none and rejects clients until its next update, a second later. So the new name is first given to a
+//! spare port for a few seconds, which puts it into the slices.
+
+use k8s_openapi::api::core::v1::{Service, ServicePort};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use kube::ResourceExt as _;
+
+/// The annotation of a Service that has spare ports.
+const SINCE: &str = "bindproxy.io/renaming-since";
+const OVERLAP: SignedDuration = SignedDuration::from_secs(5);
+
+pub(super) fn overlap(service: &mut Service, existing: &Service, now: Timestamp) {
+    let Some(wanted) = service.spec.as_mut().and_then(|spec| spec.ports.as_mut()) else { return };
+    let present = existing.spec.iter().flat_map(|spec| &spec.ports).flatten();
+    let mut ports: Vec<_> = present.map(|port| ServicePort { node_port: None, ..port.clone() }).collect();
+    let since = match existing.annotations().get(SINCE).and_then(|since| since.parse().ok()) {
+        Some(since) if now.duration_since(since).abs() < OVERLAP => since,
+        Some(_) => return,
+        None => {
+            let count = ports.len();
+            wanted.iter().for_each(|wanted| add_spare(&mut ports, wanted));
+            if ports.len() == count {
+                return;
+            }
+            now
+        }
+    };
+    *wanted = ports;
+    service.annotations_mut().insert(SINCE.to_owned(), since.to_string());
+}
+
+fn add_spare(ports: &mut Vec<ServicePort>, wanted: &ServicePort) {
+    let spare = (1..=i32::from(u16::MAX)).rfind(|number| ports.iter().all(|port| port.port != *number));
+    if ports.iter().all(|port| port.name != wanted.name)
+        && let Some(spare) = spare
+        && let Some(old) = ports.iter_mut().find(|port| port.port == wanted.port)
+    {
+        old.target_port.clone_from(&wanted.target_port);
+        ports.push(ServicePort { port: spare, ..wanted.clone() });
+    }
+}

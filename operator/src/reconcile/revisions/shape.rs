@@ -1,0 +1,64 @@
+//! The properties of a pod that decide which configurations it can load.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use k8s_openapi::api::core::v1::{PodTemplateSpec, Volume};
+use serde::{Deserialize, Serialize};
+
+use crate::reconcile::build::{CONTAINER, RESTART_HASH};
+use crate::reconcile::validated::{CONFIG_VOLUME, FILES_FOLDER};
+
+/// It is stored in an annotation, and a changed shape replaces all pods: a new field needs a default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Shape {
+    pub(super) image: String,
+    restart_hash: String,
+    /// The source of each mounted folder.
+    folders: BTreeMap<String, String>,
+}
+
+impl Shape {
+    /// Takes a template and not a pod, because admission may change a pod's image and volumes.
+    pub(super) fn of(template: &PodTemplateSpec) -> Self {
+        let pod = template.spec.as_ref();
+        let container = pod.and_then(|pod| pod.containers.iter().find(|container| container.name == CONTAINER));
+        let mounts = container.into_iter().flat_map(|container| container.volume_mounts.iter().flatten());
+        let folders = mounts
+            .filter(|mount| mount.name != CONFIG_VOLUME && mount.mount_path.starts_with(FILES_FOLDER))
+            .filter_map(|mount| {
+                let volume = pod?.volumes.iter().flatten().find(|volume| volume.name == mount.name)?;
+                Some((mount.mount_path.clone(), source(volume)?))
+            });
+        let restart_hash =
+            template.metadata.as_ref().and_then(|metadata| metadata.annotations.as_ref()?.get(RESTART_HASH));
+        Self {
+            image: container.and_then(|container| container.image.clone()).unwrap_or_default(),
+            restart_hash: restart_hash.cloned().unwrap_or_default(),
+            folders: folders.collect(),
+        }
+    }
+
+    /// Returns true if `value` is the path of a file that `other` lacks, or takes from another Secret or ConfigMap.
+    pub(super) fn has_other_file(&self, other: &Self, value: &str) -> bool {
+        let Some((folder, _)) = value.rsplit_once('/') else { return false };
+        self.folders.get(folder).is_some_and(|source| other.folders.get(folder) != Some(source))
+    }
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
+    }
+}
+
+fn source(volume: &Volume) -> Option<String> {
+    let (kind, name, items) = match (&volume.secret, &volume.config_map) {
+        (Some(secret), _) => ("Secret", secret.secret_name.as_deref()?, &secret.items),
+        (None, Some(config_map)) => ("ConfigMap", config_map.name.as_str(), &config_map.items),
+        (None, None) => return None,
+    };
+    let keys = items.iter().flatten().map(|item| item.key.as_str());
+    Some([kind, name].into_iter().chain(keys).collect::<Vec<_>>().join("/"))
+}

@@ -1,0 +1,78 @@
+//! Creates the Secret that the pods share, without the permission to read it.
+//!
+//! A ResourceQuota charges every attempt to create a Secret, also one that fails because the Secret exists. A dry run is
+//! not charged and fails in the same way, so it serves as the question.
+
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use kube::api::{Api, PostParams};
+
+use super::apply::{ApplyError, write_error};
+use super::build::cluster_secret::{ClusterMaterial, cluster_secret};
+use super::observation::{Observation, PodTrouble};
+use super::{Context, ReconcileError, refusal};
+use crate::identity::{FIELD_MANAGER, Identity};
+use crate::owned::Ours;
+
+pub enum SecretState {
+    /// It exists, or nothing suggests otherwise.
+    There,
+    /// The dry run was refused. A full quota does that whether the Secret exists or not.
+    Unknown(ApplyError),
+    Missing(ApplyError),
+}
+
+pub async fn create_if_missing(
+    identity: &Identity,
+    ours: &Ours,
+    context: &Context,
+) -> Result<SecretState, ReconcileError> {
+    let is_established = ours.stateful_set.as_ref().is_some_and(|set| identity.owns(&set.metadata));
+    if is_established && !ours.pods.iter().any(|pod| may_wait_for_volumes(pod)) {
+        return Ok(SecretState::There);
+    }
+    let api: Api<Secret> = Api::namespaced(context.client.clone(), &identity.namespace);
+    let name = identity.cluster_secret();
+    let create = async |secret: Secret, dry_run: bool| match api
+        .create(&PostParams { dry_run, field_manager: Some(FIELD_MANAGER.to_owned()) }, &secret)
+        .await
+    {
+        Ok(_) => Ok(true),
+        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(false),
+        Err(source) => Err(write_error("Secret", &name, "create", source)),
+    };
+    match create(Secret { metadata: identity.metadata(name.clone()), ..Secret::default() }, true).await {
+        Ok(true) => {}
+        Ok(false) => return Ok(SecretState::There),
+        Err(error) if refusal::concerns_one_object(&error) => return Ok(SecretState::Unknown(error)),
+        Err(error) => return Err(error.into()),
+    }
+    let material = ClusterMaterial::generate(&identity.cluster_name(), context.clock.now().as_second())?;
+    tracing::info!(namespace = identity.namespace, kind = "Secret", name, "creating");
+    match create(cluster_secret(identity, material), false).await {
+        Ok(_) => Ok(SecretState::There),
+        Err(error) if refusal::concerns_one_object(&error) => Ok(SecretState::Missing(error)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+impl SecretState {
+    /// Returns the error that keeps pods from their Secret.
+    pub fn error(self, identity: &Identity, observation: &Observation) -> Option<ApplyError> {
+        let not_found = format!("\"{}\" not found", identity.cluster_secret());
+        let mut troubles = observation.pods.iter().flat_map(|pod| &pod.trouble);
+        match self {
+            Self::There => None,
+            Self::Missing(error) => Some(error),
+            Self::Unknown(error) => troubles
+                .any(|trouble| matches!(trouble, PodTrouble::MountFailed(words) if words.contains(&not_found)))
+                .then_some(error),
+        }
+    }
+}
+
+/// A kubelet gives a pod its address only after it has mounted all volumes.
+fn may_wait_for_volumes(pod: &Pod) -> bool {
+    pod.metadata.deletion_timestamp.is_none()
+        && pod.spec.as_ref().is_some_and(|spec| spec.node_name.is_some())
+        && pod.status.as_ref().is_none_or(|status| status.pod_ip.is_none())
+}
