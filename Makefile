@@ -97,7 +97,10 @@ e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES) tests/cluster/packages.txt; \
 	$(TIMED) "build tools" tests/cluster/build.sh $${KUBECONFIG:+kubectl helm helm3 definitions}; \
 	$(TIMED) "images" deploy/images.sh; \
-	if [ -z "$${KUBECONFIG:-}" ] && [ -e .git ]; then $(TIMED) "earlier releases" tests/build-release.sh; fi; \
+	if [ -z "$${KUBECONFIG:-}" ] && [ -e .git ]; then \
+	  $(TIMED) "earlier releases" tests/build-release.sh; \
+	  $(TIMED) "previous operator" tests/build-release.sh --operator; \
+	fi; \
 	$(TIMED) "build the plugin and the tests" \
 	  cargo build --locked --workspace --features kubernetes --bin kubectl-bindproxy --test charts --test kubernetes; \
 	if [ -z "$${KUBECONFIG:-}" ]; then \

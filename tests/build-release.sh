@@ -1,14 +1,20 @@
 #!/usr/bin/env bash
 # build-release.sh [COMMIT...]   builds the proxy of these releases, or of all in tests/releases, from the history of git,
 #                                and prints the path of each program
+# build-release.sh --operator [COMMIT...]   the same for the operator, by default that of the newest release
 #
 # The programs are static, so that they also run in an image, and are kept by commit in the cache of tests/cluster/paths.sh.
 set -euo pipefail
 # shellcheck source=tests/cluster/paths.sh
 . "$(dirname "${BASH_SOURCE[0]}")/cluster/paths.sh"
 
-releases=("$@")
-[ $# -gt 0 ] || mapfile -t releases < <(sed '/^#/d; /^$/d' "$repository/tests/releases")
+mapfile -t releases < <(sed '/^#/d; /^$/d' "$repository/tests/releases")
+package=bindproxy
+if [ "${1:-}" = --operator ]; then
+  package=bindproxy-operator releases=("${releases[-1]}")
+  shift
+fi
+[ $# -eq 0 ] || releases=("$@")
 
 target=$(uname -m)-unknown-linux-gnu
 work=
@@ -19,7 +25,7 @@ flock 9
 
 build() {
   local commit=$1 program=$2
-  echo "building the proxy of ${commit:0:7}" >&2
+  echo "building $package of ${commit:0:7}" >&2
   [ -n "$work" ] || work=$(mktemp -d "$cache/releases/.build.XXXXXX")
   rm -rf "$work/source"
   mkdir "$work/source"
@@ -30,16 +36,16 @@ build() {
     unset CARGO_ENCODED_RUSTFLAGS
     export RUSTFLAGS='-C target-feature=+crt-static --cfg getrandom_backend="linux_getrandom"'
     CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_STRIP=true \
-      cargo build --quiet --locked --package bindproxy --bin bindproxy --target "$target" --target-dir "$work/target" >&2
+      cargo build --quiet --locked --package "$package" --bin "$package" --target "$target" --target-dir "$work/target" >&2
   )
   mkdir -p "$(dirname "$program")"
-  mv "$work/target/$target/debug/bindproxy" "$program"
+  mv "$work/target/$target/debug/$package" "$program"
 }
 
 for release in "${releases[@]}"; do
   commit=$(git -C "$repository" rev-parse --quiet --verify "$release^{commit}") ||
     fail "the history of git does not have the release $release: use a full clone (git fetch --unshallow)"
-  program=$cache/releases/$commit/bindproxy
+  program=$cache/releases/$commit/$package
   [ -x "$program" ] || build "$commit" "$program"
   echo "$program"
 done

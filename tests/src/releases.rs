@@ -64,7 +64,16 @@ impl Release {
 
     /// Returns the path of the release's proxy, a static program. The first call on a machine builds it, which takes minutes.
     pub fn binary(self) -> PathBuf {
-        let path = output(Command::new(repository().join("tests/build-release.sh")).arg(self.commit));
+        self.built(&[])
+    }
+
+    /// Returns the path of the release's operator, which is built in the same way.
+    pub fn operator(self) -> PathBuf {
+        self.built(&["--operator"])
+    }
+
+    fn built(self, options: &[&str]) -> PathBuf {
+        let path = output(Command::new(repository().join("tests/build-release.sh")).args(options).arg(self.commit));
         PathBuf::from(String::from_utf8_lossy(&path).trim_end())
     }
 

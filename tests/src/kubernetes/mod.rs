@@ -27,6 +27,7 @@ pub mod network;
 pub mod nodes;
 pub mod pods;
 pub mod registry;
+pub mod released;
 pub mod secrecy;
 pub mod upstream;
 

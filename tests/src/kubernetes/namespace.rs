@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::ResourceQuota;
 use kube::Resource;
 use kube::api::{Api, DeleteParams, ListParams};
 use serde_json::json;
@@ -15,7 +16,7 @@ use serde_json::json;
 use crate::certificates::Identity;
 use crate::wait;
 
-use super::bind_proxy::Proxies;
+use super::bind_proxy::{PATIENCE, Proxies};
 use super::cluster::{Cluster, alone, cluster, shared};
 use super::diagnosis;
 use super::kubectl::{Answer, kubectl_with_input};
@@ -143,6 +144,25 @@ impl Namespace {
     pub fn apply(&self, manifests: &str) {
         let answer = self.kubectl_with_input(&["apply", "-f", "-"], manifests);
         assert!(answer.done, "kubectl apply: {}\n{manifests}", answer.errors);
+    }
+
+    /// kubectl, where nothing may go wrong; returns what it printed.
+    pub fn must(&self, arguments: &[&str]) -> String {
+        let answer = self.kubectl(arguments);
+        assert!(answer.done, "kubectl {arguments:?}: {}", answer.errors);
+        answer.output
+    }
+
+    /// The ResourceQuota `quota` for one resource, such as `count/secrets`, made or changed; waits until it is enforced.
+    pub fn quota(&self, resource: &str, most: u32) {
+        let hard = json!({resource: most.to_string()});
+        let quota =
+            json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "quota"}, "spec": {"hard": hard}});
+        self.apply(&quota.to_string());
+        self.until("the quota to be counted", PATIENCE, || {
+            let status = self.get::<ResourceQuota>("quota")?.status?;
+            (json!(status.hard) == hard && status.used?.contains_key(resource)).then_some(())
+        });
     }
 
     /// A ConfigMap, made or replaced.

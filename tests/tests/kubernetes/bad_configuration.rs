@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::ConfigMap;
+
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{LDAPS_PORT, Outcome, login};
@@ -87,22 +89,42 @@ fn a_host_that_does_not_resolve_is_named() {
 }
 
 /// The operator cannot read Secrets; that one is missing is the kubelet's word, which the status quotes. One pod waits for
-/// it, the others serve what they did.
+/// it; the others serve what they did, also after a restart, and load the changes that fit them.
 #[test]
 fn a_missing_secret_stops_one_pod_and_is_named() {
     with_namespace("no-secret", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("no-secret", "right");
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]", directory.clear("dc1")));
+        // There are no clients, so the rollout needs no pauses.
+        let pauses = "rollout: {minReadySeconds: 0}\ndrain: {preStopSeconds: 0}";
+        let proxies =
+            namespace.bind_proxy("corp", &format!("replicas: 3\n{pauses}\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
 
         proxies.patch(
             "spec: {serverTLS: {secretRef: {name: corp-tls}}, listeners: [{name: ldap, port: 389}, {name: ldaps, port: 636, tls: LDAPS}]}",
         );
+        proxies.until("the last pod to be replaced", PATIENCE, || {
+            proxies.pods().into_iter().find(|pod| pod.ordinal() == 2 && !pod.ready())
+        });
+        let first = proxies.pod(0);
+        first.delete();
+        proxies.until("another first pod", PATIENCE, || {
+            proxies.pods().into_iter().find(|pod| pod.ordinal() == 0 && pod.uid() != first.uid() && pod.ready())
+        });
+        let old = [proxies.pod(0), proxies.pod(1)];
+        let hash = old[1].statusz()["configHash"].clone();
+        proxies.patch("spec: {cache: {ttlSeconds: 600}}");
+        proxies.until("the other TTL at the old pods", PATIENCE, || {
+            old.iter().all(|pod| pod.statusz()["configHash"] != hash).then_some(())
+        });
+        for pod in &old {
+            assert!(pod.restarts() == 0 && pod.statusz()["configError"].is_null(), "{pod}");
+        }
         let told = proxies.reason("ConfigApplied", "False", "MountFailed");
         assert!(told.message.contains("corp-tls"), "{}", told.message);
         proxies.condition("Accepted", "True");
-        assert_eq!(proxies.addresses().len(), 1, "one pod waits and the other serves");
+        assert_eq!(proxies.addresses().len(), 2, "one pod waits and the others serve");
         all_log_in(&proxies, &user);
 
         let scratch = Scratch::new("no-secret");
@@ -115,6 +137,9 @@ fn a_missing_secret_stops_one_pod_and_is_named() {
             let secure = Endpoint::tcp(pod.address(LDAPS_PORT)).secured(Security::Ldaps, &authority.ca_file);
             assert_eq!(secure.connect().bind(&user, "right"), 0, "{pod}");
         }
+        proxies.until("the end of the old pods' ConfigMap", PATIENCE, || {
+            namespace.get::<ConfigMap>("corp-config").is_none().then_some(())
+        });
     });
 }
 
@@ -124,7 +149,9 @@ fn a_missing_config_map_is_refused_before_anything_changes() {
     with_namespace("no-config-map", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("no-config-map", "right");
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
+        let pauses = "rollout: {minReadySeconds: 0}\ndrain: {preStopSeconds: 0}";
+        let proxies =
+            namespace.bind_proxy("corp", &format!("replicas: 1\n{pauses}\nupstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
         let before = proxies.incarnations();
 

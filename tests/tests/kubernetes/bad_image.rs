@@ -1,12 +1,14 @@
 //! Scenario 8: a template that cannot run, and the way back.
 
+use k8s_openapi::api::core::v1::ResourceQuota;
+
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Clients, Outcome, login};
 use bindproxy_tests::kubernetes::{Pod, Proxies, Running, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 /// An image that does not exist stops at the first pod, and so does a template that no node takes. Once it is mended, that
-/// pod comes back without anybody deleting it.
+/// pod comes back without anybody deleting it. Meanwhile the operator takes nothing of a quota of Secrets, and needs none.
 #[test]
 fn stops_at_one_pod_and_heals() {
     with_namespace("bad-image", |namespace| {
@@ -18,7 +20,11 @@ fn stops_at_one_pod_and_heals() {
         let load =
             Clients::at(vec![proxies.service(389)], &person, "right").count(4).connecting_anew().retrying().start();
 
+        namespace.quota("count/secrets", 6);
         broken(&proxies, &load, "spec: {image: {tag: there-is-none}}", &["ErrImagePull", "ImagePullBackOff", "image"]);
+        let used = namespace.get::<ResourceQuota>("quota").and_then(|quota| quota.status?.used).expect("a count");
+        assert_eq!(used["count/secrets"].0, "1");
+        namespace.quota("count/secrets", 1);
         mended(&proxies, "spec: {image: null}", "bad image: until all is well again");
         broken(&proxies, &load, "spec: {pod: {nodeSelector: {nowhere: 'true'}}}", &["schedul", "node"]);
         mended(&proxies, "spec: {pod: null}", "unschedulable: until all is well again");

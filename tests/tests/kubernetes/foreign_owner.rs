@@ -15,8 +15,8 @@ metadata: {name: corp, labels: {team: web, app.kubernetes.io/managed-by: bindpro
 spec: {selector: {app: web}, ports: [{name: http, port: 80}]}
 ";
 
-/// Nothing is made and nothing of the other's is touched, even when it carries our label; it heals by itself once the name
-/// is free.
+/// Nothing is made and nothing of the other's is touched, even when it carries one of our labels; it heals by itself once
+/// the name is free. An object that only the API server refuses does not stop the others.
 #[test]
 fn a_foreign_service_is_left_alone_and_said() {
     with_namespace("foreign", |namespace| {
@@ -32,9 +32,14 @@ fn a_foreign_service_is_left_alone_and_said() {
         assert!(namespace.get::<StatefulSet>("corp").is_none(), "no pods behind a Service that is not theirs");
         assert_eq!(namespace.get::<Service>("corp"), Some(foreign), "untouched");
 
+        namespace.quota("count/networkpolicies.networking.k8s.io", 0);
+        proxies.patch("spec: {networkPolicy: {enabled: true, upstreamCIDRs: [0.0.0.0/0]}}");
         let services = namespace.api::<Service>();
         namespace.cluster().ask(services.delete("corp", &DeleteParams::default())).expect("delete the foreign Service");
-        proxies.condition("Accepted", "True");
+        proxies.reason("ConfigApplied", "True", "Applied");
+        let told = proxies.reason("Accepted", "False", "PermissionDenied").message;
+        assert!(told.contains("ResourceQuota") && told.contains("NetworkPolicy corp"), "{told}");
+        proxies.patch("spec: {networkPolicy: {enabled: false}}");
         proxies.ready();
         assert_eq!(login(proxies.service_that_answers(389), &user, "right"), Outcome::Code(0));
     });
@@ -45,7 +50,7 @@ fn a_foreign_service_is_left_alone_and_said() {
 fn the_owner_of_a_foreign_object_is_named() {
     with_namespace("foreign-owner", |namespace| {
         let directory = Upstream::shared();
-        let spec = format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1"));
+        let spec = format!("replicas: 1\ndrain: {{preStopSeconds: 0}}\nupstreams: [{}]", directory.clear("dc1"));
         // `corp-peers` is what `corp` calls its headless Service.
         let other = namespace.bind_proxy("corp-peers", &spec);
         other.ready();

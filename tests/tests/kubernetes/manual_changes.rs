@@ -1,26 +1,26 @@
 //! Scenario 23, second half: what a person or another controller changes in our objects.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
 use kube::ResourceExt as _;
+use serde_json::Value;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::{Clients, Upstream, with_namespace};
+use bindproxy_tests::kubernetes::{Clients, Namespace, Upstream, with_namespace};
 
-/// Ours is put right, others' stays, and a restart by `kubectl rollout restart` is a restart.
+/// Ours is put right, others' stays, and a restart by `kubectl rollout restart` is a restart. A restore from a
+/// backup keeps the pods.
 #[test]
 fn ours_is_put_right_and_others_fields_stay() {
     with_namespace("manual", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("manual", "right");
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]", directory.clear("dc1")));
+        let spec = format!("replicas: 2\nrollout: {{minReadySeconds: 1}}\nupstreams: [{}]", directory.clear("dc1"));
+        let proxies = namespace.bind_proxy("corp", &spec);
         proxies.ready();
         let before = proxies.incarnations();
-        let done = |arguments: &[&str]| {
-            let answer = namespace.kubectl(arguments);
-            assert!(answer.done, "kubectl {arguments:?}: {}", answer.errors);
-        };
+        let done = |arguments: &[&str]| drop(namespace.must(arguments));
         let set = || namespace.get::<StatefulSet>("corp").expect("the StatefulSet");
 
         // What others add.
@@ -81,5 +81,45 @@ fn ours_is_put_right_and_others_fields_stay() {
         log.expect_only(0);
         assert_eq!(login(service, &user, "right"), Outcome::Code(0));
         proxies.condition("Progressing", "False");
+
+        restored(namespace, &spec);
     });
+}
+
+/// A restore gives the BindProxy another UID, and creates its objects without an owner and as another field manager.
+fn restored(namespace: &Namespace, spec: &str) {
+    let before = namespace.proxies("corp").incarnations();
+    let secret = || namespace.get::<Secret>("corp-cluster").and_then(|secret| secret.data).expect("the Secret");
+    let keys = secret();
+    namespace.must(&["delete", "bindproxy", "corp", "--cascade=orphan"]);
+    for kind in ["statefulset", "service"] {
+        let mut saved: Value =
+            serde_json::from_str(&namespace.must(&["get", kind, "corp", "-o", "json"])).expect("JSON");
+        let Value::Object(metadata) = &mut saved["metadata"] else { panic!("no metadata") };
+        metadata.retain(|field, _| ["name", "labels", "annotations"].contains(&field.as_str()));
+        namespace.must(&["delete", kind, "corp", "--cascade=orphan"]);
+        namespace.apply(&saved.to_string());
+    }
+
+    let proxies = namespace.bind_proxy("corp", spec);
+    proxies.scale(3);
+    proxies.ready();
+    assert_eq!(proxies.incarnations()[..2], before, "the pods have gone on running");
+    assert!(secret() == keys, "the keys were replaced");
+    let kinds = "statefulsets,services,configmaps,serviceaccounts,poddisruptionbudgets";
+    let owners = "jsonpath={range .items[*]}{.metadata.ownerReferences[*].uid};{end}";
+    let owners = namespace.must(&["get", kinds, "--selector", "app.kubernetes.io/instance=corp", "-o", owners]);
+    assert_eq!(owners.trim(), format!("{};", proxies.get().uid().expect("a UID")).repeat(6));
+
+    // What the spec no longer has goes, although the restore has written it. So does a partition, for OnDelete.
+    let canary = r#"{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}"#;
+    namespace.must(&["patch", "statefulset", "corp", "--patch", canary]);
+    proxies.patch("spec: {rollout: {type: OnDelete}, listeners: [{name: ldap, port: 1389}]}");
+    proxies.reason("Progressing", "False", "WaitingForDelete");
+    proxies.condition("Accepted", "True");
+    let ports =
+        |kind: &str, path: &str| namespace.must(&["get", kind, "corp", "-o", &format!("jsonpath={{.spec.{path}}}")]);
+    assert_eq!(ports("service", "ports[*].port"), "1389");
+    assert!(!ports("statefulset", "template.spec.containers[0].ports[*].containerPort").contains("3389"));
+    assert_eq!(proxies.incarnations()[..2], before);
 }

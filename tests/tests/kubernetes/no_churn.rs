@@ -9,11 +9,12 @@ use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};
 
 const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccounts,secrets,poddisruptionbudgets,\
                      networkpolicies,pods,controllerrevisions,endpointslices,events";
-const PEACE: Duration = Duration::from_secs(30);
+/// Three looks of the operator.
+const PEACE: Duration = Duration::from_secs(15);
 
 /// Quantities and numbers are written as a person would, not as the API server writes them back.
 #[test]
-fn nothing_changes_in_half_a_minute() {
+fn nothing_changes_at_rest() {
     with_namespace("no-churn", |namespace| {
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(

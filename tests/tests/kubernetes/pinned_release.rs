@@ -1,18 +1,11 @@
 //! A BindProxy whose image is pinned to an earlier release works with this operator.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-use std::process::Command;
-
 use k8s_openapi::api::apps::v1::StatefulSet;
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::cluster::repository;
-use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, with_namespace};
-use bindproxy_tests::process;
+use bindproxy_tests::kubernetes::{Proxies, Upstream, cluster, released, with_namespace};
 use bindproxy_tests::releases::{self, Release};
-use bindproxy_tests::scratch::Scratch;
 
 const REPOSITORY: &str = "localhost/bindproxy";
 
@@ -24,7 +17,7 @@ fn it_becomes_ready_serves_and_loads_changes() {
     with_namespace("pinned", |namespace| {
         let directory = Upstream::shared();
         let start = |release: Release| {
-            load_image(release);
+            released::load_proxy(release);
             let image = format!("{{repository: {REPOSITORY}, tag: '{release}'}}");
             let spec = format!("replicas: 2\nimage: {image}\nupstreams: [{}]", directory.clear("dc1"));
             namespace.bind_proxy(&format!("corp-{release}"), &spec)
@@ -43,6 +36,12 @@ fn it_becomes_ready_serves_and_loads_changes() {
             proxies.patch("spec: {cache: {ttlSeconds: 600}}");
             proxies.ready();
             assert_ne!(applied_hash(&proxies), hash);
+
+            // With this field in their file, the pods would not start again.
+            proxies.patch("spec: {upstreamPolicy: {reuseConnections: false}}");
+            let told = proxies.reason("Accepted", "False", "InvalidSpec").message;
+            let release = proxies.name().trim_start_matches("corp-");
+            assert!(told.contains("upstreamPolicy.reuseConnections") && told.contains(release), "{told}");
             assert_eq!(proxies.incarnations(), pods);
         }
     });
@@ -81,19 +80,4 @@ fn applied_hash(proxies: &Proxies<'_>) -> String {
         assert_eq!(pod.statusz()["configHash"], hash.as_str(), "{pod}");
     }
     hash
-}
-
-fn load_image(release: Release) {
-    let scratch = Scratch::new("image");
-    let (root, archive) = (scratch.join("root"), scratch.join("image.tar"));
-    fs::create_dir(&root).expect("make the image's folder");
-    fs::copy(release.binary(), root.join("bindproxy")).expect("copy the program");
-    for path in [root.join("bindproxy"), root.clone()] {
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("open it to the pod's user");
-    }
-    let mut pack = Command::new(repository().join("deploy/image.sh"));
-    process::run(
-        pack.env("COMPRESSION", "1").arg(format!("{REPOSITORY}:{release}")).args([&root, &archive]).arg("/bindproxy"),
-    );
-    cluster().images(&["import", archive.to_str().expect("UTF-8")]);
 }

@@ -1,8 +1,11 @@
-//! Scenario 5: a new template, with another image and another restart hash, under 200 logins a second.
+//! Scenario 5: a new template, with another image and a renamed listener, under 200 logins a second.
 
 use std::time::Duration;
 
-use bindproxy_tests::kubernetes::clients::{Clients, Outcome};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use kube::ResourceExt as _;
+
+use bindproxy_tests::kubernetes::clients::{Clients, LDAP_PORT, Outcome};
 use bindproxy_tests::kubernetes::{Upstream, cluster, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
@@ -28,6 +31,10 @@ fn under_two_hundred_logins_a_second() {
         );
         let old: Vec<String> = proxies.pods().iter().map(|pod| pod.uid()).collect();
 
+        for device in &devices {
+            proxies.teach(device, "stale");
+        }
+
         let service = vec![proxies.service(389)];
         let mut logins = Clients::at(service.clone(), &people[0], "right").count(40).per_second(200);
         for person in &people[1..] {
@@ -41,7 +48,7 @@ fn under_two_hundred_logins_a_second() {
         let storm = storm.connecting_anew().retrying().start();
         storm.until(50);
 
-        let listener = "listeners: [{name: ldap, port: 389}, {name: further, port: 1389}]";
+        let listener = "listeners: [{name: clear, port: 389}, {name: further, port: 1389}]";
         if cluster().own_or_skip("another image in rolling_update").is_some() {
             cluster().tag_proxy_image(TAG);
             proxies.patch(&format!("spec: {{image: {{tag: {TAG}}}, {listener}}}"));
@@ -49,10 +56,20 @@ fn under_two_hundred_logins_a_second() {
             proxies.patch(&format!("spec: {{{listener}}}"));
         }
         let watch = Stopwatch::start();
-        let (mut fewest, mut under_way) = (REPLICAS, false);
+        let (mut fewest, mut under_way, mut unserved) = (REPLICAS, false, 0);
         proxies.until("the roll to end", LIMIT, || {
             let pods = proxies.pods();
             fewest = fewest.min(pods.iter().filter(|pod| pod.ready()).count());
+            let slices: Vec<EndpointSlice> = namespace.list();
+            let serves = |slice: &EndpointSlice| {
+                slice.labels()["kubernetes.io/service-name"] == "corp"
+                    && slice.ports.iter().flatten().any(|port| port.port == Some(LDAP_PORT.into()))
+                    && slice
+                        .endpoints
+                        .iter()
+                        .any(|one| one.conditions.as_ref().is_some_and(|is| is.ready == Some(true)))
+            };
+            unserved += usize::from(!slices.iter().any(serves));
             let progress = proxies.condition_now("Progressing").expect("the condition");
             under_way |= progress.status == "True" && progress.reason == "RollingUpdate";
             let over = progress.status == "False"
@@ -64,6 +81,7 @@ fn under_two_hundred_logins_a_second() {
         figures::record_seconds("rolling update: 3 pods under 200 logins/s", watch.elapsed());
         proxies.ready();
         assert!(under_way, "Progressing was never True/RollingUpdate");
+        assert_eq!(unserved, 0, "times that the Service had no endpoint");
         assert!(fewest >= REPLICAS - 1, "{fewest} of {REPLICAS} pods were ready at one time");
 
         let made = storm.log().len();

@@ -17,7 +17,7 @@ fn switched_off_and_on() {
     with_namespace("scale-to-zero", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("scale-to-zero", "right");
-        let spec = format!("replicas: 2\nupstreams: [{}]", directory.clear("dc1"));
+        let spec = format!("replicas: 2\ndrain: {{preStopSeconds: 0}}\nupstreams: [{}]", directory.clear("dc1"));
         let proxies = namespace.bind_proxy("corp", &spec);
         proxies.ready();
         let service = proxies.service(389);
@@ -51,6 +51,8 @@ fn switched_off_and_on() {
         let row: Vec<&str> = shown.lines().nth(1).unwrap_or_default().split_whitespace().collect();
         assert_eq!(row[..5], ["corp", "False", "ScaledToZero", "0", "0"], "{shown}");
 
+        // The pods that wait for the Secret make the operator create another.
+        namespace.must(&["delete", "secret", "corp-cluster"]);
         proxies.scale(2);
         proxies.ready();
         assert_eq!(proxies.service(389), service);

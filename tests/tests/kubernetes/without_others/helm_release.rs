@@ -14,11 +14,11 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM, cluster, repository};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, must};
 use bindproxy_tests::kubernetes::{
-    Clients, Namespace, Proxies, Upstream, alone_with_namespace, figures, with_namespace,
+    Clients, Cluster, Namespace, Pod, Proxies, Upstream, alone_with_namespace, figures, released, with_namespace,
 };
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::Stopwatch;
-use bindproxy_tests::{process, wait};
+use bindproxy_tests::{process, releases, wait};
 
 /// What a release makes beside the CRD, which stays.
 const KINDS: &str = "deployments,services,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings";
@@ -39,44 +39,40 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
         clients.until(20);
         let before = Standing::of(&proxies);
 
-        // From Helm 4 to Helm 3 and back, so that each takes over what the other has left.
-        for helm in [Helm::Three, Helm::Four] {
-            assert_ne!(released(), "", "the release consists of labelled objects");
-            let watch = Stopwatch::start();
-            helm.must(&["uninstall", RELEASE, "--namespace", SYSTEM, "--wait"]);
-            figures::record_seconds(&format!("helm: uninstall ({helm:?})"), watch.elapsed());
-            wait::until_true("the end of the operator's pods", PATIENCE, || cluster().operator_pods().is_empty());
-            assert_eq!(released(), "", "what {helm:?} has left behind");
-            assert_eq!(Standing::of(&proxies), before, "after {helm:?} uninstalled");
+        // It takes over what Helm 4 has left, and Helm 4 does the same afterwards.
+        let helm = Helm::Three;
+        assert_ne!(released(), "", "the release consists of labelled objects");
+        let watch = Stopwatch::start();
+        helm.must(&["uninstall", RELEASE, "--namespace", SYSTEM, "--wait"]);
+        figures::record_seconds(&format!("helm: uninstall ({helm:?})"), watch.elapsed());
+        wait::until_true("the end of the operator's pods", PATIENCE, || cluster().operator_pods().is_empty());
+        assert_eq!(released(), "", "what {helm:?} has left behind");
+        assert_eq!(Standing::of(&proxies), before, "after {helm:?} uninstalled");
 
-            let watch = Stopwatch::start();
-            helm.release("install", &older, &["--set", "operator.logLevel=debug", "--set", "podLabels.stage=older"]);
-            figures::record_seconds(&format!("helm: install ({helm:?})"), watch.elapsed());
-            proxies.ready();
-            assert_eq!(Standing::of(&proxies), before, "after {helm:?} installed the older chart");
-            assert_eq!(definition().spec.versions[0].schema_description(), "Older.");
-            let deployment = operator();
+        let watch = Stopwatch::start();
+        helm.release("install", &older, &["--set", "operator.logLevel=debug", "--set", "podLabels.stage=older"]);
+        figures::record_seconds(&format!("helm: install ({helm:?})"), watch.elapsed());
+        proxies.ready();
+        assert_eq!(Standing::of(&proxies), before, "after {helm:?} installed the older chart");
+        assert_eq!(definition().spec.versions[0].schema_description(), "Older.");
+        let deployment = operator();
 
-            let watch = Stopwatch::start();
-            // As docs/install.md has it: with no value at all, so that those of the installation stay.
-            helm.must(&["upgrade", RELEASE, path(&newer), "--namespace", SYSTEM, "--wait", "--timeout", "180s"]);
-            figures::record_seconds(&format!("helm: upgrade ({helm:?})"), watch.elapsed());
-            proxies.ready();
-            let upgraded = operator();
-            assert_eq!(upgraded.uid(), deployment.uid(), "an upgrade changes the Deployment and makes no new one");
-            assert_eq!(arguments(&upgraded), arguments(&deployment), "the values of the installation");
-            assert_ne!(upgraded.labels()["helm.sh/chart"], deployment.labels()["helm.sh/chart"]);
-            assert_ne!(definition().spec.versions[0].schema_description(), "Older.", "the definition is upgraded too");
-            assert_eq!(Standing::of(&proxies), before, "after {helm:?} upgraded");
+        let watch = Stopwatch::start();
+        // As docs/install.md has it: with no value at all, so that those of the installation stay.
+        helm.must(&["upgrade", RELEASE, path(&newer), "--namespace", SYSTEM, "--wait", "--timeout", "180s"]);
+        figures::record_seconds(&format!("helm: upgrade ({helm:?})"), watch.elapsed());
+        proxies.ready();
+        let upgraded = operator();
+        assert_eq!(upgraded.uid(), deployment.uid(), "an upgrade changes the Deployment and makes no new one");
+        assert_eq!(arguments(&upgraded), arguments(&deployment), "the values of the installation");
+        assert_ne!(upgraded.labels()["helm.sh/chart"], deployment.labels()["helm.sh/chart"]);
+        assert_ne!(definition().spec.versions[0].schema_description(), "Older.", "the definition is upgraded too");
+        assert_eq!(Standing::of(&proxies), before, "after {helm:?} upgraded");
 
-            // It is the new operator that has the say: what is changed now comes about, without a restart.
-            let ttl = if helm == Helm::Three { 601 } else { 602 };
-            proxies.patch(&format!("spec: {{cache: {{ttlSeconds: {ttl}}}}}"));
-            proxies.ready();
-            assert_eq!(Standing::of(&proxies).pods, before.pods);
-            proxies.patch("spec: {cache: {ttlSeconds: 900}}");
-            proxies.ready();
-        }
+        // It is the new operator that has the say: what is changed now comes about, without a restart.
+        proxies.patch("spec: {cache: {ttlSeconds: 601}}");
+        proxies.ready();
+        assert_eq!(Standing::of(&proxies).pods, before.pods);
 
         let log = clients.stop();
         println!("{log}");
@@ -85,21 +81,78 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
     });
 }
 
-/// While no operator is installed, a BindProxy can be deleted, and goes with everything that it owns.
+/// The operator, the chart and the proxies are those of the previous release. Pods with the default image are replaced,
+/// the others stay, and the directory sees each stale password once.
 #[test]
-fn a_bind_proxy_can_be_deleted_while_nothing_is_installed() {
-    changing_the_release("helm-gone", |namespace| {
-        let directory = Upstream::shared();
-        let proxies = namespace.bind_proxy("corp", &format!("replicas: 1\nupstreams: [{}]", directory.clear("dc1")));
-        proxies.ready();
-        Helm::Four.must(&["uninstall", RELEASE, "--namespace", SYSTEM, "--wait"]);
-        let deleted = namespace.kubectl(&["delete", "bindproxy", "corp", "--timeout=60s"]);
-        assert!(deleted.done, "{}", deleted.errors);
-        let owned = "statefulsets,services,configmaps,secrets,pods,serviceaccounts,poddisruptionbudgets";
-        namespace.until("the end of what it owned", PATIENCE, || {
-            let left = namespace.kubectl(&["get", owned, "-o", "name", "-l", "app.kubernetes.io/instance=corp"]);
-            (left.done && left.output.is_empty()).then_some(())
+fn an_update_from_the_previous_release_under_stale_devices() {
+    let Some(release) = releases::previous() else { return };
+    if cluster().own_or_skip("the update from the previous release").is_none() {
+        return;
+    }
+    changing_the_release("update", |namespace| {
+        std::thread::scope(|scope| {
+            scope.spawn(|| released::load_proxy(release));
+            scope.spawn(|| released::load_operator(release));
+            Helm::Four.must(&["uninstall", RELEASE, "--namespace", SYSTEM, "--wait"]);
         });
+        assert_eq!(released(), "", "what Helm 4 has left behind");
+        let scratch = Scratch::new("charts");
+        let tags = format!("image.tag={release},proxyImage.tag={release}");
+        // Other tests have patched the definition, or applied it with Helm 3.
+        Helm::Four.release(
+            "install",
+            &released::chart(release, &scratch),
+            &["--force-conflicts", "--set-string", &tags],
+        );
+
+        let directory = Upstream::shared();
+        let all = [
+            ("replaced", "replicas: 2\nrollout: {minReadySeconds: 1}\ndrain: {preStopSeconds: 3}".to_owned()),
+            ("pinned", format!("replicas: 1\nimage: {{tag: '{release}'}}")),
+            ("on-delete", "replicas: 1\nrollout: {type: OnDelete}".to_owned()),
+        ]
+        .map(|(name, spec)| namespace.bind_proxy(name, &format!("{spec}\nupstreams: [{}]", directory.clear("dc1"))));
+        let clients = all.each_ref().map(|proxies| {
+            proxies.ready();
+            let user = |kind: &str| directory.slapd.add_user(&format!("update-{}-{kind}", proxies.name()), "right");
+            let (phone, service) = (user("phone"), proxies.service_that_answers(389));
+            proxies.teach(&phone, "stale");
+            let start = |name: &str, password| {
+                Clients::at(vec![service], name, password).count(2).connecting_anew().retrying().start()
+            };
+            (start(&phone, "stale"), start(&user("person"), "right"), phone)
+        });
+        let [replaced, pinned, on_delete] = &all;
+        let staying = [pinned.incarnations(), on_delete.incarnations()];
+
+        Helm::Four.release("upgrade", &chart(), &["--reset-then-reuse-values"]);
+        on_delete.reason("Progressing", "False", "WaitingForDelete");
+        let hashes = [pinned, on_delete].map(|proxies| {
+            let (pod, hash) = (proxies.pod(0), proxies.pod(0).statusz()["configHash"].clone());
+            proxies.patch("spec: {cache: {ttlSeconds: 1000}}");
+            (pod, hash)
+        });
+        replaced.until("pods with the new image", PATIENCE, || {
+            let image = |pod: &Pod| pod.object().spec.as_ref().and_then(|spec| spec.containers[0].image.clone());
+            let updated = replaced.pods().iter().filter(|pod| image(pod) == Some(Cluster::image("bindproxy"))).count();
+            (updated == 2).then_some(())
+        });
+        for proxies in &all {
+            proxies.ready();
+        }
+        for (pod, hash) in hashes {
+            assert_ne!(pod.statusz()["configHash"], hash, "{pod} has not loaded the change");
+        }
+        assert_eq!([pinned.incarnations(), on_delete.incarnations()], staying);
+
+        for (proxies, (stale, logins, phone)) in all.iter().zip(clients) {
+            proxies.refused_everywhere(&phone, "stale");
+            let (stale, logins) = (stale.stop(), logins.stop());
+            println!("{}: stale: {stale}\nright: {logins}", proxies.name());
+            stale.expect_only(49);
+            logins.expect_only(0);
+            assert_eq!((directory.slapd.failures(&phone), directory.slapd.binds(&phone)), (1, 1), "{phone}");
+        }
     });
 }
 

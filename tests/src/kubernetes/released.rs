@@ -1,0 +1,47 @@
+//! The images and the chart of an earlier release. The images need a cluster that was started here.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::process;
+use crate::releases::Release;
+use crate::scratch::Scratch;
+
+use super::cluster::{cluster, repository};
+
+/// Gives `localhost/bindproxy:RELEASE` to the nodes.
+pub fn load_proxy(release: Release) {
+    load(release, "bindproxy", &release.binary());
+}
+
+/// Gives `localhost/bindproxy-operator:RELEASE` to the nodes.
+pub fn load_operator(release: Release) {
+    load(release, "bindproxy-operator", &release.operator());
+}
+
+/// Writes the operator's chart into `scratch`, and returns its folder.
+pub fn chart(release: Release, scratch: &Scratch) -> PathBuf {
+    const CHART: &str = "charts/bindproxy-operator";
+    for file in release.files_in(CHART) {
+        let path = scratch.join(&file);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("make a folder of the chart");
+        fs::write(path, release.bytes(&file)).expect("write a file of the chart");
+    }
+    scratch.join(CHART)
+}
+
+fn load(release: Release, name: &str, program: &Path) {
+    let scratch = Scratch::new("image");
+    let (root, archive) = (scratch.join("root"), scratch.join("image.tar"));
+    fs::create_dir(&root).expect("make the image's folder");
+    fs::copy(program, root.join(name)).expect("copy the program");
+    for path in [root.join(name), root.clone()] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("open it to the pod's user");
+    }
+    let mut pack = Command::new(repository().join("deploy/image.sh"));
+    pack.env("COMPRESSION", "1").arg(format!("localhost/{name}:{release}"));
+    process::run(pack.args([&root, &archive]).arg(format!("/{name}")));
+    cluster().images(&["import", archive.to_str().expect("UTF-8")]);
+}
