@@ -56,7 +56,21 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
         return Judgement::holds(kind(situation), counts);
     }
     let cause = situation.first_trouble().unwrap_or_else(|| "not all pods become ready".to_owned());
-    Judgement::fails(Reason::Stalled, format!("no new pod for {} s; {counts}; {cause}", PROGRESS_DEADLINE.as_secs()))
+    let remedy =
+        not_replaced(situation).map(|pod| format!("; delete {pod}, which is not replaced although it is outdated"));
+    let seconds = PROGRESS_DEADLINE.as_secs();
+    Judgement::fails(
+        Reason::Stalled,
+        format!("no new pod for {seconds} s; {counts}; {cause}{}", remedy.unwrap_or_default()),
+    )
+}
+
+/// Returns a failed pod of an older revision that holds up a rollout. Early patches of Kubernetes 1.35 wait for it to
+/// become ready before they replace it (kubernetes/kubernetes#137409).
+fn not_replaced<'a>(situation: &'a Situation<'_>) -> Option<&'a str> {
+    let mut failed = situation.live().filter(|pod| !pod.ready).peekable();
+    let first = *failed.peek()?;
+    failed.all(|pod| situation.is_old(pod)).then_some(first.name.as_str())
 }
 
 fn at_rest(situation: &Situation<'_>) -> Judgement<Reason> {

@@ -117,6 +117,18 @@ fn what_does_not_end_is_stalled_and_says_why() {
 }
 
 #[test]
+fn a_failed_pod_that_is_not_replaced_after_a_correction_is_to_be_deleted() {
+    let corrected = then(Case::settled(), 30, |case| {
+        case.seen.pods.iter_mut().for_each(old);
+        fresh(&mut case.seen.pods[2]);
+    });
+    let case = then(then(corrected, 1, |_| {}), 600, |_| {});
+    check("at the deadline", &case, "Progressing=False/Stalled");
+    let said = message(&case, ConditionType::Progressing);
+    assert!(said.ends_with("; delete corp-2, which is not replaced although it is outdated"), "{said}");
+}
+
+#[test]
 fn silence_changes_nothing_that_others_do_not_contradict() {
     let dc2 = |pod: &mut PodObservation| {
         says(pod, |says| says.upstreams[1] = down("dc2", UpstreamReason::DNSFailed, "dc2.example has no address"));
