@@ -56,6 +56,13 @@ impl Site {
         (server, address.port())
     }
 
+    fn give_to(&self, slapd: &mut Slapd) {
+        odd_certificates::with_certificate(
+            slapd,
+            &format!("cp {0}/server.crt {0}/server.key .", self.0.path().display()),
+        );
+    }
+
     fn tls(&self, field: &str, file: &str) -> String {
         format!("{field}: {}", self.0.join(file).display())
     }
@@ -120,10 +127,7 @@ fn the_remedies_for_signatures_work_with_a_directory() {
         ),
     ] {
         let site = Site::of(script);
-        odd_certificates::with_certificate(
-            &mut slapd,
-            &format!("cp {0}/server.crt {0}/server.key .", site.0.path().display()),
-        );
+        site.give_to(&mut slapd);
         fails(&site.upstream(port, "caFile", "root.pem"), &told);
         works(&site.upstream(port, field, file));
     }
@@ -156,6 +160,21 @@ fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
             fails(&short.upstream(port, field, file), &["has an RSA key of 1024 bits", OTHER_KEY]);
         }
         long.is_told(&[version], &["no cipher suite or kind of key in common", OTHER_KEY]);
+    }
+}
+
+/// GnuTLS, with which Debian builds slapd, refuses in other ways than OpenSSL.
+#[test]
+fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
+    for (global, key) in [
+        ("TLSCipherSuite NORMAL", "$p521"),
+        ("TLSCipherSuite NORMAL:-VERS-TLS1.3", "$p521"),
+        ("TLSCipherSuite NORMAL:-VERS-TLS1.3:-AEAD", "$p256"),
+    ] {
+        let Some(mut slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+        let site = Site::of(&format!(r#"root "$p256"; sign server root "{key}" $host"#));
+        site.give_to(&mut slapd);
+        fails(&site.upstream(slapd.ldaps().socket_address().port(), "caFile", "root.pem"), &[OTHER_KEY]);
     }
 }
 
