@@ -10,7 +10,7 @@ use std::time::Duration;
 use bindproxy_tests::wait::Stopwatch;
 use serde_json::{Value, json};
 
-use crate::helm::{Chart, Helm, answer, documents, objects, path, program, value_files};
+use crate::helm::{Chart, Helm, answer, objects, only, path, program, value_files};
 use crate::workload::notes;
 
 /// Time in which the API server must have taken notice of a new policy, kind or namespace.
@@ -114,26 +114,21 @@ fn the_api_server_takes_every_object() {
     server.kubectl(&["create", "--dry-run=server", "-f", "-"], &example.to_string()).unwrap();
     for values in value_files() {
         let manifests = Helm::Four.template(Chart::Operator, &["-f", path(&values)]).unwrap();
-        for document in documents(&manifests) {
-            let mut object: Value = serde_saphyr::from_str(&document).unwrap();
-            if object["apiVersion"].as_str().unwrap().starts_with("monitoring.coreos.com/") {
-                continue;
-            }
-            if object["metadata"]["namespace"].is_string() {
-                object["metadata"]["namespace"] = json!(namespace);
-            }
-            let apply =
-                ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-n", &namespace, "-f", "-"];
-            let said = server.kubectl(&apply, &object.to_string());
-            said.unwrap_or_else(|error| panic!("{values:?}: {error}\n{document}"));
-            if object["kind"] == "Deployment" {
-                // Pod Security looks at pods; of a Deployment it only warns.
-                let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "operator"}});
-                pod["spec"] = object["spec"]["template"]["spec"].clone();
-                pod["spec"]["serviceAccountName"] = json!("default");
-                server.admitted(&namespace, &pod).unwrap_or_else(|error| panic!("{error}"));
-            }
+        let mut taken = objects(&manifests);
+        taken.retain(|object| !object["apiVersion"].as_str().unwrap().starts_with("monitoring.coreos.com/"));
+        for object in taken.iter_mut().filter(|object| object["metadata"]["namespace"].is_string()) {
+            object["metadata"]["namespace"] = json!(namespace);
         }
+        let apply = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-n", &namespace, "-f", "-"];
+        let list = json!({"apiVersion": "v1", "kind": "List", "items": taken});
+        let said = server.kubectl(&apply, &list.to_string()).unwrap_or_else(|error| panic!("{values:?}: {error}"));
+        assert_eq!(said.lines().count(), taken.len(), "{values:?}: {said}");
+
+        // Pod Security looks at pods; of a Deployment it only warns.
+        let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "operator"}});
+        pod["spec"] = only(&taken, "Deployment")["spec"]["template"]["spec"].clone();
+        pod["spec"]["serviceAccountName"] = json!("default");
+        server.admitted(&namespace, &pod).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
