@@ -5,6 +5,9 @@
 # - 9390, from which the operator reads the state of each pod. Otherwise the BindProxy never becomes Ready. The API on
 #   this port answers only inside the pod; networkPolicy.metricsFrom limits who reads the metrics.
 # - 7946 (cluster.port), on which the pods use their own mutual TLS.
+#
+# If the operator or Prometheus has a sidecar too, exclude 9390 from its outbound ports (for the operator: the chart's
+# podAnnotations).
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy
 metadata:
