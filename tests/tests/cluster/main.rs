@@ -8,6 +8,7 @@ mod autoscaling;
 mod bad_input;
 mod faults;
 mod forged;
+mod ipv6;
 mod killed_holder;
 mod laboratory;
 mod loops;
