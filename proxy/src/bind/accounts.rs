@@ -53,8 +53,7 @@ impl<W> BindCache<W> {
         names.filter_map(|name| self.note(holder, What::Named(name), now)).collect()
     }
 
-    /// Returns the time of the last flush of a name, or of a change of its password through a member. Members of earlier
-    /// releases tell only this, and nothing about the account.
+    /// Returns the time of the last flush of a name, or of a change of its password through a member.
     #[must_use]
     pub fn purged_at(&self, name: &NameKey) -> Option<Tick> {
         self.shard(name).names.purged_at(name)
@@ -75,8 +74,9 @@ impl<W> BindCache<W> {
         verdict: &Arc<Verdict>,
         now: Tick,
     ) -> Vec<Effect> {
-        // A moment later, so that it replaces what this name has of the same attempt.
-        let stamp = Stamp::new(at.after(Duration::from_millis(1)), self.origin());
+        // Later than what this name has of the same attempt, and than a purge that has spared the account.
+        let stamp =
+            Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).after(Duration::from_millis(1)), self.origin());
         let (expires, level, verdict) = (wrong.until, wrong.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }), now).effects
     }

@@ -108,7 +108,7 @@ impl<'a, W> Admit<'a, W> {
             return Next::Send(self.forwarded(None, now));
         }
         let known = self.cache.record_of(&self.bind.credential);
-        let is_usual = |(_, record): &(Holder, Arc<Record>)| record.is_calm() && !record.has_several_logins();
+        let is_usual = |(_, record): &(Holder, Arc<Record>)| record.is_calm() && !self.has_other_logins(record);
         if self.is_last_good && known.as_ref().is_none_or(is_usual) {
             return Next::Send(self.forwarded(None, now));
         }
@@ -117,7 +117,7 @@ impl<'a, W> Admit<'a, W> {
         let (password, record) = (self.turn_to(holder), self.cache.record(holder));
         let is_proven = self.is_proven(&record, password, record.last_mark());
         // After a change, the former password would otherwise fail under all of its names at the same moment.
-        let may_race = record.has_several_logins() && !self.cache.was_right_a_moment_ago(&self.bind.credential, now);
+        let may_race = self.has_other_logins(&record) && !self.cache.was_right_a_moment_ago(&self.bind.credential, now);
         match self.lock_for(holder, password, is_proven) {
             Some(lock) if may_race || !(is_proven && self.is_last_good) => self.wait_for(lock),
             Some(_) | None => self.locked(now),
@@ -191,6 +191,11 @@ impl<'a, W> Admit<'a, W> {
         password
     }
 
+    fn has_other_logins(&self, record: &Record) -> bool {
+        let Credential { name, digest: _, previous } = self.bind.credential;
+        record.logins().any(|other| other != name && previous.is_none_or(|(previous, _)| other != previous))
+    }
+
     /// Returns true if the password was right, and nothing says that it has been changed.
     fn is_proven(&self, record: &Record, password: PasswordTags, mark: Option<StateMark>) -> bool {
         match record.right(password) {
@@ -245,8 +250,7 @@ impl<'a, W> Admit<'a, W> {
         }
         let state = read.state()?;
         let (at, wrong) = record.wrong_under(password, state.credential)?;
-        let pardoned =
-            record.pardoned().max(self.cache.purged_at(&credential.name)).max(self.cache.flushed_all().tick());
+        let pardoned = record.pardoned().max(self.cache.flushed_all().tick());
         let is_void = pardoned >= Some(at) || record.changed_unseen(state.credential) > Some(at);
         // A second change would have cleared the counter, or made another password right.
         let has_settled =

@@ -150,7 +150,7 @@ impl Forwarded {
         if read.is_none()
             && known.is_some()
             && record.is_calm()
-            && record.names().any(|name| name == answered.credential.name)
+            && record.logins().any(|name| name == answered.credential.name)
         {
             return Vec::new();
         }
@@ -159,7 +159,7 @@ impl Forwarded {
         let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(A_TICK);
         let mark = read.or_else(|| known.map_or_else(|| record.last_mark(), |right| right.mark));
         let mut events = vec![(What::Right { password: password.current, mark }, at)];
-        if matches!(holder, Holder::Account(_)) && (read.is_some() || self.before.is_none()) {
+        if matches!(holder, Holder::Account(_)) {
             events.push((What::LoggedInAs(answered.credential.name), at));
         }
         let was_tied = |(_, wrong): (Tick, Wrong)| wrong.holds == Holds::UntilChange && wrong.presented.mark == read;

@@ -75,10 +75,9 @@ impl Record {
         self.others().filter_map(|event| event.what.name())
     }
 
-    /// Returns true if logins were seen under more than one name.
-    #[must_use]
-    pub fn has_several_logins(&self) -> bool {
-        self.others().filter(|event| matches!(event.what, What::LoggedInAs(_))).nth(1).is_some()
+    /// Returns the names under which logins were seen.
+    pub fn logins(&self) -> impl Iterator<Item = NameKey> {
+        self.others().filter(|event| matches!(event.what, What::LoggedInAs(_))).filter_map(|event| event.what.name())
     }
 
     #[must_use]

@@ -98,14 +98,16 @@ impl World {
                 Next::Read => {
                     let read = self.read(server, name).await;
                     is_blind = read.state().is_none();
-                    admit.read(read, self.now())
+                    let next = admit.read(read, self.now());
+                    let is_asked = self.report.borrow().held_back.is_multiple_of(ASKED_EVERY);
+                    if is_asked && matches!(next, Next::Refuse(_, Refusal::HeldBack { .. })) {
+                        self.must_not_be_called_open(login, server);
+                    }
+                    next
                 }
                 Next::Send(forwarded) => return self.forward(login, lease, &forwarded, (server, is_blind)).await,
                 Next::Refuse(verdict, refusal) => {
                     let is_held_back = matches!(refusal, Refusal::HeldBack { .. });
-                    if is_held_back && self.report.borrow().held_back.is_multiple_of(ASKED_EVERY) {
-                        self.must_not_be_called_open(login, server);
-                    }
                     self.conclude(member, lease, verdict);
                     return if is_held_back { Told::HeldBack } else { Told::Remembered };
                 }

@@ -39,7 +39,8 @@ impl World {
     /// The directory checks a password, and counts. Returns true if that locks the account.
     pub(super) fn receive(&self, login: Login, server: usize, forwarded: &Forwarded, is_blind: bool) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
-        if !is_blind {
+        // A name whose only login met a failing read is not known to belong to the account.
+        if !(is_blind || (self.plan.reads_fail && forwarded.is_usual())) {
             self.must_be_new(server, login);
         }
         let (check, has_locked) = {
@@ -101,18 +102,19 @@ impl World {
             retention => retention,
         };
         let earlier = tried.get(&(account, login.password));
-        let failures = earlier.map_or(0, |tried| tried.failures) + 1;
+        // A success under one name leaves the level of the failure under the other.
+        let has_failed_before = !self.were_wrong.borrow_mut().insert((account, login.password));
         let number = *self.failures.borrow_mut().entry(account).and_modify(|number| *number += 1).or_insert(1);
         // Unless something else is known, the next read shows a change.
         let lasts = match retention {
-            Retention::UntilChange(_) if failures == 1 => Duration::ZERO,
+            Retention::UntilChange(_) if !has_failed_before => Duration::ZERO,
             Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
             Retention::Briefly => LIVES.first_ttl,
             Retention::UntilChange(_) | Retention::AsWithoutState => LIVES.max_ttl,
         };
         // The earlier failure may stay in place, under this name or the other one.
         let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));
-        tried.insert((account, login.password), Tried { server, at: now, failures, number, retention, refused_until });
+        tried.insert((account, login.password), Tried { server, at: now, number, retention, refused_until });
     }
 
     /// A wrong password reaches a server once, under all names together, until the account changes there.

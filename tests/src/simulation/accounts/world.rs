@@ -58,8 +58,6 @@ pub(super) enum Turn {
 pub(super) struct Tried {
     pub(super) server: usize,
     pub(super) at: Tick,
-    /// Failures in a row.
-    pub(super) failures: u32,
     /// Its number among the failures of the account.
     pub(super) number: u32,
     pub(super) retention: Retention,
@@ -96,6 +94,7 @@ pub(super) struct World {
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
     /// The passwords with which an account has logged in through a member.
     pub(super) were_right: RefCell<HashSet<(usize, u32)>>,
+    pub(super) were_wrong: RefCell<HashSet<(usize, u32)>>,
     /// When a member found that it cannot believe a server.
     pub(super) distrusted: Cell<Tick>,
     /// The password of an account's last login, and its first success.
@@ -126,6 +125,7 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
         failures: RefCell::default(),
         flushed: RefCell::default(),
         were_right: RefCell::default(),
+        were_wrong: RefCell::default(),
         distrusted: Cell::default(),
         let_in: RefCell::default(),
         devices: RefCell::default(),
