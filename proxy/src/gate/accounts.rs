@@ -104,6 +104,8 @@ impl Accounts {
     ) -> (bool, Option<Effect>) {
         let present = read.and_then(|read| self.note(cache, credential.name, read, now));
         match decide::repeated(failure, present) {
+            // It waits for room before a lock, unless it is right under another name. Only the record tells that.
+            Decision::Refuse if present.is_some() && !failure.is_live => (false, None),
             decision @ (Decision::StillWrong | Decision::Refuse) => {
                 cache.confirm(credential, decision == Decision::StillWrong, now);
                 (true, None)

@@ -245,6 +245,7 @@ impl<'a, W> Admit<'a, W> {
         // The first decision may rest on another server, to which a change came earlier.
         if let Some(remembered) = self.cache.remembered(credential, now)
             && decide::repeated(&remembered.failure, Some(present)).refuses()
+            && record.right(password).is_none_or(|right| now.since(right.at) > remembered.failure.age)
         {
             return Some(remembered.verdict);
         }

@@ -163,7 +163,7 @@ impl World {
                     && !self.plan.reads_fail
             }),
             (_, None) => let_in.is_none_or(|(_, at)| {
-                began > at.after(CHECK) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
+                began > at.max(known).after(CHECK + MARGIN) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
             }),
             (_, Some(tried)) => {
                 began > known.after(CHECK).max(tried.refused_until).after(MARGIN) && !self.was_parted_since(tried.at)
