@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
+use super::policy::{Applied, Policy};
+use super::sight::Sight;
 use super::state::{Change, Facts, Lock, Standing, Unreadable, Unsure};
 use super::time::DirectoryTime;
 use crate::codec::search::Entry;
@@ -20,10 +22,17 @@ pub(super) const STATE: &[&str] = &[
     "accountExpires",
     "logonHours",
     "userWorkstations",
+    "lastLogoff",
+    "msDS-KeyVersionNumber",
+    REFERENCE,
     "userPrincipalName",
     "sAMAccountName",
 ];
-pub(super) const POLICY: &[&str] = &["lockoutThreshold", "lockOutObservationWindow", "lockoutDuration"];
+pub(super) const DOMAIN_POLICY: [&str; 3] = ["lockoutThreshold", "lockOutObservationWindow", "lockoutDuration"];
+/// The same in a password settings object.
+pub(super) const POLICY: [&str; 3] = ["msDS-LockoutThreshold", "msDS-LockoutObservationWindow", "msDS-LockoutDuration"];
+pub(super) const REFERENCE: &str = "msDS-ResultantPSO";
+pub(super) const COUNTER: &str = "badPwdCount";
 
 /// UF_LOCKOUT of `msDS-User-Account-Control-Computed` ([MS-ADTS] 3.1.1.4.5.17).
 const LOCKED: u32 = 0x10;
@@ -34,35 +43,53 @@ const DISABLED: u32 = 0x2;
 /// ADS_UF_SMARTCARD_REQUIRED, in the same attribute.
 const SMART_CARD: u32 = 0x4_0000;
 
-pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryTime) -> Result<Facts<'e>, Unreadable> {
+pub(super) fn facts<'e>(
+    sight: Sight<'e>,
+    policy: Applied,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> Result<Facts<'e>, Unreadable> {
+    let entry = sight.entry;
     let id = entry.values("objectGUID").first().ok_or(Unreadable::Hidden("objectGUID"))?;
-    // Zero: the user must set a new password at the next login.
-    let change = match entry.text("pwdLastSet").ok_or(Unreadable::Hidden("pwdLastSet"))? {
-        "0" => Change::Never,
-        set => Change::Password(DirectoryTime::from_file_time(set).ok_or(Unreadable::Hidden("pwdLastSet"))?),
-    };
-    const FLAGS: &str = "msDS-User-Account-Control-Computed";
-    let flags: u32 = entry.text(FLAGS).and_then(|text| text.parse().ok()).ok_or(Unreadable::Hidden(FLAGS))?;
     let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_file_time);
-    let policy = directory.policy();
-    // The attribute keeps its value when the window is over.
-    let last_failure = time("badPasswordTime");
-    let counting = last_failure.is_none_or(|last| policy.is_none_or(|policy| policy.counts(last, now)));
-    let failures = entry.text("badPwdCount").and_then(|text| text.parse().ok()).unwrap_or(0);
-    let lock = match (time("lockoutTime"), policy.and_then(|policy| policy.lockout)) {
-        _ if flags & LOCKED == 0 => Lock::Open,
-        (Some(since), Some(lockout)) => Lock::Until(since.after(lockout)),
-        (None, _) | (_, None) => Lock::ForGood,
+    let change = match entry.text("pwdLastSet") {
+        // The user must set a new password at the next login. It is 0 after each such reset, and the key's version grows.
+        Some("0") => Change::Never,
+        _ => time("pwdLastSet").map_or(Change::Hidden, Change::Password),
+    };
+    let flags = sight.count("msDS-User-Account-Control-Computed");
+    // The attributes keep their values when the window is over.
+    let (count, last_failure) = (count(sight, directory), time("badPasswordTime"));
+    let last_under = policy.kept.limits().zip(last_failure);
+    let counting = last_under.is_none_or(|(kept, last)| kept.counts(last, now));
+    let lock = match (flags, time("lockoutTime"), policy.in_force().and_then(|policy| policy.lock_time)) {
+        (None, _, _) => Lock::Hidden,
+        (Some(flags), _, _) if flags & LOCKED == 0 => Lock::Open,
+        (_, Some(since), Some(lock_time)) => Lock::Until(since.after(lock_time)),
+        (_, None, _) | (_, _, None) => Lock::ForGood,
     };
     Ok(Facts {
         id,
         change,
-        failures: if counting { failures } else { 0 },
+        version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
+        failures: count.map(|count| if counting { count } else { 0 }),
         last_failure,
-        failures_began: policy.zip(last_failure).and_then(|(policy, last)| policy.earliest_start(failures, last)),
+        failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
         lock,
-        standing: standing(entry, flags, change, now),
+        standing: standing(entry, flags.unwrap_or(0), change, now),
     })
+}
+
+/// The counter is not replicated, so it is absent where the account was neither made nor used. No filter tells that
+/// from a hidden one, but the attributes that come with it do, and so does a controller that shows nobody's.
+fn count(sight: Sight<'_>, directory: &Directory) -> Option<u32> {
+    let has = |name: &str| sight.entry.text(name).is_some();
+    match sight.count(COUNTER) {
+        Some(1..) if !has("badPasswordTime") => None,
+        Some(count) => Some(count),
+        None if has("badPasswordTime") || has("lastLogoff") || !has("pwdLastSet") => None,
+        None => directory.shown.contains(COUNTER).then_some(0),
+    }
 }
 
 fn standing(entry: &Entry, flags: u32, change: Change, now: DirectoryTime) -> Standing {
@@ -98,16 +125,15 @@ fn allows(logon_hours: &[u8], now: DirectoryTime) -> bool {
     logon_hours.get(hour / 8).is_none_or(|byte| byte & (1 << (hour % 8)) != 0)
 }
 
-/// Reads the policy of the domain's head.
-pub(super) fn lockout(domain: &Entry) -> Option<Lockout> {
-    let max_failures: u32 = domain.text("lockoutThreshold")?.parse().ok()?;
-    if max_failures == 0 {
-        return Some(Lockout::Never);
-    }
-    Some(Lockout::After(LockoutPolicy {
-        max_failures,
-        window: interval(domain.text("lockOutObservationWindow")?)?,
-        lockout: interval(domain.text("lockoutDuration")?)?,
+/// Reads [`DOMAIN_POLICY`] of the domain's head, or [`POLICY`] of a password settings object.
+pub(super) fn policy(entry: &Entry, [threshold, window, duration]: [&str; 3]) -> Option<Policy> {
+    Some(Policy::from(match entry.text(threshold)?.parse().ok()? {
+        0 => Lockout::Never,
+        max_failures => Lockout::After(LockoutPolicy {
+            max_failures,
+            window: interval(entry.text(window)?)?,
+            lockout: interval(entry.text(duration)?)?,
+        }),
     }))
 }
 

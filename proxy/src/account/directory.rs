@@ -1,10 +1,13 @@
 //! The facts about a directory that are needed to read its accounts.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::expiry::ExpiryPolicy;
+use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
+use super::policy::Policies;
 use super::state::Unreadable;
 use super::time::DirectoryTime;
 
@@ -15,13 +18,17 @@ pub struct Directory {
     pub base_dns: Vec<String>,
     /// The domain of an Active Directory.
     pub domain: Domain,
-    /// `None` if the policy is neither configured nor readable.
+    /// The strictest of all policies that the survey knew. `None` if none is configured or readable.
     pub lockout: Option<Lockout>,
+    pub policies: Policies,
     /// The password policies of OpenLDAP whose ages can be read. The other directories work out expiry themselves.
     pub expiry: Vec<ExpiryPolicy>,
-    /// The reason if the reading account may not read the state of accounts. OpenLDAP shows no change both without the
-    /// right to read it and for a password that was never changed, so another entry has to show one first.
+    /// The reason if the reading account can read no account at all.
     pub readable: Result<(), Unreadable>,
+    /// What the survey found missing for some account.
+    pub gaps: BTreeSet<Gap>,
+    /// The attributes that were seen with a value. For others, the right to search them may come without that to read.
+    pub shown: BTreeSet<&'static str>,
     /// True if the time of a password's change is known. 389 DS may tell only that of the entry.
     pub tracks_passwords: bool,
     /// The lead of the directory's clock over this host's, in microseconds.
@@ -34,6 +41,10 @@ pub struct Domain {
     pub dns: String,
     /// As in `CORP`; empty until it was read.
     pub netbios: String,
+    /// What else Windows takes behind `user@`: the other domains of the forest, and its `uPNSuffixes`.
+    pub suffixes: Vec<String>,
+    /// Samba takes fewer forms of names than Windows.
+    pub is_samba: bool,
 }
 
 impl Domain {
@@ -43,12 +54,31 @@ impl Domain {
 }
 
 impl Directory {
+    /// Returns a directory that shows everything, and of whose policies only the written one is known.
+    #[must_use]
+    pub fn new(kind: Kind, written: Option<Lockout>) -> Self {
+        Self {
+            kind,
+            base_dns: Vec::new(),
+            domain: Domain::default(),
+            lockout: written,
+            policies: Policies { written, ..Policies::default() },
+            expiry: Vec::new(),
+            readable: Ok(()),
+            gaps: BTreeSet::new(),
+            shown: BTreeSet::new(),
+            tracks_passwords: true,
+            clock_ahead: 0,
+        }
+    }
+
     /// Converts the time of this host to that of the directory.
     #[must_use]
     pub fn time(&self, since_1970: Duration) -> DirectoryTime {
         DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.clock_ahead))
     }
 
+    /// Returns the strictest policy, which is for names whose account is not known.
     #[must_use]
     pub fn policy(&self) -> Option<LockoutPolicy> {
         self.lockout.and_then(Lockout::policy)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::lockout::some_unless_zero;
+use super::sight;
 use super::state::{Standing, Unsure};
 use super::time::DirectoryTime;
 use crate::codec::name::FoldedName;
@@ -17,11 +18,9 @@ pub struct ExpiryPolicy {
     max_idle: Option<Duration>,
 }
 
-/// Matches the policies whose `pwdMaxAge` may be seen, whether they have one or not. Without the right, both halves
-/// are Undefined (RFC 4511 section 4.5.1.7), and a hidden age is not taken for none.
+/// Matches the policies whose `pwdMaxAge` may be seen, so that a hidden age is not taken for none.
 pub(super) fn filter() -> Filter {
-    let age = || Filter::present("pwdMaxAge");
-    Filter::all([Filter::equals("objectClass", "pwdPolicy"), Filter::any([age(), !age()])])
+    Filter::all([Filter::equals("objectClass", "pwdPolicy"), sight::searchable("pwdMaxAge")])
 }
 
 impl ExpiryPolicy {

@@ -1,25 +1,60 @@
 //! The access rules that let an account read the state of the others, ready to be copied.
 
+use super::directory_server_389;
 use super::kind::Kind;
 
 /// Returns what to do at the directory so that `reader` can read the state of accounts. Empty means anonymous.
 #[must_use]
 pub fn advice(kind: Kind, reader: &str) -> String {
+    let rule = rule(kind, reader);
     match kind {
-        Kind::OpenLdap => format!(
-            "if no password was ever changed, change one; else put this rule before the others of the database \
-             (olcAccess): {}",
-            rule(kind, reader)
+        Kind::OpenLdap => {
+            format!("load the overlay ppolicy, and put this rule before the others of the database (olcAccess): {rule}")
+        }
+        Kind::DirectoryServer389 => format!("add this to the entry above the accounts: aci: {rule}"),
+        Kind::FreeIpa | Kind::ActiveDirectory if reader.is_empty() => {
+            let product = if kind == Kind::FreeIpa { "FreeIPA" } else { "Active Directory" };
+            format!(
+                "{product} shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile"
+            )
+        }
+        Kind::FreeIpa => format!("make {reader} a member of the role that these commands create: {rule}"),
+        Kind::ActiveDirectory => format!(
+            "use port 389 or 636, because the global catalog does not have the state, and let the account read the \
+             others: {rule}"
         ),
-        Kind::DirectoryServer389 | Kind::FreeIpa => {
-            format!("add this to the entry above the accounts: aci: {}", rule(kind, reader))
-        }
-        Kind::ActiveDirectory if reader.is_empty() => {
-            "Active Directory shows accounts to no anonymous client: write directory.bindDN and directory.passwordFile"
-                .to_owned()
-        }
-        Kind::ActiveDirectory => format!("let the account read the others: {}", rule(kind, reader)),
     }
+}
+
+/// Returns what to do so that `reader` can read the policies. `is_usual_missing`: also that of the accounts that name
+/// none.
+#[must_use]
+pub fn policy_advice(kind: Kind, reader: &str, is_usual_missing: bool) -> String {
+    match kind {
+        Kind::DirectoryServer389 if is_usual_missing => {
+            format!("write lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
+        }
+        _ if is_usual_missing => format!("write lockoutPolicy, or {}", advice(kind, reader)),
+        Kind::ActiveDirectory => format!(
+            "let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
+             Container,CN=System,DOMAIN_DN\" /I:T /G \"{reader}:GR\""
+        ),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => advice(kind, reader),
+    }
+}
+
+/// Returns the `aci` with which 389 DS shows the policy in `cn=config`.
+#[must_use]
+pub fn configuration_rule(reader: &str) -> String {
+    aci(&[&["objectClass", directory_server_389::LOCAL_POLICIES], directory_server_389::POLICY].concat(), reader)
+}
+
+fn aci(attributes: &[&str], reader: &str) -> String {
+    let (attributes, who) = (attributes.join(" || "), if reader.is_empty() { "anyone" } else { reader });
+    format!(
+        "(targetattr=\"{attributes}\")(version 3.0; acl \"bindproxy\"; allow (read,search,compare) \
+         userdn=\"ldap:///{who}\";)"
+    )
 }
 
 /// Returns the rule in the directory's own language: the value of `olcAccess` or `aci`, or a command.
@@ -34,14 +69,14 @@ pub fn rule(kind: Kind, reader: &str) -> String {
                  pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd by {who} read by * break"
             )
         }
-        Kind::DirectoryServer389 | Kind::FreeIpa => {
-            let who = if reader.is_empty() { "anyone" } else { reader };
-            format!(
-                "(targetattr=\"objectClass || uid || nsUniqueId || modifyTimestamp || pwdUpdateTime || \
-                 passwordRetryCount || retryCountResetTime || accountUnlockTime || nsAccountLock || passwordExpirationTime\")(version 3.0; acl \"bindproxy\"; \
-                 allow (read,search,compare) userdn=\"ldap:///{who}\";)"
-            )
+        Kind::DirectoryServer389 => {
+            aci(&[&["objectClass", "uid"], directory_server_389::STATE, directory_server_389::POLICY].concat(), reader)
         }
+        Kind::FreeIpa => "ipa privilege-add bindproxy; ipa privilege-add-permission bindproxy \
+                          --permissions='System: Read User Kerberos Login Attributes' \
+                          --permissions='System: Read Group Password Policy'; ipa role-add bindproxy; \
+                          ipa role-add-privilege bindproxy --privileges=bindproxy"
+            .to_owned(),
         Kind::ActiveDirectory => format!("dsacls DOMAIN_DN /I:S /G \"{reader}:RP;;user\""),
     }
 }

@@ -55,6 +55,12 @@ impl Lockout {
         }
     }
 
+    /// Returns true if fewer failures lock an account than under `other`.
+    #[must_use]
+    pub fn locks_before(self, other: Self) -> bool {
+        self.policy().is_some_and(|own| other.policy().is_none_or(|other| own.max_failures < other.max_failures))
+    }
+
     /// Merges the policies for several accounts into one that is safe for all of them.
     #[must_use]
     pub fn strictest(self, other: Self) -> Self {

@@ -2,7 +2,8 @@
 
 use super::directory::Directory;
 use super::kind::Kind;
-use super::read;
+pub use super::login_name::LoginName;
+use super::{free_ipa, login_name, read};
 use crate::codec::search::{Entry, Filter, Scope, Search, names};
 
 /// The search for the account of a bind name, and what its entry must have.
@@ -14,84 +15,57 @@ pub enum Lookup {
     Name { searches: Vec<Search>, name: LoginName },
 }
 
-/// `DOMAIN\user` or `user@domain`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoginName {
-    whole: String,
-    user: String,
-    domain: String,
-}
+/// Accounts in different containers may have the same last part of a canonical name.
+const MOST_MATCHES: u32 = 50;
 
 impl Lookup {
     /// Returns `None` if no account of this directory can have the name.
     #[must_use]
     pub fn of(name: &[u8], directory: &Directory) -> Option<Self> {
-        let name = std::str::from_utf8(name).ok()?;
-        let attributes = read::attributes(directory.kind);
-        let entry = |base: String| Some(Self::Entry(Search::of_entry(base, attributes)));
-        if is_dn(name) {
-            return entry(name.to_owned());
-        }
+        let domain = &directory.domain;
+        let entry = |base: &str| Some(Self::Entry(entry_search(base, directory)));
         if directory.kind != Kind::ActiveDirectory {
-            return None;
+            return entry(std::str::from_utf8(name).ok().filter(|name| name.contains('='))?);
         }
-        if is_id(name) {
-            return entry(name.to_owned());
+        let name = String::from_utf8_lossy(name);
+        // Samba reads a name up to its first NUL.
+        let name = name.split('\0').next().filter(|name| !name.is_empty())?;
+        if is_dn(name) || (name.contains('=') && (domain.is_samba || name.starts_with('<'))) {
+            return entry(name);
         }
-        if name.starts_with("S-1-") {
-            return entry(format!("<SID={name}>"));
+        if !domain.is_samba {
+            if let Some(guid) = name.strip_prefix('{').and_then(|name| name.strip_suffix('}')) {
+                return entry(&format!("<GUID={guid}>"));
+            }
+        } else if let Some(sid) = login_name::sid(name).filter(|_| !name.contains(['@', '\\', '\n', '/'])) {
+            return entry(&format!("<SID={sid}>"));
         }
-        let name = LoginName::parse(name)?;
+        let name = LoginName::parse(name, domain)?;
+        let mut attributes = read::attributes(directory.kind);
+        attributes.extend(name.attributes().filter(|more| !read::attributes(directory.kind).contains(more)));
         let searches = directory.base_dns.iter().map(|base| Search {
             base: base.clone(),
             scope: Scope::Subtree,
-            filter: name.filter(),
-            attributes: names(attributes),
+            filter: Filter::all([read::accounts(directory.kind), name.filter()]),
+            attributes: names(&attributes),
             size_limit: MOST_MATCHES,
         });
         Some(Self::Name { searches: searches.collect(), name })
     }
 }
 
-/// One account has the name as `userPrincipalName`, another one as `sAMAccountName`.
-const MOST_MATCHES: u32 = 2;
+/// Returns the search for the account with this DN. It finds no entry that is no account.
+#[must_use]
+pub fn entry_search(dn: &str, directory: &Directory) -> Search {
+    let real = free_ipa::real_dn(dn).filter(|_| directory.kind == Kind::FreeIpa);
+    let search = Search::of_entry(real.as_deref().unwrap_or(dn), &read::attributes(directory.kind));
+    Search { filter: read::accounts(directory.kind), ..search }
+}
 
-impl LoginName {
-    fn parse(name: &str) -> Option<Self> {
-        let (user, domain) = match name.split_once('\\') {
-            Some((domain, user)) => (user, domain),
-            None => name.rsplit_once('@')?,
-        };
-        if user.is_empty() || domain.is_empty() {
-            return None;
-        }
-        Some(Self { whole: name.to_owned(), user: user.to_owned(), domain: domain.to_owned() })
-    }
-
-    /// Returns every name for which [`Self::owner`] finds this entry.
-    pub(super) fn all_of(entry: &Entry, directory: &Directory) -> Vec<String> {
-        let mut names: Vec<String> = entry.text("userPrincipalName").map(str::to_owned).into_iter().collect();
-        if let Some(user) = entry.text("sAMAccountName") {
-            let domains = directory.domain.names();
-            names.extend(domains.flat_map(|domain| [format!("{domain}\\{user}"), format!("{user}@{domain}")]));
-        }
-        names
-    }
-
-    fn filter(&self) -> Filter {
-        Filter::any([Filter::equals("userPrincipalName", &self.whole), Filter::equals("sAMAccountName", &self.user)])
-    }
-
-    /// Returns the account that the directory takes for the owner of the name. The search also finds `alice` for
-    /// `OTHER\alice`, who is somebody else.
-    #[must_use]
-    pub fn owner<'e>(&self, found: &'e [Entry], directory: &Directory) -> Option<&'e Entry> {
-        let by_principal = found.iter().find(|entry| entry.has_value("userPrincipalName", &self.whole));
-        by_principal.or_else(|| {
-            let is_own = directory.domain.names().any(|own| own.eq_ignore_ascii_case(&self.domain));
-            found.iter().find(|entry| is_own && entry.has_value("sAMAccountName", &self.user))
-        })
-    }
+/// Returns true if binds as this entry count at another one, which [`entry_search`] finds by its DN.
+#[must_use]
+pub fn is_stand_in(entry: &Entry, directory: &Directory) -> bool {
+    directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
 }
 
 /// Returns whether the name starts like a DN, with an attribute type and `=`.
@@ -102,32 +76,14 @@ pub(super) fn is_dn(name: &str) -> bool {
         && attribute.bytes().all(|octet| octet.is_ascii_alphanumeric() || matches!(octet, b'-' | b'.'))
 }
 
-/// Returns whether the name is `<GUID=...>` or `<SID=...>` ([MS-ADTS] 3.1.1.3.1.2.4).
-fn is_id(name: &str) -> bool {
-    let starts_with = |start: &str| name.get(..start.len()).is_some_and(|found| found.eq_ignore_ascii_case(start));
-    name.ends_with('>') && (starts_with("<GUID=") || starts_with("<SID="))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::account::directory::Domain;
 
-    fn directory(kind: Kind) -> Directory {
-        Directory {
-            kind,
-            base_dns: vec!["DC=corp,DC=example".to_owned()],
-            domain: Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned() },
-            lockout: None,
-            expiry: Vec::new(),
-            readable: Ok(()),
-            tracks_passwords: true,
-            clock_ahead: 0,
-        }
-    }
-
-    fn base(name: &str, kind: Kind) -> Option<String> {
-        match Lookup::of(name.as_bytes(), &directory(kind))? {
+    fn base(name: &str, kind: Kind, is_samba: bool) -> Option<String> {
+        let domain = Domain { netbios: "CORP".to_owned(), is_samba, ..Domain::default() };
+        match Lookup::of(name.as_bytes(), &Directory { domain, ..Directory::new(kind, None) })? {
             Lookup::Entry(search) => Some(search.base),
             Lookup::Name { .. } => Some("searched".to_owned()),
         }
@@ -135,48 +91,29 @@ mod tests {
 
     #[test]
     fn names_by_directory() {
-        for (name, elsewhere, active_directory) in [
-            ("uid=alice,dc=example", true, Some("uid=alice,dc=example")),
-            ("0.9.2342.19200300.100.1.1=alice", true, Some("0.9.2342.19200300.100.1.1=alice")),
-            ("<GUID=29b8a34d>", false, Some("<GUID=29b8a34d>")),
-            ("<sid=S-1-5-1>", false, Some("<sid=S-1-5-1>")),
-            ("S-1-5-1", false, Some("<SID=S-1-5-1>")),
-            ("CORP\\alice", false, Some("searched")),
-            ("alice@corp.example", false, Some("searched")),
-            ("alice", false, None),
-            ("corp.example/Users/alice", false, None),
-            ("@corp", false, None),
-            ("", false, None),
+        const SEARCHED: Option<&str> = Some("searched");
+        for (name, samba, windows) in [
+            ("uid=alice,dc=example", Some("uid=alice,dc=example"), Some("uid=alice,dc=example")),
+            ("<sid=S-1-5-1>", Some("<sid=S-1-5-1>"), Some("<sid=S-1-5-1>")),
+            ("s-01-0x5-01 and more", Some("<SID=S-1-5-1>"), SEARCHED),
+            ("{29b8a34d}", None, Some("<GUID=29b8a34d>")),
+            ("CORP\\alice", SEARCHED, SEARCHED),
+            ("corp.example/Users/alice", SEARCHED, SEARCHED),
+            ("alice", None, SEARCHED),
+            ("", None, None),
         ] {
-            assert_eq!(base(name, Kind::ActiveDirectory).as_deref(), active_directory, "{name}");
-            assert_eq!(base(name, Kind::OpenLdap).is_some(), elsewhere, "{name}");
-            assert_eq!(base(name, Kind::DirectoryServer389).is_some(), elsewhere, "{name}");
+            assert_eq!(base(name, Kind::ActiveDirectory, true).as_deref(), samba, "{name}");
+            assert_eq!(base(name, Kind::ActiveDirectory, false).as_deref(), windows, "{name}");
+            assert_eq!(base(name, Kind::OpenLdap, false).is_some(), name.contains('='), "{name}");
         }
-        assert_eq!(Lookup::of(b"uid=\xFF", &directory(Kind::OpenLdap)), None);
+        assert_eq!(Lookup::of(b"uid=\xFF", &Directory::new(Kind::OpenLdap, None)), None);
     }
 
     #[test]
-    fn a_foreign_domain_finds_nobody() {
-        let entry = |principal: &str, account: &str| Entry {
-            dn: account.to_owned(),
-            attributes: [("userPrincipalName", principal), ("sAMAccountName", account)]
-                .map(|(name, value)| (name.to_owned(), vec![value.as_bytes().to_vec()]))
-                .to_vec(),
-        };
-        let found = [entry("alice@mail.example", "alice"), entry("alice@corp.example", "al")];
-        for (name, owner) in [
-            ("CORP\\ALICE", Some("alice")),
-            ("corp.example\\alice", Some("alice")),
-            ("OTHER\\alice", None),
-            ("alice@corp", Some("alice")),
-            ("alice@mail.example", Some("alice")),
-            // The principal name of another account comes first.
-            ("Alice@corp.example", Some("al")),
-            ("alice@other.example", None),
-        ] {
-            let name = LoginName::parse(name).unwrap();
-            let found = name.owner(&found, &directory(Kind::ActiveDirectory)).map(|entry| entry.dn.as_str());
-            assert_eq!(found, owner, "{name:?}");
+    fn the_compat_tree_of_free_ipa_leads_to_the_accounts() {
+        for name in ["UID=Al, cn=Users, cn=compat, dc=a", "uid=al,cn=users,cn=Trust View,cn=views,cn=compat,dc=a"] {
+            assert_eq!(base(name, Kind::FreeIpa, false).unwrap(), "uid=al,cn=users,cn=accounts,dc=a");
+            assert_eq!(base(name, Kind::DirectoryServer389, false).unwrap(), name);
         }
     }
 }

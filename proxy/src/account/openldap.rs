@@ -5,6 +5,8 @@ use std::time::Duration;
 use super::directory::Directory;
 use super::expiry;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
+use super::policy::{Applied, Policy};
+use super::sight::Sight;
 use super::state::{Change, Facts, Lock, Standing, Unreadable};
 use super::time::DirectoryTime;
 use crate::codec::search::Entry;
@@ -23,55 +25,70 @@ pub(super) const STATE: &[&str] = &[
 ];
 pub(super) const POLICY: &[&str] = &["pwdLockout", "pwdMaxFailure", "pwdFailureCountInterval", "pwdLockoutDuration"];
 
+pub(super) const REFERENCE: &str = "pwdPolicySubentry";
+pub(super) const WATCHED: &[&str] = &["pwdChangedTime", "pwdFailureTime", "pwdAccountLockedTime", REFERENCE];
+
 /// The lock of an administrator.
 const LOCKED_FOR_GOOD: &str = "000001010000Z";
 
-pub(super) fn facts<'e>(entry: &'e Entry, directory: &Directory, now: DirectoryTime) -> Result<Facts<'e>, Unreadable> {
+pub(super) fn facts<'e>(
+    sight: Sight<'e>,
+    policy: Applied,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> Result<Facts<'e>, Unreadable> {
+    let entry = sight.entry;
     let id = entry.values("entryUUID").first().ok_or(Unreadable::Hidden("entryUUID"))?;
-    let change = match entry.text("pwdChangedTime").and_then(DirectoryTime::from_generalized) {
+    let change = match sight.time("pwdChangedTime") {
         Some(time) => Change::Password(time),
-        None if directory.readable.is_ok() => Change::Never,
-        None => return Err(Unreadable::Hidden("pwdChangedTime")),
+        None if sight.hides("pwdChangedTime") => Change::Hidden,
+        None => Change::Never,
     };
     let failures = entry
         .values("pwdFailureTime")
         .iter()
         .filter_map(|value| std::str::from_utf8(value).ok().and_then(DirectoryTime::from_generalized));
-    let counting =
-        failures.clone().filter(|failed| directory.policy().is_none_or(|policy| policy.counts(*failed, now)));
-    let lock = match entry.text("pwdAccountLockedTime") {
-        None => Lock::Open,
-        Some(LOCKED_FOR_GOOD) => Lock::ForGood,
-        Some(since) => {
-            let since = DirectoryTime::from_generalized(since);
-            match (since, directory.policy().and_then(|policy| policy.lockout)) {
-                (Some(since), Some(lockout)) if since.after(lockout) <= now => Lock::Over,
-                (Some(since), Some(lockout)) => Lock::Until(since.after(lockout)),
-                (None, _) | (_, None) => Lock::ForGood,
-            }
-        }
-    };
+    let counting = failures.clone().filter(|failed| policy.kept.limits().is_none_or(|kept| kept.counts(*failed, now)));
+    // Without `pwdLockout`, slapd still writes locks, but ignores them.
+    let heeds_locks = policy.in_force().is_none_or(|policy| policy.heeds_locks);
+    let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
     Ok(Facts {
         id,
         change,
-        failures: u32::try_from(counting.count()).unwrap_or(u32::MAX),
+        version: None,
+        failures: (!sight.hides("pwdFailureTime")).then(|| u32::try_from(counting.count()).unwrap_or(u32::MAX)),
         last_failure: failures.clone().max(),
         failures_began: failures.min(),
-        lock,
-        standing: standing(entry, directory, now),
+        lock: if heeds_locks { lock(sight, lock_time, now) } else { Lock::Open },
+        standing: standing(entry, heeds_locks, directory, now),
     })
 }
 
-fn standing(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Standing {
+fn lock(sight: Sight<'_>, lock_time: Option<Duration>, now: DirectoryTime) -> Lock {
+    /// A lock may have been set after `now` was taken, or by a clock that is ahead.
+    const JUST_NOW: Duration = Duration::from_secs(300);
+    let Some(since) = sight.entry.text("pwdAccountLockedTime") else {
+        return if sight.hides("pwdAccountLockedTime") { Lock::Hidden } else { Lock::Open };
+    };
+    match (DirectoryTime::from_generalized(since), lock_time) {
+        (Some(since), _) if since.since(now) > JUST_NOW => Lock::Open,
+        (Some(since), Some(lock_time)) if since.after(lock_time) <= now => Lock::Over,
+        (Some(since), Some(lock_time)) => Lock::Until(since.after(lock_time)),
+        (None, _) | (_, None) => Lock::ForGood,
+    }
+}
+
+fn standing(entry: &Entry, heeds_locks: bool, directory: &Directory, now: DirectoryTime) -> Standing {
     // A time that cannot be parsed, such as that of `LOCKED_FOR_GOOD`, counts against the account.
     let is = |name: &str, holds: fn(&DirectoryTime, &DirectoryTime) -> bool| {
         entry.text(name).is_some_and(|text| DirectoryTime::from_generalized(text).is_none_or(|time| holds(&time, &now)))
     };
-    if entry.has_value("pwdAccountLockedTime", LOCKED_FOR_GOOD) {
+    if heeds_locks && entry.has_value("pwdAccountLockedTime", LOCKED_FOR_GOOD) {
         Standing::Disabled
     } else if is("pwdEndTime", DirectoryTime::le) {
         Standing::Expired
-    } else if is("pwdStartTime", DirectoryTime::gt) || is("pwdAccountTmpLockoutEnd", DirectoryTime::gt) {
+    } else if is("pwdStartTime", DirectoryTime::gt) || (heeds_locks && is("pwdAccountTmpLockoutEnd", DirectoryTime::gt))
+    {
         Standing::NotNow
     } else if entry.has_value("pwdReset", "TRUE") {
         Standing::MustChangePassword
@@ -80,20 +97,17 @@ fn standing(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Standin
     }
 }
 
-/// Returns the strictest policy, because the one that applies to an account by default stands in `cn=config` only.
-pub(super) fn lockout(policies: &[Entry]) -> Option<Lockout> {
-    policies.iter().map(of_policy).reduce(Lockout::strictest)
-}
-
-fn of_policy(entry: &Entry) -> Lockout {
+pub(super) fn policy(entry: &Entry) -> Policy {
     let number = |name: &str| entry.text(name).and_then(|text| text.parse::<u32>().ok()).unwrap_or(0);
     let duration = |name: &str| some_unless_zero(Duration::from_secs(number(name).into()));
-    match number("pwdMaxFailure") {
-        max_failures @ 1.. if entry.has_value("pwdLockout", "TRUE") => Lockout::After(LockoutPolicy {
+    let (heeds_locks, lock_time) = (entry.has_value("pwdLockout", "TRUE"), duration("pwdLockoutDuration"));
+    let lockout = match number("pwdMaxFailure") {
+        max_failures @ 1.. if heeds_locks => Lockout::After(LockoutPolicy {
             max_failures,
             window: duration("pwdFailureCountInterval"),
-            lockout: duration("pwdLockoutDuration"),
+            lockout: lock_time,
         }),
         _ => Lockout::Never,
-    }
+    };
+    Policy { lockout, heeds_locks, lock_time, tracks_passwords: true }
 }

@@ -81,7 +81,11 @@ impl People {
     pub fn locked(&self, directory: &Directory) -> Vec<Search> {
         let filter = match directory.kind {
             Kind::OpenLdap => Filter::present("pwdAccountLockedTime"),
-            Kind::DirectoryServer389 | Kind::FreeIpa => Filter::present("accountUnlockTime"),
+            Kind::DirectoryServer389 => Filter::present("accountUnlockTime"),
+            Kind::FreeIpa => {
+                let fewest = directory.policy().map_or(1, |policy| policy.max_failures);
+                Filter::at_least("krbLoginFailedCount", &fewest.to_string())
+            }
             Kind::ActiveDirectory => Filter::at_least("lockoutTime", "1"),
         };
         self.below(directory, filter, MOST_LOCKED)
@@ -128,7 +132,7 @@ impl People {
     }
 
     fn attributes(&self, directory: &Directory) -> Vec<String> {
-        let mut attributes = names(read::attributes(directory.kind));
+        let mut attributes = names(&read::attributes(directory.kind));
         attributes.push("mail".to_owned());
         if directory.kind == Kind::ActiveDirectory {
             attributes.extend(names(OTHER_NAMES));
@@ -158,9 +162,9 @@ pub struct OwnerSearch {
 
 impl OwnerSearch {
     #[must_use]
-    pub fn owner<'e>(&self, found: &'e [Entry], directory: &Directory) -> Option<&'e Entry> {
+    pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         match &self.name {
-            Some(name) => name.owner(found, directory),
+            Some(name) => name.owner(found),
             None => found.first(),
         }
     }
@@ -222,16 +226,8 @@ mod tests {
     use crate::account::directory::Domain;
 
     fn directory(kind: Kind) -> Directory {
-        Directory {
-            kind,
-            base_dns: vec!["dc=corp".to_owned()],
-            domain: Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned() },
-            lockout: None,
-            expiry: Vec::new(),
-            readable: Ok(()),
-            tracks_passwords: true,
-            clock_ahead: 0,
-        }
+        let domain = Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned(), ..Domain::default() };
+        Directory { base_dns: vec!["dc=corp".to_owned()], domain, ..Directory::new(kind, None) }
     }
 
     fn entry(attributes: &[(&str, &str)]) -> Entry {
@@ -273,7 +269,7 @@ mod tests {
         assert_eq!(names, [&["uid=amoreau,dc=corp"][..], &with_domain, &["amoreau"]].concat());
         let (people, found) = (People::from(&config::People::default()), [entry]);
         for name in with_domain {
-            assert!(people.owner_of(name, &directory).unwrap().owner(&found, &directory).is_some(), "{name}");
+            assert!(people.owner_of(name, &directory).unwrap().owner(&found).is_some(), "{name}");
         }
     }
 

@@ -1,53 +1,205 @@
 //! Turns the entry of an account into its state.
 
 use super::directory::Directory;
+use super::gap::Gap;
 use super::kind::Kind;
-use super::lockout::AccountPolicy;
-use super::state::{AccountId, AccountState, Facts, StateMark, Unreadable};
+use super::lockout::{AccountPolicy, Lockout};
+use super::policy::{self, Applied, Policy, Reference};
+use super::sight::{self, Sight};
+use super::state::{AccountId, AccountState, Change, Facts, Lock, Standing, StateMark, Unreadable, Unsure};
 use super::time::DirectoryTime;
-use super::{active_directory, directory_server_389, openldap};
-use crate::codec::search::Entry;
+use super::{active_directory, directory_server_389, free_ipa, openldap};
+use crate::codec::search::{Entry, Filter, Search};
+
+/// The state of an account, and the worst that is missing in it.
+pub struct Reading {
+    pub state: AccountState,
+    pub gap: Option<Gap>,
+}
 
 /// Returns the attributes to ask for. None of them is a password.
 #[must_use]
-pub fn attributes(kind: Kind) -> &'static [&'static str] {
+pub fn attributes(kind: Kind) -> Vec<&'static str> {
     match kind {
-        Kind::OpenLdap => openldap::STATE,
-        Kind::DirectoryServer389 | Kind::FreeIpa => directory_server_389::STATE,
-        Kind::ActiveDirectory => active_directory::STATE,
+        Kind::OpenLdap => [&["objectClass"], openldap::STATE].concat(),
+        Kind::DirectoryServer389 => directory_server_389::STATE.to_vec(),
+        Kind::FreeIpa => [&["objectClass"], directory_server_389::STATE, free_ipa::STATE].concat(),
+        Kind::ActiveDirectory => active_directory::STATE.to_vec(),
     }
 }
 
-/// Reads the state of an account from its entry. `now` is the directory's time.
+/// Matches accounts. No reading account sees which entries have a password, so it goes by the usual classes, and by the
+/// traces of a password in any other entry.
+#[must_use]
+pub fn accounts(kind: Kind) -> Filter {
+    let traces: &[&str] = match kind {
+        Kind::OpenLdap => &["pwdChangedTime", "pwdFailureTime"],
+        Kind::DirectoryServer389 => &["pwdUpdateTime", "passwordRetryCount"],
+        Kind::FreeIpa => &["krbLoginFailedCount"],
+        Kind::ActiveDirectory => return Filter::equals("objectClass", "user"),
+    };
+    Filter::any([usual_accounts(kind)].into_iter().chain(traces.iter().map(|trace| Filter::present(trace))))
+}
+
+/// Matches accounts by their class alone, for which directories have an index.
+pub(super) fn usual_accounts(kind: Kind) -> Filter {
+    let own: &[&str] = if kind == Kind::OpenLdap { &[] } else { &["nsPerson", "nsAccount"] };
+    let classes = ["person", "account", "posixAccount", "shadowAccount", "simpleSecurityObject"].iter().chain(own);
+    Filter::any(classes.map(|class| Filter::equals("objectClass", class)))
+}
+
+/// Returns true for a policy of OpenLDAP, whose entry often has the class `person`.
+#[must_use]
+pub fn is_policy(entry: &Entry) -> bool {
+    entry.has_value("objectClass", "pwdPolicy")
+}
+
+/// Returns the attributes that say something by being absent, so that it matters whether they are hidden.
+#[must_use]
+pub fn watched(directory: &Directory) -> Vec<&'static str> {
+    let policies = &directory.policies;
+    let matters = |attribute: &&str| match *attribute {
+        "pwdUpdateTime" => directory.tracks_passwords,
+        // If no policy can be read, a hidden name leads to the same as none.
+        directory_server_389::REFERENCE => {
+            !policies.ignores_names && (policies.read_usual().is_some() || !policies.named.is_empty())
+        }
+        _ => true,
+    };
+    match directory.kind {
+        Kind::OpenLdap => openldap::WATCHED.to_vec(),
+        Kind::DirectoryServer389 => directory_server_389::WATCHED.iter().copied().filter(matters).collect(),
+        Kind::FreeIpa => free_ipa::WATCHED.to_vec(),
+        Kind::ActiveDirectory => Vec::new(),
+    }
+}
+
+/// Narrows `filter` to the entries in which nothing is hidden, so that one search is enough for them. Returns `None` if
+/// no filter can tell.
+#[must_use]
+pub fn in_full_sight(filter: &Filter, directory: &Directory) -> Option<Filter> {
+    let is_in_sight = |attribute: &&str| {
+        if directory.shown.contains(attribute) { sight::searchable(attribute) } else { !Filter::present(attribute) }
+    };
+    let watched = watched(directory);
+    (!watched.is_empty()).then(|| Filter::all([filter.clone()].into_iter().chain(watched.iter().map(is_in_sight))))
+}
+
+/// Returns the attributes that belong into [`Directory::shown`] now.
+#[must_use]
+pub fn newly_shown(entry: &Entry, directory: &Directory) -> Vec<&'static str> {
+    let all = watched(directory).into_iter().chain([active_directory::COUNTER]);
+    all.filter(|attribute| !directory.shown.contains(attribute) && !entry.values(attribute).is_empty()).collect()
+}
+
+/// Returns the DN of the policy that an entry names, if the directory was not asked for it yet.
+#[must_use]
+pub fn unasked_policy<'e>(entry: &'e Entry, directory: &Directory) -> Option<&'e str> {
+    let policies = &directory.policies;
+    entry.text(reference(directory.kind)).filter(|dn| !policies.ignores_names && !policies.has(dn))
+}
+
+pub(super) fn reference(kind: Kind) -> &'static str {
+    match kind {
+        Kind::OpenLdap => openldap::REFERENCE,
+        Kind::DirectoryServer389 => directory_server_389::REFERENCE,
+        Kind::FreeIpa => free_ipa::REFERENCE,
+        Kind::ActiveDirectory => active_directory::REFERENCE,
+    }
+}
+
+/// Returns the attributes of a policy that an entry can name.
+#[must_use]
+pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
+    match kind {
+        Kind::OpenLdap => openldap::POLICY,
+        Kind::DirectoryServer389 => directory_server_389::POLICY,
+        Kind::FreeIpa => free_ipa::POLICY,
+        Kind::ActiveDirectory => &active_directory::POLICY,
+    }
+}
+
+#[must_use]
+pub fn policy_search(dn: &str, kind: Kind) -> Search {
+    Search::of_entry(dn, policy_attributes(kind))
+}
+
+/// Reads a policy in which nothing is hidden.
+#[must_use]
+pub fn policy(entry: &Entry, kind: Kind) -> Option<Policy> {
+    match kind {
+        Kind::OpenLdap => Some(openldap::policy(entry)),
+        Kind::DirectoryServer389 => Some(directory_server_389::policy(entry)),
+        Kind::FreeIpa => Some(free_ipa::policy(entry)),
+        Kind::ActiveDirectory => active_directory::policy(entry, active_directory::POLICY),
+    }
+}
+
+/// Reads the state of an account from an entry in which nothing is hidden. `now` is the directory's time.
 pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
-    let Facts { id, change, failures, last_failure, failures_began, lock, standing } = match directory.kind {
-        Kind::OpenLdap => openldap::facts(entry, directory, now),
-        Kind::DirectoryServer389 | Kind::FreeIpa => directory_server_389::facts(entry, directory, now),
-        Kind::ActiveDirectory => active_directory::facts(entry, directory, now),
+    reading(Sight { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
+}
+
+/// Reads the state of an account as far as it can be seen.
+pub fn reading(sight: Sight<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
+    let is_exempt = directory.kind == Kind::FreeIpa && !sight.entry.has_value("objectClass", free_ipa::PRINCIPAL);
+    let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
+    let policy = if is_exempt { exempt(directory) } else { applied(sight, directory) };
+    let Facts { id, change, version, failures, last_failure, failures_began, lock, standing } = match kind {
+        Kind::OpenLdap => openldap::facts(sight, policy, directory, now),
+        Kind::DirectoryServer389 => directory_server_389::facts(sight, policy, directory, now),
+        Kind::FreeIpa => free_ipa::facts(sight, policy, now),
+        Kind::ActiveDirectory => active_directory::facts(sight, policy, directory, now),
     }?;
+    let gaps = [
+        (Gap::HiddenCounter, failures.is_none()),
+        (Gap::HiddenPolicy, policy.may_be_stricter),
+        (Gap::HiddenLock, lock == Lock::Hidden),
+        (Gap::HiddenChange, change == Change::Hidden),
+    ];
+    let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
+    let is_unsure = standing == Standing::Usable && (failures.is_none() || lock == Lock::Hidden);
     let account = AccountId::of(id);
-    Ok(AccountState {
+    let state = AccountState {
         account,
-        dn: entry.dn.as_str().into(),
-        credential: StateMark::of(account, change),
+        dn: sight.entry.dn.as_str().into(),
+        credential: StateMark::of_version(account, change, version),
         changed: change,
-        failures: Some(failures),
+        failures,
         last_failure,
         failures_began,
         lock,
-        standing,
-        policy: directory.lockout.map_or(AccountPolicy::Unknown, AccountPolicy::Own),
-        directory: directory.kind,
+        standing: gap.filter(|_| is_unsure).map_or(standing, |gap| Standing::Unsure(Unsure::Gap(gap))),
+        policy: policy.kept,
+        directory: kind,
         read_at: now,
-    })
+    };
+    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && standing != Standing::Disabled) })
+}
+
+fn applied(sight: Sight<'_>, directory: &Directory) -> Applied {
+    let attribute = reference(directory.kind);
+    let reference = match sight.entry.text(attribute) {
+        Some(dn) if directory.kind == Kind::FreeIpa && free_ipa::is_global_policy(&policy::folded(dn)) => {
+            directory.policies.get(dn).map_or(Reference::Usual, |_| Reference::Named(dn))
+        }
+        Some(dn) => Reference::Named(dn),
+        None if sight.hides(attribute) => Reference::Hidden,
+        None => Reference::Usual,
+    };
+    directory.policies.applied(reference, directory.lockout)
+}
+
+/// FreeIPA leaves the lockout of 389 DS off, so nothing locks its system accounts.
+fn exempt(directory: &Directory) -> Applied {
+    let kept = AccountPolicy::Own(directory.policies.written.unwrap_or(Lockout::Never));
+    Applied { kept, read: None, may_be_stricter: false }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::account::directory::Domain;
-    use crate::account::lockout::{Lockout, LockoutPolicy};
-    use crate::account::state::{Change, Lock, Standing, Unsure};
+    use crate::account::lockout::LockoutPolicy;
 
     /// 2026-12-17T19:00:00Z.
     const NOW: i64 = 1_797_534_000;
@@ -58,20 +210,8 @@ mod tests {
 
     fn directory(kind: Kind) -> Directory {
         let half_an_hour = Some(std::time::Duration::from_secs(1800));
-        Directory {
-            kind,
-            base_dns: Vec::new(),
-            domain: Domain::default(),
-            lockout: Some(Lockout::After(LockoutPolicy {
-                max_failures: 3,
-                window: half_an_hour,
-                lockout: half_an_hour,
-            })),
-            expiry: Vec::new(),
-            readable: Ok(()),
-            tracks_passwords: true,
-            clock_ahead: 0,
-        }
+        let policy = LockoutPolicy { max_failures: 3, window: half_an_hour, lockout: half_an_hour };
+        Directory::new(kind, Some(Lockout::After(policy)))
     }
 
     fn entry(attributes: &[(&str, &[&str])]) -> Entry {
@@ -106,9 +246,7 @@ mod tests {
         ] {
             assert_eq!(read(Kind::OpenLdap, &attributes), expected, "{attributes:?}");
         }
-        let hidden = Directory { readable: Err(Unreadable::NoEntry), ..directory(Kind::OpenLdap) };
-        assert_eq!(state(&entry(&[id]), &hidden, at(NOW)).err(), Some(Unreadable::Hidden("pwdChangedTime")));
-        let unknown = Directory { lockout: None, ..directory(Kind::OpenLdap) };
+        let unknown = Directory::new(Kind::OpenLdap, None);
         assert_eq!(state(&entry(&[id, changed, failures]), &unknown, at(NOW)).unwrap().failures, Some(2));
     }
 
@@ -118,23 +256,26 @@ mod tests {
         let changed: (&str, &[&str]) = ("pwdUpdateTime", &["20261217180000Z"]);
         let modified: (&str, &[&str]) = ("modifyTimestamp", &["20261217183000Z"]);
         let count: (&str, &[&str]) = ("passwordRetryCount", &["2"]);
+        let full: (&str, &[&str]) = ("passwordRetryCount", &["3"]);
+        let until = Lock::Until(at(NOW + 1));
         let change = Change::Password(at(NOW - 3600));
         for (attributes, expected) in [
             (vec![id, changed, modified], Ok((change, 0, Lock::Open))),
             (vec![id, modified], Ok((Change::Never, 0, Lock::Open))),
-            (vec![id, changed, count], Ok((change, 2, Lock::Open))),
+            (vec![id, changed, count], Ok((change, 0, Lock::Open))),
             (vec![id, changed, count, ("retryCountResetTime", &["20261217185959Z"])], Ok((change, 2, Lock::Open))),
             (vec![id, changed, count, ("retryCountResetTime", &["20261217185958Z"])], Ok((change, 0, Lock::Open))),
-            (vec![id, changed, ("accountUnlockTime", &["20261217190001Z"])], Ok((change, 0, Lock::Until(at(NOW + 1))))),
-            (vec![id, changed, ("accountUnlockTime", &["20261217190000Z"])], Ok((change, 0, Lock::Open))),
-            (vec![id, changed, ("accountUnlockTime", &["19700101000000Z"])], Ok((change, 0, Lock::ForGood))),
+            (vec![id, changed, full, ("accountUnlockTime", &["20261217190001Z"])], Ok((change, 0, until))),
+            (vec![id, changed, count, ("accountUnlockTime", &["20261217190001Z"])], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, full, ("accountUnlockTime", &["20261217190000Z"])], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, full, ("accountUnlockTime", &["19700101000000Z"])], Ok((change, 0, Lock::ForGood))),
         ] {
             assert_eq!(read(Kind::DirectoryServer389, &attributes), expected, "{attributes:?}");
         }
         let untracked = Directory { tracks_passwords: false, ..directory(Kind::DirectoryServer389) };
         let changed = |attributes: Vec<_>| state(&entry(&attributes), &untracked, at(NOW)).map(|state| state.changed);
         assert_eq!(changed(vec![id, modified]), Ok(Change::Entry(at(NOW - 1800))));
-        assert_eq!(changed(vec![id]), Err(Unreadable::Hidden("modifyTimestamp")));
+        assert_eq!(changed(vec![id]), Ok(Change::Hidden));
     }
 
     #[test]
@@ -157,15 +298,30 @@ mod tests {
         assert_eq!(state(&long_ago, "0", "8388608"), Ok((change, 0, Lock::Open)));
         assert_eq!(state(&lately, &lately, "16"), Ok((change, 2, Lock::Until(at(NOW - 60 + 1800)))));
         assert_eq!(state(&lately, &lately, "0"), Ok((change, 2, Lock::Open)));
-        let alone = read(Kind::ActiveDirectory, &[("objectGUID", &["0123456789abcdef"])]);
-        assert_eq!(alone, Err(Unreadable::Hidden("pwdLastSet")));
+    }
+
+    /// The entries are what Microsoft's schema says that a global catalog and a second controller have.
+    #[test]
+    fn a_missing_counter_is_zero_only_at_a_controller_that_shows_others() {
+        let mut directory = directory(Kind::ActiveDirectory);
+        let catalog = entry(&[("objectGUID", &["a"])]);
+        let unused = entry(&[("objectGUID", &["a"]), ("pwdLastSet", &["1"])]);
+        assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, None);
+        directory.shown.insert("badPwdCount");
+        assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, Some(0));
+        let hidden = state(&catalog, &directory, at(NOW)).unwrap();
+        assert_eq!((hidden.failures, hidden.lock, hidden.changed), (None, Lock::Hidden, Change::Hidden));
     }
 
     #[test]
     fn active_directory_is_usable_only_if_it_shows_that() {
         let standing = |more: &[(&str, &[&str])]| {
-            let always: [(&str, &[&str]); 3] =
-                [("objectGUID", &["a"]), ("pwdLastSet", &["1"]), ("msDS-User-Account-Control-Computed", &["0"])];
+            let always: [(&str, &[&str]); 4] = [
+                ("objectGUID", &["a"]),
+                ("badPwdCount", &["0"]),
+                ("pwdLastSet", &["1"]),
+                ("msDS-User-Account-Control-Computed", &["0"]),
+            ];
             state(&entry(&[more, &always].concat()), &directory(Kind::ActiveDirectory), at(NOW)).unwrap().standing
         };
         let normal: (&str, &[&str]) = ("userAccountControl", &["512"]);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::gap::Gap;
 use super::lockout::{Lockout, LockoutPolicy};
 
 /// The TTLs of failures where the state of the account is not used.
@@ -25,6 +26,8 @@ pub enum Safety {
     ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
     /// Every bind of a listener in shadow mode reaches the directory.
     Shadow,
+    /// For some account, the proxy does not see enough to keep it open.
+    Unprotected { gap: Gap },
     /// `directory` is configured, but shows no policy.
     PolicyUnreadable,
     /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.
@@ -53,7 +56,11 @@ impl Safety {
     pub fn is_safe(self) -> bool {
         match self {
             Self::NoLockout | Self::Safe { .. } => true,
-            Self::ThresholdTooLow { .. } | Self::Shadow | Self::PolicyUnreadable | Self::NotAsked => false,
+            Self::ThresholdTooLow { .. }
+            | Self::Shadow
+            | Self::Unprotected { .. }
+            | Self::PolicyUnreadable
+            | Self::NotAsked => false,
         }
     }
 
@@ -65,6 +72,7 @@ impl Safety {
             Self::Safe { .. } => "Safe",
             Self::ThresholdTooLow { .. } => "ThresholdTooLow",
             Self::Shadow => "Shadow",
+            Self::Unprotected { .. } => "Unprotected",
             Self::PolicyUnreadable => "PolicyUnreadable",
             Self::NotAsked => "NotAsked",
         }
@@ -117,6 +125,9 @@ impl fmt::Display for Safety {
                 "in shadow mode every bind reaches the directory, so an old password locks its owner's account as without \
                  bindproxy; write cache.mode: Enforce when the report shows no refused right password",
             ),
+            Self::Unprotected { gap } => {
+                write!(f, "not every account is protected: {gap}; `bindproxy check --connect` says what to do")
+            }
             Self::PolicyUnreadable => f.write_str(
                 "the directory does not show its lockout policy; write it as lockoutPolicy, or let the reading account \
                  see it",

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::time::DirectoryTime;
@@ -26,7 +27,9 @@ pub enum Unreadable {
 pub(super) struct Facts<'e> {
     pub(super) id: &'e [u8],
     pub(super) change: Change,
-    pub(super) failures: u32,
+    /// Tells passwords apart whose `change` is the same.
+    pub(super) version: Option<u32>,
+    pub(super) failures: Option<u32>,
     pub(super) last_failure: Option<DirectoryTime>,
     pub(super) failures_began: Option<DirectoryTime>,
     pub(super) lock: Lock,
@@ -44,7 +47,7 @@ pub struct AccountState {
     pub changed: Change,
     /// The failed binds to which the next one would be added. `None`: the counter is hidden.
     pub failures: Option<u32>,
-    /// `None` if there is none, or the directory does not tell (389 DS).
+    /// `None` if there is none, or the directory does not tell: 389 DS does only for the first and the one that locks.
     pub last_failure: Option<DirectoryTime>,
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
     pub failures_began: Option<DirectoryTime>,
@@ -96,6 +99,8 @@ pub enum Standing {
 pub enum Unsure {
     #[error("the directory does not show {0}")]
     Hidden(&'static str),
+    #[error(transparent)]
+    Gap(Gap),
     #[error("the password has expired under one of the directory's policies, and it does not show which one applies")]
     WhichPolicy,
     #[error("the password policy shuts accounts that were not used for as long as this one")]
@@ -112,8 +117,8 @@ pub enum Lock {
     Until(DirectoryTime),
     /// Until an administrator unlocks it.
     ForGood,
-    /// OpenLDAP: the time is over, but the lock stays in the entry until the next bind. The next failure does not lock
-    /// the account again, whatever the number of earlier ones.
+    /// The next failure does not lock the account again, whatever the number of earlier ones. OpenLDAP keeps a lock
+    /// whose time is over until the next bind, and FreeIPA counts nothing until the failures that set it have aged.
     Over,
     /// The reading account may not see it.
     Hidden,
@@ -132,6 +137,10 @@ impl StateMark {
     pub const NO_ACCOUNT: Self = Self(NonZeroU64::MIN);
 
     pub(super) fn of(account: AccountId, change: Change) -> Self {
+        Self::of_version(account, change, None)
+    }
+
+    pub(super) fn of_version(account: AccountId, change: Change, version: Option<u32>) -> Self {
         let (kind, time) = match change {
             Change::Never => (0, 0),
             Change::Password(time) => (1, time.0),
@@ -140,6 +149,9 @@ impl StateMark {
         };
         let mut hasher = blake3::Hasher::new();
         hasher.update(&account.0).update(&[kind]).update(&time.to_be_bytes());
+        if let Some(version) = version {
+            hasher.update(&version.to_be_bytes());
+        }
         Self(NonZeroU64::new(u64::from_le_bytes(first(&hasher.finalize()))).unwrap_or(NonZeroU64::MAX))
     }
 

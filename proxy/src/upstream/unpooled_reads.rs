@@ -7,19 +7,23 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
-use super::reader::access::{Access, AccessReason};
+use super::reader::access::{self, Access, AccessReason};
 use super::reader::search::Found;
 use super::reader::{ReadError, Reader};
 use super::target::Target;
 use super::target::permits::{Permit, Permits};
 use super::targets::Targets;
 use crate::account::safety::Safety;
-use crate::account::{AccountState, Directory, Lockout};
+use crate::account::{AccountState, Directory, Gap, Lockout};
 use crate::codec::search::Search;
 use crate::metrics::Metrics;
 
 /// The policy of a directory and the rights of the reading account rarely change.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(60);
+/// While the reading account is refused, so that the end of its lock is noticed.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(15);
+/// Reads can ask for a survey, and clients cause reads, so surveys are at least this far apart.
+const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 /// After a reload, the operator waits for the result.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -84,13 +88,16 @@ pub async fn run(
         let limit = targets.policy.request_timeout_seconds.duration();
         let has_no_server = targets.iter().len() == 0 && !targets.upstreams().is_empty();
         let mut all_safe = !has_no_server || safety(&targets, None).is_safe();
-        let mut lockouts = Vec::new();
+        let (mut lockouts, mut interval) = (Vec::new(), SURVEY_INTERVAL);
         for target in targets.representatives() {
             let surveyed = match (&targets.reader, permits.try_take()) {
                 (Some(reader), Some(permit)) => Some(survey(&dialer, target, permit, reader, limit).await),
                 (None, _) | (_, None) => None,
             };
             let directory = surveyed.as_ref().and_then(|surveyed| surveyed.as_deref().ok());
+            if matches!(surveyed, Some(Err(InquiryError::Read(ReadError::CredentialsRefused(_))))) {
+                interval = REFUSAL_INTERVAL;
+            }
             lockouts.push(lockout(&targets, directory));
             let safety = safety(&targets, directory);
             all_safe &= safety.is_safe();
@@ -109,19 +116,27 @@ pub async fn run(
         let lockouts: Option<Vec<Lockout>> = lockouts.into_iter().collect();
         tell(lockouts.and_then(|lockouts| lockouts.into_iter().reduce(Lockout::strictest)));
         told.retain(|name, _| targets.iter().any(|target| target.name == *name));
-        wait_for_next_round(&current, &targets).await;
+        wait_for_next_round(&current, &targets, interval).await;
     }
 }
 
-/// Waits for [`SURVEY_INTERVAL`], or until a reload replaces `surveyed`.
-async fn wait_for_next_round(current: &impl Fn() -> Arc<Targets>, surveyed: &Arc<Targets>) {
+/// Waits for `interval`, until a reload replaces `surveyed`, or until a read has news.
+async fn wait_for_next_round(current: &impl Fn() -> Arc<Targets>, surveyed: &Arc<Targets>, interval: Duration) {
     let is_replaced = async {
         while Arc::ptr_eq(&current(), surveyed) {
             tokio::time::sleep(RELOAD_INTERVAL).await;
         }
     };
-    // Both ends mean the same.
-    let _ = tokio::time::timeout(SURVEY_INTERVAL, is_replaced).await;
+    let has_news = async {
+        let Some(reader) = &surveyed.reader else { return std::future::pending().await };
+        tokio::time::sleep(SHORTEST_INTERVAL).await;
+        reader.news().await;
+    };
+    tokio::select! {
+        () = is_replaced => {}
+        () = has_news => {}
+        () = tokio::time::sleep(interval) => {}
+    }
 }
 
 /// The access to accounts, and the effect of an old password.
@@ -150,12 +165,20 @@ fn lockout(targets: &Targets, directory: Option<&Directory>) -> Option<Lockout> 
 /// Returns whether an old password can lock an account of this directory.
 #[must_use]
 pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
-    // Failures are remembered until the account changes if that can be seen.
-    let sees_changes = targets.reader.is_some() && directory.is_some_and(|directory| directory.readable.is_ok());
-    match lockout(targets, directory) {
-        Some(Lockout::After(_)) if targets.in_shadow => Safety::Shadow,
-        Some(lockout) => Safety::of(lockout, (!sees_changes).then_some(targets.lives)),
-        None if targets.reader.is_some() => Safety::PolicyUnreadable,
-        None => Safety::NotAsked,
+    let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
+    let readable = directory.filter(|directory| targets.reader.is_some() && directory.readable.is_ok());
+    let gap = readable.map_or(soft_lockout.map(|_| Gap::Unreadable), |it| access::gap(it, soft_lockout));
+    let lockout = lockout(targets, directory).filter(|_| directory.is_none_or(|it| it.policies.covers_usual()));
+    // Nothing that is hidden matters where no policy locks, but those of other domains are not known either.
+    let hides_policy = directory.is_some_and(|directory| directory.gaps.contains(&Gap::HiddenPolicy));
+    match (lockout, gap) {
+        (Some(Lockout::After(_)), _) if targets.in_shadow => Safety::Shadow,
+        (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy || gap == Gap::OtherDomains => {
+            Safety::Unprotected { gap }
+        }
+        // Failures are remembered until the account changes if that can be seen.
+        (Some(lockout), _) => Safety::of(lockout, readable.is_none().then_some(targets.lives)),
+        (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
+        (None, _) => Safety::NotAsked,
     }
 }

@@ -162,16 +162,7 @@ impl Directory {
             Kind::DirectoryServer389 { window } => (account::Kind::DirectoryServer389, Some(window)),
         };
         let policy = LockoutPolicy { max_failures: threshold as u32, window, lockout: lock };
-        let mut directory = account::Directory {
-            kind,
-            base_dns: Vec::new(),
-            domain: account::directory::Domain::default(),
-            lockout: Some(Lockout::After(policy)),
-            expiry: Vec::new(),
-            readable: Ok(()),
-            tracks_passwords: true,
-            clock_ahead: 0,
-        };
+        let mut directory = account::Directory::new(kind, Some(Lockout::After(policy)));
         let without_expiry = Entry { dn: "cn=default".to_owned(), attributes: Vec::new() };
         survey::learn(&mut directory, Question::Expiry, &[without_expiry], DirectoryTime(0));
         directory

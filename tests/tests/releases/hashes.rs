@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use bindproxy::account::directory::Domain;
 use bindproxy::account::{Directory, DirectoryTime, Kind, read};
 use bindproxy::bind::{
     BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Past,
@@ -100,16 +99,7 @@ pub(crate) fn answers() -> String {
 fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
     let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.as_bytes().to_vec()]));
     let entry = Entry { dn: "cn=alice".to_owned(), attributes: attributes.collect() };
-    let directory = Directory {
-        kind,
-        base_dns: Vec::new(),
-        domain: Domain::default(),
-        lockout: None,
-        expiry: Vec::new(),
-        readable: Ok(()),
-        tracks_passwords: kind != Kind::DirectoryServer389,
-        clock_ahead: 0,
-    };
+    let directory = Directory { tracks_passwords: kind != Kind::DirectoryServer389, ..Directory::new(kind, None) };
     let state = read::state(&entry, &directory, DirectoryTime::from_unix_seconds(1_797_534_000)).unwrap();
     format!("{} {}", hex(&state.account.0), state.credential.bits())
 }

@@ -19,6 +19,8 @@ pub enum Reason {
     ThresholdTooLow,
     /// A listener is in shadow mode, which protects nobody.
     Shadow,
+    /// The directory hides something that the pods need to protect an account.
+    Unprotected,
     /// `spec.directory` is set, but the directory does not show its lockout policy.
     PolicyUnreadable,
     /// Neither `spec.directory` nor `spec.lockoutPolicy` is set.
@@ -28,7 +30,17 @@ pub enum Reason {
     NotAnswered,
 }
 
-named!(Reason { Safe, NoLockout, ThresholdTooLow, Shadow, PolicyUnreadable, NotAsked, NoPods, NotAnswered });
+named!(Reason {
+    Safe,
+    NoLockout,
+    ThresholdTooLow,
+    Shadow,
+    Unprotected,
+    PolicyUnreadable,
+    NotAsked,
+    NoPods,
+    NotAnswered
+});
 
 pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     if let Some(unknown) = situation.unanswered(Reason::NoPods, Reason::NotAnswered) {
@@ -42,6 +54,7 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
         Safety::NoLockout => (Status::True, Reason::NoLockout),
         Safety::ThresholdTooLow { .. } => (Status::False, Reason::ThresholdTooLow),
         Safety::Shadow => (Status::False, Reason::Shadow),
+        Safety::Unprotected { .. } => (Status::False, Reason::Unprotected),
         Safety::PolicyUnreadable => (Status::Unknown, Reason::PolicyUnreadable),
         Safety::NotAsked => (Status::Unknown, Reason::NotAsked),
     };
@@ -55,7 +68,8 @@ fn badness(safety: Safety) -> (u8, Reverse<u32>) {
         Safety::Safe { failures: _, max_failures: _, old_passwords } => (1, Reverse(old_passwords)),
         Safety::NotAsked => (2, Reverse(0)),
         Safety::PolicyUnreadable => (3, Reverse(0)),
-        Safety::ThresholdTooLow { .. } => (4, Reverse(0)),
-        Safety::Shadow => (5, Reverse(0)),
+        Safety::Unprotected { .. } => (4, Reverse(0)),
+        Safety::ThresholdTooLow { .. } => (5, Reverse(0)),
+        Safety::Shadow => (6, Reverse(0)),
     }
 }

@@ -59,7 +59,7 @@ impl Inquirer {
         let (_, mut found) = self.ask(by_bind_name).await?;
         if let Some(reader) = &self.targets.reader {
             let mut owners = spellings.iter().filter_map(|name| reader.people.owner_of(name, &found.directory));
-            let owner = owners.find_map(|owner| owner.owner(&found.entries, &found.directory).cloned());
+            let owner = owners.find_map(|owner| owner.owner(&found.entries).cloned());
             found.entries = owner.into_iter().collect();
         }
         if found.entries.is_empty() {

@@ -95,7 +95,7 @@ fn tag(safety: Safety) -> Markup {
     html! {
         @match safety {
             Safety::NoLockout | Safety::Safe { .. } => span.tag.good { "Safe" },
-            Safety::ThresholdTooLow { .. } | Safety::Shadow => span.tag.bad { "Not safe" },
+            Safety::ThresholdTooLow { .. } | Safety::Shadow | Safety::Unprotected { .. } => span.tag.bad { "Not safe" },
             Safety::PolicyUnreadable | Safety::NotAsked => span.tag.warn { "Not known" },
         }
     }

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Directory, Unreadable, grant};
+use crate::account::{Directory, Gap, Kind, Unreadable, grant};
+use crate::config::{SoftLockout, UnresolvedNames};
 
 /// Stands for the name of the reading account in texts that need no token.
 pub const READER: &str = "READER";
@@ -36,25 +37,33 @@ impl Access {
     /// Returns the access that a survey has found out. `reader` is the name in the access rule to copy; empty means
     /// anonymous.
     #[must_use]
-    pub fn to(directory: &Directory, reader: &str) -> Self {
-        match directory.readable {
-            Ok(()) if directory.tracks_passwords => Self { reason: AccessReason::Readable, message: None },
-            Ok(()) => Self {
-                reason: AccessReason::NotTracked,
-                message: Some(
-                    "no entry shows when its password was changed, so any change counts as one; set \
-                     passwordTrackUpdateTime to on in cn=config"
-                        .to_owned(),
-                ),
-            },
-            Err(cause @ Unreadable::NoBase) => Self {
+    pub fn to(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Self {
+        let kind = directory.kind;
+        let no_rights = |message| Self { reason: AccessReason::NoRights, message: Some(message) };
+        let gap = gap(directory, soft_lockout);
+        match (directory.readable, gap) {
+            (Err(cause @ Unreadable::NoBase), _) => Self {
                 reason: AccessReason::Failed,
                 message: Some(format!("{cause}; write each whole DN in quotes, as in ['dc=corp,dc=example']")),
             },
-            Err(cause) => Self {
-                reason: AccessReason::NoRights,
-                message: Some(format!("{cause}; {}", grant::advice(directory.kind, reader))),
-            },
+            (Err(cause), _) => no_rights(format!("{cause}; {}", grant::advice(kind, reader))),
+            // Without the soft lockout, no decision depends on the policy.
+            (Ok(()), Some(gap @ Gap::HiddenPolicy)) if soft_lockout.is_some() => {
+                let advice = grant::policy_advice(kind, reader, !directory.policies.covers_usual());
+                no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
+            }
+            (Ok(()), None | Some(Gap::HiddenPolicy | Gap::OtherDomains)) => {
+                let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
+                let untracked = "no entry shows when its password was changed, so any change counts as one; set \
+                                 passwordTrackUpdateTime to on in cn=config";
+                let mut remarks: Vec<String> = (!tracks).then(|| untracked.to_owned()).into_iter().collect();
+                remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
+                Self {
+                    reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
+                    message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
+                }
+            }
+            (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
         }
     }
 
@@ -65,4 +74,43 @@ impl Access {
             AccessReason::NoRights | AccessReason::CredentialsRefused | AccessReason::Failed => false,
         }
     }
+}
+
+/// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
+pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<Gap> {
+    let rank = |gap: &Gap| match gap {
+        Gap::HiddenCounter | Gap::HiddenLock | Gap::HiddenChange | Gap::Unreadable => Some(0),
+        Gap::HiddenPolicy => Some(1),
+        // Only the soft lockout needs to know the account of a name.
+        Gap::OtherDomains => soft_lockout.filter(|it| it.unresolved_names == UnresolvedNames::Limit).map(|_| 2),
+    };
+    directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
+}
+
+fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
+    let mut remarks = Vec::new();
+    match gap(directory, soft_lockout) {
+        Some(gap @ Gap::HiddenPolicy) if directory.policies.covers_usual() => {
+            remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
+        }
+        Some(gap @ Gap::OtherDomains) => remarks
+            .push(format!("{gap}; give each domain a proxy of its own, and write softLockout.unresolvedNames: Refuse")),
+        Some(_) | None => {}
+    }
+    let Some((settings, strictest)) = soft_lockout.zip(directory.policy()) else { return remarks };
+    let (threshold, reserve) = (strictest.max_failures, strictest.reserve(settings.reserve));
+    if directory.policies.is_ambiguous() {
+        remarks.push(format!(
+            "the directory does not show which of its policies is the default, so softLockout assumes a threshold of \
+             {threshold} for accounts that name none; write the default as lockoutPolicy"
+        ));
+    }
+    if reserve < settings.reserve {
+        remarks.push(format!(
+            "softLockout.reserve shrinks from {} to {reserve} for accounts that {threshold} failures lock; raise the \
+             directory's threshold, or write that reserve",
+            settings.reserve
+        ));
+    }
+    remarks
 }

@@ -2,13 +2,16 @@
 
 pub(crate) mod access;
 pub(crate) mod first_login;
+mod inquiry;
+mod inspection;
 mod refusal;
 pub(crate) mod search;
+mod witnesses;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -16,18 +19,19 @@ use tokio::sync::Semaphore;
 
 use self::access::{Access, AccessReason, READER};
 use self::first_login::{FirstLogin, Refused, Report};
+use self::inquiry::Inquiry;
 use self::refusal::Refusal;
+use self::witnesses::{Finding, Witnesses};
 use super::connection::bound_as::ReaderId;
 use super::connection::{ExchangeError, UpstreamConnection};
-use crate::account::lookup::Lookup;
 use crate::account::people::People;
 use crate::account::survey::{self, Configured};
-use crate::account::{AccountState, Directory, DirectoryTime, Lockout, Unreadable, grant, read};
+use crate::account::{AccountState, Directory, DirectoryTime, Gap, Lockout, ROUNDING, Unreadable};
 use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::search::{Entry, Search};
 use crate::codec::{build, code, op, result};
-use crate::config::{DirectoryLogin, Loaded, RequestPasswordPolicy};
+use crate::config::{DirectoryLogin, Loaded, RequestPasswordPolicy, SoftLockout};
 use crate::metrics::{AccountRead, AccountReads, Metrics};
 
 /// The message ID of the searches. Late answers to a client's abandoned search may still arrive on the connection, and
@@ -36,8 +40,6 @@ const MESSAGE_ID: u32 = 0x7FFF_FFB5;
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// The most entries of one answer that are kept.
 const MOST_ENTRIES: usize = 200;
-const INVALID_DN: u32 = 34;
-const REFERRAL: u32 = 10;
 const OTHER: u32 = 80;
 
 /// Why the state of an account is not known. Binds go on without it.
@@ -56,8 +58,10 @@ pub enum ReadError {
     MustChange,
     #[error("{cause}; {advice}")]
     NoRights { cause: Unreadable, advice: String },
-    #[error("only OpenLDAP, 389 Directory Server and Active Directory tell the state of accounts")]
+    #[error("only OpenLDAP, 389 Directory Server, FreeIPA and Active Directory tell the state of accounts")]
     UnknownDirectory,
+    #[error("this is AD LDS, whose accounts cannot be read; remove directory and softLockout, and write lockoutPolicy")]
+    Lightweight,
     #[error("the directory refuses anonymous clients; write directory.bindDN and directory.passwordFile")]
     AnonymousRefused,
     #[error("the directory answered with result {0}")]
@@ -81,6 +85,7 @@ impl ReadError {
             | Self::MustChange
             | Self::NoRights { .. }
             | Self::UnknownDirectory
+            | Self::Lightweight
             | Self::AnonymousRefused => false,
         }
     }
@@ -91,7 +96,9 @@ impl ReadError {
             Self::CredentialsRefused(_) | Self::MustChange => (AccessReason::CredentialsRefused, self.to_string()),
             Self::NoRights { cause, advice: _ } => (AccessReason::NoRights, cause.to_string()),
             Self::AnonymousRefused => (AccessReason::NoRights, self.to_string()),
-            Self::NotFound | Self::UnknownDirectory | Self::Failed(_) => (AccessReason::Failed, self.to_string()),
+            Self::NotFound | Self::UnknownDirectory | Self::Lightweight | Self::Failed(_) => {
+                (AccessReason::Failed, self.to_string())
+            }
             Self::NotSurveyed | Self::Busy | Self::Exchange(_) => {
                 (AccessReason::Failed, "the directory did not answer a search for accounts".to_owned())
             }
@@ -108,11 +115,14 @@ pub struct Reader {
     first_login: OnceLock<Arc<dyn FirstLogin>>,
     asks_for_policy: bool,
     configured: Configured,
+    pub soft_lockout: Option<SoftLockout>,
     pub people: People,
     clock: Clock,
     reads: AccountReads,
     /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
+    /// A reload keeps them.
+    witnesses: Arc<Witnesses>,
     /// One survey at a time.
     surveying: Semaphore,
 }
@@ -121,11 +131,20 @@ pub struct Reader {
 struct Login {
     id: ReaderId,
     account: DirectoryLogin,
-    refused: OnceLock<Refusal>,
+    refused: Mutex<Option<Barred>>,
     /// Set after the first login.
     is_proven: AtomicBool,
     /// One login at a time, so that a wrong password costs the account one failure.
     turn: Semaphore,
+}
+
+/// A refusal of the reading account that stands.
+#[derive(Clone, Copy)]
+struct Barred {
+    refusal: Refusal,
+    at: Instant,
+    /// The time until the next attempt. `None`: there is none.
+    pause: Option<Duration>,
 }
 
 /// The result of the last survey of an upstream.
@@ -138,9 +157,19 @@ enum Survey {
 /// A failed survey is repeated after this time.
 const SURVEY_RETRY: Duration = Duration::from_secs(10);
 
+/// A directory counts no attempt while it says that the account is locked, and an administrator may end that any time.
+const LOCK_RETRY: Duration = Duration::from_secs(5);
+
 pub(super) struct Answer {
     pub(super) code: u32,
     pub(super) entries: Vec<Entry>,
+}
+
+impl Login {
+    fn bar(&self, refusal: Refusal, pause: Option<Duration>) -> ReadError {
+        *self.refused.lock() = Some(Barred { refusal, at: Instant::now(), pause });
+        ReadError::CredentialsRefused(refusal)
+    }
 }
 
 impl Reader {
@@ -156,7 +185,7 @@ impl Reader {
                 Arc::new(Login {
                     id: ReaderId(NEXT.fetch_add(1, Ordering::Relaxed)),
                     account: account.clone(),
-                    refused: OnceLock::new(),
+                    refused: Mutex::new(None),
                     is_proven: AtomicBool::new(false),
                     turn: Semaphore::new(1),
                 })
@@ -170,10 +199,12 @@ impl Reader {
                 base_dns: directory.base_dns.clone(),
                 lockout: loaded.config.lockout_policy.as_ref().map(Lockout::from),
             },
+            soft_lockout: loaded.config.soft_lockout.clone(),
             people: People::from(&directory.people),
             clock: Clock::start(),
             reads: metrics.account_reads(),
             surveys: Mutex::default(),
+            witnesses: previous.map(|previous| previous.witnesses.clone()).unwrap_or_default(),
             surveying: Semaphore::new(1),
         }))
     }
@@ -213,41 +244,32 @@ impl Reader {
         deadline: Tick,
     ) -> Result<AccountState, ReadError> {
         let directory = self.begin(connection, deadline).await?;
-        let lookup = Lookup::of(name, &directory).ok_or(ReadError::NotFound)?;
         // Taken before the answer, so that a change just now never looks old.
         let now = self.time_of(&directory);
-        let no_rights = |cause| ReadError::NoRights { cause, advice: grant::advice(directory.kind, self.name()) };
-        let entry = match lookup {
-            Lookup::Entry(search) => {
-                let Answer { code, mut entries } = self.search(connection, search, deadline).await?;
-                match (code, entries.pop()) {
-                    (_, Some(entry)) => entry,
-                    (code::INSUFFICIENT_ACCESS_RIGHTS, None) => return Err(no_rights(Unreadable::NoEntry)),
-                    // Directories deny that an entry exists if it may not be read.
-                    (code::SUCCESS | code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR, None)
-                        if directory.readable.is_err() =>
-                    {
-                        return Err(no_rights(Unreadable::NoEntry));
-                    }
-                    (code::SUCCESS | code::NO_SUCH_OBJECT | INVALID_DN | REFERRAL, None) => {
-                        return Err(ReadError::NotFound);
-                    }
-                    (code, None) => return Err(ReadError::Failed(code)),
-                }
-            }
-            Lookup::Name { searches, name } => {
-                let mut found = Vec::new();
-                for search in searches {
-                    let Answer { code, entries } = self.search(connection, search, deadline).await?;
-                    if entries.is_empty() && !matches!(code, code::SUCCESS | code::NO_SUCH_OBJECT | REFERRAL) {
-                        return Err(ReadError::Failed(code));
-                    }
-                    found.extend(entries);
-                }
-                name.owner(&found, &directory).ok_or(ReadError::NotFound)?.clone()
-            }
+        let server = connection.target.name.clone();
+        let mut inquiry = Inquiry { reader: self, connection, deadline, directory: directory.clone() };
+        let account = inquiry.find(name).await?;
+        let reading = inquiry.reading(&account, now).await;
+        // The attributes and policies that were learned serve until the next survey.
+        if !Arc::ptr_eq(&directory, &inquiry.directory)
+            && let Some(Survey::Known(known)) = self.surveys.lock().get_mut(&server)
+            && Arc::ptr_eq(known, &directory)
+        {
+            *known = inquiry.directory;
+        }
+        let gap = match &reading {
+            Ok(reading) => reading.gap,
+            Err(error) => matches!(error, ReadError::NoRights { .. }).then_some(Gap::Unreadable),
         };
-        read::state(&entry, &directory, now).map_err(no_rights)
+        if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
+            self.witnesses.note(&server, Finding::Gap(gap), &account.entry.dn);
+        }
+        let state = reading?.state;
+        let surveyed = directory.lockout.unwrap_or(Lockout::Never);
+        if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed)) {
+            self.witnesses.note(&server, Finding::StricterPolicy, &state.dn);
+        }
+        Ok(state)
     }
 
     /// Logs in and returns what is known about the directory.
@@ -275,6 +297,12 @@ impl Reader {
     /// Forgets the surveys of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
+        self.witnesses.retain_servers(is_kept);
+    }
+
+    /// Waits until a read has shown something that the next survey should look at.
+    pub async fn news(&self) {
+        self.witnesses.news.notified().await;
     }
 
     /// Returns what the last survey found out about an upstream.
@@ -291,7 +319,9 @@ impl Reader {
     #[must_use]
     pub fn open_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
-            Survey::Known(directory) => Access::to(directory, self.login.as_ref().map_or("", |_| READER)),
+            Survey::Known(directory) => {
+                Access::to(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
+            }
             Survey::Failed { access, .. } => access.clone(),
         })
     }
@@ -299,7 +329,7 @@ impl Reader {
     /// Returns the access to the accounts of `directory`, for its administrators.
     #[must_use]
     pub fn access_to(&self, directory: &Directory) -> Access {
-        Access::to(directory, self.name())
+        Access::to(directory, self.name(), self.soft_lockout.as_ref())
     }
 
     /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.
@@ -342,7 +372,7 @@ impl Reader {
             Err(error) => Survey::Failed {
                 at: self.clock.now(),
                 access: error.access(),
-                is_unknown_kind: matches!(error, ReadError::UnknownDirectory),
+                is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
             },
         };
         self.surveys.lock().insert(connection.target.name.clone(), survey);
@@ -361,13 +391,11 @@ impl Reader {
             code @ (code::BUSY | code::UNAVAILABLE | OTHER) => ReadError::Failed(code),
             _ => ReadError::UnknownDirectory,
         })?;
-        let mut directory = survey::begin(root, &self.configured, asked_at).ok_or(ReadError::UnknownDirectory)?;
-        for (question, search) in survey::questions(&directory, root) {
-            let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
-            let answer = self.search(connection, search, deadline).await?;
-            survey::learn(&mut directory, question, &answer.entries, asked_at);
-        }
-        Ok(directory)
+        let unknown = if survey::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
+        let directory = Arc::new(survey::begin(root, &self.configured, asked_at).ok_or(unknown)?);
+        let mut inquiry = Inquiry { reader: self, connection, deadline, directory };
+        inquiry.inspect(root).await?;
+        Ok(Arc::unwrap_or_clone(inquiry.directory))
     }
 
     /// Returns the name of the reading account, or an empty one if it is anonymous.
@@ -384,8 +412,9 @@ impl Reader {
             return Ok(());
         }
         let _turn = self.take(&login.turn, deadline).await?;
-        if let Some(refusal) = login.refused.get() {
-            return Err(ReadError::CredentialsRefused(*refusal));
+        let barred = *login.refused.lock();
+        if let Some(barred) = barred.filter(|barred| barred.pause.is_none_or(|pause| barred.at.elapsed() < pause)) {
+            return Err(ReadError::CredentialsRefused(barred.refusal));
         }
         let report = self.ask_for_first_login(login, deadline).await?;
         let DirectoryLogin { name, password } = &login.account;
@@ -401,15 +430,35 @@ impl Reader {
         match result {
             code::SUCCESS => {
                 login.is_proven.store(true, Ordering::Relaxed);
+                if login.refused.lock().take().is_some() {
+                    self.surveys.lock().retain(|_, survey| matches!(survey, Survey::Known(_)));
+                    self.witnesses.news.notify_one();
+                }
                 if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) }
             }
             // These say nothing about the password.
             code @ (code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | OTHER) => Err(ReadError::Failed(code)),
             code => {
-                tracing::warn!(upstream = %connection.target.name, code, "the directory refuses the reading account");
-                Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| refusal)))
+                if barred.is_none_or(|barred| barred.refusal != refusal) {
+                    tracing::warn!(upstream = %connection.target.name, code, "the directory refuses the reading account");
+                }
+                let same = barred.filter(|barred| barred.refusal == refusal);
+                let pause =
+                    same.map_or_else(|| self.pause_after(refusal, login, &connection.target.name), |it| it.pause);
+                Err(login.bar(refusal, pause))
             }
         }
+    }
+
+    /// Returns the time after which a refused password can be tried again without any risk for the account.
+    fn pause_after(&self, refusal: Refusal, login: &Login, upstream: &str) -> Option<Duration> {
+        if refusal.is_lock() {
+            return Some(LOCK_RETRY);
+        }
+        // A password that was right may have been changed since. Then its failures must never add up.
+        let may_be_lock = refusal.may_hide_lock() && login.is_proven.load(Ordering::Relaxed);
+        let policy = self.directory(upstream).filter(|_| may_be_lock)?.policy()?;
+        Some(policy.lockout?.max(policy.window?) + ROUNDING)
     }
 
     /// Waits until this member of the cluster may try the password, unless it was right before.
@@ -420,9 +469,7 @@ impl Reader {
         let DirectoryLogin { name, password } = &login.account;
         match tokio::time::timeout(self.left(deadline), others.ask(name, password.expose())).await {
             Ok(Ok(report)) => Ok(Some(report)),
-            Ok(Err(Refused::Before(code))) => {
-                Err(ReadError::CredentialsRefused(*login.refused.get_or_init(|| Refusal::of(code, None))))
-            }
+            Ok(Err(Refused::Before(code))) => Err(login.bar(Refusal::of(code, None), None)),
             Ok(Err(Refused::NoTurn)) | Err(_) => Err(ReadError::Busy),
         }
     }
@@ -433,9 +480,20 @@ impl Reader {
         search: Search,
         deadline: Tick,
     ) -> Result<Answer, ReadError> {
-        let limit = self.left(deadline);
         // The directory gives up first, so that the connection stays usable.
-        let seconds = u32::try_from(limit.as_secs() / 2).unwrap_or(u32::MAX).max(1);
+        let seconds = u32::try_from(self.left(deadline).as_secs() / 2).unwrap_or(u32::MAX).max(1);
+        self.search_for(connection, search, seconds, deadline).await
+    }
+
+    /// `seconds` is the time limit that the directory gets.
+    async fn search_for(
+        &self,
+        connection: &mut UpstreamConnection,
+        search: Search,
+        seconds: u32,
+        deadline: Tick,
+    ) -> Result<Answer, ReadError> {
+        let limit = self.left(deadline);
         let answering = async {
             let request = build::search(MESSAGE_ID, search, seconds);
             let (mut message, mut peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;

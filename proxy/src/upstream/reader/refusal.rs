@@ -31,8 +31,9 @@ enum Reason {
     Other,
 }
 
-/// Parts of the diagnostic message: the sub-codes of Active Directory, then the words of 389 Directory Server.
-const SIGNS: [(&str, Reason); 15] = [
+/// Parts of the diagnostic message: the sub-codes of Active Directory, then the words of 389 Directory Server
+/// and FreeIPA.
+const SIGNS: [(&str, Reason); 18] = [
     (", data 52e,", Reason::NameOrPassword),
     (", data 525,", Reason::NoSuchAccount),
     (", data 57,", Reason::NoSuchAccount),
@@ -44,6 +45,9 @@ const SIGNS: [(&str, Reason); 15] = [
     (", data 773,", Reason::MustChange),
     (", data 775,", Reason::Locked),
     ("exceed password retry limit", Reason::Locked),
+    ("too many failed logins", Reason::Locked),
+    ("entry permanently locked", Reason::Locked),
+    ("kerberos principal) is expired", Reason::AccountExpired),
     ("account inactiv", Reason::Disabled),
     ("password expired", Reason::PasswordExpired),
     ("no such entry", Reason::NoSuchAccount),
@@ -72,6 +76,15 @@ impl Refusal {
         self.reason == Reason::MustChange
     }
 
+    pub(super) fn is_lock(self) -> bool {
+        self.reason == Reason::Locked
+    }
+
+    /// Returns true for the answer that OpenLDAP gives to a wrong password and to a locked account alike.
+    pub(super) fn may_hide_lock(self) -> bool {
+        self.reason == Reason::Untold
+    }
+
     /// Returns true if another attempt with this password may count as a failure.
     pub(super) fn may_be_wrong_password(self) -> bool {
         matches!(self.reason, Reason::Untold | Reason::NameOrPassword | Reason::NoSuchAccount)
@@ -86,7 +99,7 @@ impl fmt::Display for Refusal {
             Reason::Untold => ("the name or the password is wrong, or the account is locked", CORRECT),
             Reason::NameOrPassword => ("the name or the password is wrong", CORRECT),
             Reason::NoSuchAccount => ("no account has this name", "correct directory.bindDN"),
-            Reason::Locked => ("the account is locked", "unlock it and restart the proxy"),
+            Reason::Locked => ("the account is locked", "unlock it, or wait until the lock ends"),
             Reason::Disabled => ("the account is disabled", "enable it and restart the proxy"),
             Reason::AccountExpired => ("the account has expired", "extend it and restart the proxy"),
             Reason::PasswordExpired => ("its password has expired", NEW_PASSWORD),
@@ -100,9 +113,11 @@ impl fmt::Display for Refusal {
             Reason::Other => ("it gives no known reason", "read the directory's log, and restart the proxy afterwards"),
         };
         let code = self.code;
-        write!(
-            f,
-            "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}, until then it is not tried again"
-        )
+        let then = match self.reason {
+            Reason::Locked => "",
+            Reason::Untold => ", until then it is not tried again unless that cannot lock it",
+            _ => ", until then it is not tried again",
+        };
+        write!(f, "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}{then}")
     }
 }

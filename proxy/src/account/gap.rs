@@ -1,0 +1,22 @@
+//! The reasons why the proxy cannot make sure that nothing locks an account.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error, Serialize, Deserialize)]
+pub enum Gap {
+    #[error("the directory hides how many failed binds an account has")]
+    HiddenCounter,
+    #[error("the directory hides a lockout policy, or which one applies to an account")]
+    HiddenPolicy,
+    #[error("the directory hides whether an account is locked")]
+    HiddenLock,
+    #[error("the directory hides when the password of an account was changed")]
+    HiddenChange,
+    #[error("the directory also takes the accounts of other domains, which cannot be read here")]
+    OtherDomains,
+    /// Unknown reasons of later versions are read as this one.
+    #[error("the state of an account cannot be read")]
+    #[serde(other)]
+    Unreadable,
+}

@@ -1,0 +1,166 @@
+//! The searches that one account takes: one, unless something is hidden or its policy is new.
+
+use std::sync::Arc;
+
+use super::{Answer, OTHER, ReadError, Reader};
+use crate::account::lookup::{self, Lookup};
+use crate::account::read::{self, Reading};
+use crate::account::sight::{self, Sight};
+use crate::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
+use crate::clock::Tick;
+use crate::codec::code;
+use crate::codec::dn::Dn;
+use crate::codec::search::{Entry, Search};
+use crate::upstream::connection::UpstreamConnection;
+
+const REFERRAL: u32 = 10;
+const INVALID_DN: u32 = 34;
+
+/// Searches on one connection, which is logged in, until one deadline.
+pub(super) struct Inquiry<'a> {
+    pub(super) reader: &'a Reader,
+    pub(super) connection: &'a mut UpstreamConnection,
+    pub(super) deadline: Tick,
+    /// It is copied when the searches teach something about it.
+    pub(super) directory: Arc<Directory>,
+}
+
+/// The entry of an account, and what is hidden in it.
+pub(super) struct Account {
+    pub(super) entry: Entry,
+    pub(super) hidden: Vec<&'static str>,
+}
+
+impl Inquiry<'_> {
+    /// Returns the account of a bind name.
+    pub(super) async fn find(&mut self, name: &[u8]) -> Result<Account, ReadError> {
+        match Lookup::of(name, &self.directory).ok_or(ReadError::NotFound)? {
+            Lookup::Entry(search) => {
+                let found = self.find_entry(search).await?;
+                if !lookup::is_stand_in(&found.entry, &self.directory) {
+                    return Ok(found);
+                }
+                self.find_entry(lookup::entry_search(&found.entry.dn, &self.directory)).await
+            }
+            Lookup::Name { searches, name } => {
+                let mut found = Vec::new();
+                for search in searches {
+                    let Answer { code, entries } = self.search(search).await?;
+                    if entries.is_empty() && !matches!(code, code::SUCCESS | code::NO_SUCH_OBJECT | REFERRAL) {
+                        return Err(ReadError::Failed(code));
+                    }
+                    found.extend(entries);
+                }
+                let entry = name.owner_among_matches(&found).ok_or(ReadError::NotFound)?.clone();
+                Ok(Account { entry, hidden: Vec::new() })
+            }
+        }
+    }
+
+    async fn find_entry(&mut self, search: Search) -> Result<Account, ReadError> {
+        let narrow = read::in_full_sight(&search.filter, &self.directory);
+        let mut is_in_doubt = false;
+        let mut answer = match narrow.clone() {
+            Some(filter) => self.search(Search { filter, ..search.clone() }).await?,
+            None => self.search(search.clone()).await?,
+        };
+        if narrow.is_some() && answer.entries.is_empty() && !matches!(answer.code, code::NO_SUCH_OBJECT | INVALID_DN) {
+            (answer, is_in_doubt) = (self.search(search).await?, true);
+        }
+        let is_closed = self.directory.readable.is_err();
+        match (answer.code, answer.entries.pop()) {
+            (_, Some(entry)) if read::is_policy(&entry) => Err(ReadError::NotFound),
+            (_, Some(entry)) if is_in_doubt => self.examine(entry).await,
+            (_, Some(entry)) => Ok(Account { entry, hidden: Vec::new() }),
+            (code::INSUFFICIENT_ACCESS_RIGHTS, None) => Err(self.no_rights(Unreadable::NoEntry)),
+            // Directories deny that an entry exists if it may not be read.
+            (code::SUCCESS | code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR, None) if is_closed => {
+                Err(self.no_rights(Unreadable::NoEntry))
+            }
+            (code::SUCCESS | code::NO_SUCH_OBJECT | INVALID_DN | REFERRAL, None) => Err(ReadError::NotFound),
+            (code, None) => Err(ReadError::Failed(code)),
+        }
+    }
+
+    /// Finds out which of the attributes that are missing in an account are hidden.
+    pub(super) async fn examine(&mut self, entry: Entry) -> Result<Account, ReadError> {
+        let missing = sight::missing(&entry, &read::watched(&self.directory));
+        let mut hidden = Vec::new();
+        if !self.lacks(&entry, &missing).await? {
+            for attribute in missing {
+                // A value may have been written since the entry was read, and then it can be seen.
+                if !self.lacks(&entry, &[attribute]).await? && !self.shows(&entry, attribute).await? {
+                    hidden.push(attribute);
+                }
+            }
+        }
+        Ok(Account { entry, hidden })
+    }
+
+    /// Returns true if the entry really has none of `attributes`.
+    async fn lacks(&mut self, entry: &Entry, attributes: &[&str]) -> Result<bool, ReadError> {
+        Ok(attributes.is_empty() || !self.entries(sight::proof_of_absence(entry, attributes)).await?.is_empty())
+    }
+
+    async fn shows(&mut self, entry: &Entry, attribute: &str) -> Result<bool, ReadError> {
+        let found = self.entries(Search::of_entry(&entry.dn, &[attribute])).await?;
+        Ok(found.iter().any(|entry| !entry.values(attribute).is_empty()))
+    }
+
+    /// Returns the state of an account under its own policy. `now` is a time before its entry was read.
+    pub(super) async fn reading(&mut self, account: &Account, now: DirectoryTime) -> Result<Reading, ReadError> {
+        let Account { entry, hidden } = account;
+        self.note_shown(entry);
+        if let Some(dn) = read::unasked_policy(entry, &self.directory) {
+            self.fetch_policy(dn).await?;
+        }
+        read::reading(Sight { entry, hidden }, &self.directory, now).map_err(|cause| {
+            // An account in the server's own configuration has no ID.
+            let is_within =
+                |base: &String| Dn::parse(&entry.dn).zip(Dn::parse(base)).is_some_and(|(dn, base)| dn.is_within(&base));
+            if self.directory.base_dns.iter().any(is_within) { self.no_rights(cause) } else { ReadError::NotFound }
+        })
+    }
+
+    pub(super) fn note_shown(&mut self, entry: &Entry) {
+        let shown = read::newly_shown(entry, &self.directory);
+        if !shown.is_empty() {
+            Arc::make_mut(&mut self.directory).shown.extend(shown);
+        }
+    }
+
+    pub(super) async fn fetch_policy(&mut self, dn: &str) -> Result<(), ReadError> {
+        let found = self.entries(read::policy_search(dn, self.directory.kind)).await?;
+        self.add_policy(dn, found.first()).await
+    }
+
+    /// An attribute that a policy leaves out has a default, so a hidden one makes the whole policy unknown.
+    pub(super) async fn add_policy(&mut self, dn: &str, entry: Option<&Entry>) -> Result<(), ReadError> {
+        let (kind, mut policy) = (self.directory.kind, None);
+        if let Some(entry) = entry {
+            let missing = sight::missing(entry, read::policy_attributes(kind));
+            if kind == Kind::ActiveDirectory || self.lacks(entry, &missing).await? {
+                policy = read::policy(entry, kind);
+            }
+        }
+        Arc::make_mut(&mut self.directory).policies.add(dn, policy);
+        Ok(())
+    }
+
+    /// Returns what a search finds. A server that is in trouble must not look like one that hides something.
+    pub(super) async fn entries(&mut self, search: Search) -> Result<Vec<Entry>, ReadError> {
+        let Answer { code, entries } = self.search(search).await?;
+        match code {
+            code::BUSY | code::UNAVAILABLE | OTHER if entries.is_empty() => Err(ReadError::Failed(code)),
+            _ => Ok(entries),
+        }
+    }
+
+    async fn search(&mut self, search: Search) -> Result<Answer, ReadError> {
+        self.reader.search(self.connection, search, self.deadline).await
+    }
+
+    fn no_rights(&self, cause: Unreadable) -> ReadError {
+        ReadError::NoRights { cause, advice: grant::advice(self.directory.kind, self.reader.name()) }
+    }
+}

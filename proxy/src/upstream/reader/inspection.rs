@@ -1,0 +1,136 @@
+//! The searches of a survey, after the directory was recognised.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::ReadError;
+use super::inquiry::{Account, Inquiry};
+use super::witnesses::Finding;
+use crate::account::{DirectoryTime, Gap, read, survey};
+use crate::codec::name::FoldedName;
+use crate::codec::search::{Entry, Search};
+
+/// The most accounts of a sample for which it is worked out what is hidden.
+const MOST_EXAMINED: usize = 2;
+/// A search that may look at every entry gets one second, and is left out if less than this is left.
+const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
+
+impl Inquiry<'_> {
+    pub(super) async fn inspect(&mut self, root: &Entry) -> Result<(), ReadError> {
+        for (question, search) in survey::questions(&self.directory, root) {
+            let asked_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
+            let entries = self.entries(search).await?;
+            survey::learn(Arc::make_mut(&mut self.directory), question, &entries, asked_at);
+        }
+        self.read_policies(root).await?;
+        for search in survey::samples(&self.directory) {
+            self.read_sample(search).await?;
+        }
+        self.hear_witnesses().await?;
+        self.follow_references().await?;
+        survey::settle_strictest(Arc::make_mut(&mut self.directory));
+        Ok(())
+    }
+
+    async fn read_policies(&mut self, root: &Entry) -> Result<(), ReadError> {
+        for search in survey::policies(&self.directory, root) {
+            for entry in self.entries(search).await? {
+                if !self.directory.policies.has(&entry.dn) {
+                    self.add_policy(&entry.dn, Some(&entry)).await?;
+                }
+            }
+        }
+        let mut told = Vec::new();
+        if let Some(search) = survey::usual_reference(&self.directory) {
+            told = values(&self.entries(search).await?);
+            self.fetch_policies(&told).await?;
+        }
+        survey::settle_policies(Arc::make_mut(&mut self.directory), &told);
+        Ok(())
+    }
+
+    async fn fetch_policies(&mut self, dns: &[String]) -> Result<(), ReadError> {
+        for dn in dns {
+            if !self.directory.policies.has(dn) {
+                self.fetch_policy(dn).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn follow_references(&mut self) -> Result<(), ReadError> {
+        for search in survey::references(&self.directory) {
+            if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
+                break;
+            }
+            let dns = values(&self.reader.search_for(self.connection, search, 1, self.deadline).await?.entries);
+            self.fetch_policies(&dns).await?;
+            if dns.iter().any(|dn| self.directory.policies.get(dn).is_none()) {
+                Arc::make_mut(&mut self.directory).gaps.insert(Gap::HiddenPolicy);
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_sample(&mut self, search: Search) -> Result<(), ReadError> {
+        let now = self.reader.time_of(&self.directory);
+        let mut sample = self.entries(search.clone()).await?;
+        // Many directories let an account read everything of its own entry.
+        let own = FoldedName::new(self.reader.name().as_bytes());
+        sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
+        sample.iter().for_each(|entry| self.note_shown(entry));
+        let in_sight = match read::in_full_sight(&search.filter, &self.directory).filter(|_| !sample.is_empty()) {
+            Some(filter) => self.entries(Search { filter, ..search }).await?,
+            None => sample.clone(),
+        };
+        let (plain, doubtful): (Vec<_>, Vec<_>) =
+            sample.into_iter().partition(|entry| in_sight.iter().any(|other| other.dn == entry.dn));
+        let mut accounts: Vec<_> = plain.into_iter().map(|entry| Account { entry, hidden: Vec::new() }).collect();
+        for entry in doubtful.into_iter().take(MOST_EXAMINED) {
+            accounts.push(self.examine(entry).await?);
+        }
+        for account in accounts {
+            self.judge(&account, now).await?;
+        }
+        Ok(())
+    }
+
+    async fn hear_witnesses(&mut self) -> Result<(), ReadError> {
+        let (server, witnesses) = (self.connection.target.name.clone(), &self.reader.witnesses);
+        for (finding, dn) in witnesses.of(&server) {
+            let now = self.reader.time_of(&self.directory);
+            let holds = match self.find(dn.as_bytes()).await {
+                Ok(account) => {
+                    let gap = self.judge(&account, now).await?;
+                    finding == Finding::StricterPolicy || gap.map(Finding::Gap) == Some(finding)
+                }
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(_) => false,
+            };
+            if !holds {
+                witnesses.dismiss(&server, finding, &dn);
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes what can be read of an account, and returns what cannot.
+    async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<Gap>, ReadError> {
+        let (readable, gap) = match self.reading(account, now).await {
+            Ok(reading) => (Ok(()), reading.gap),
+            Err(ReadError::NoRights { cause, advice: _ }) => (Err(cause), Some(Gap::Unreadable)),
+            Err(ReadError::NotFound) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let directory = Arc::make_mut(&mut self.directory);
+        directory.readable = directory.readable.or(readable);
+        directory.gaps.extend(gap);
+        Ok(gap)
+    }
+}
+
+/// Returns the values of all attributes.
+fn values(entries: &[Entry]) -> Vec<String> {
+    let values = entries.iter().flat_map(|entry| &entry.attributes).flat_map(|(_, values)| values);
+    values.map(|value| String::from_utf8_lossy(value).into_owned()).collect()
+}

@@ -1,0 +1,50 @@
+//! The accounts that have shown what the survey's sample did not.
+//!
+//! The client chooses which account is read, so a read changes nothing that is said about a server. It only names the
+//! account to the survey, which reads it again for itself.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::account::Gap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Finding {
+    Gap(Gap),
+    /// A policy that locks sooner than any that the survey could list.
+    StricterPolicy,
+}
+
+#[derive(Default)]
+pub(super) struct Witnesses {
+    /// By name of the server, the DN of one account for each finding.
+    known: Mutex<HashMap<Arc<str>, BTreeMap<Finding, String>>>,
+    /// Asks for a survey.
+    pub(super) news: Notify,
+}
+
+impl Witnesses {
+    /// Keeps an account that shows what the last survey did not find.
+    pub(super) fn note(&self, server: &Arc<str>, finding: Finding, dn: &str) {
+        self.known.lock().entry(server.clone()).or_default().insert(finding, dn.to_owned());
+        self.news.notify_one();
+    }
+
+    pub(super) fn of(&self, server: &str) -> BTreeMap<Finding, String> {
+        self.known.lock().get(server).cloned().unwrap_or_default()
+    }
+
+    /// Forgets an account that no longer shows the finding.
+    pub(super) fn dismiss(&self, server: &str, finding: Finding, dn: &str) {
+        if let Some(known) = self.known.lock().get_mut(server) {
+            known.retain(|other, witness| (*other, witness.as_str()) != (finding, dn));
+        }
+    }
+
+    pub(super) fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
+        self.known.lock().retain(|server, _| is_kept(server));
+    }
+}
