@@ -34,6 +34,7 @@ pub mod pool;
 pub mod process;
 pub mod prometheus;
 pub mod proxy;
+pub mod reading;
 pub mod releases;
 pub mod samba;
 pub mod simulation;

@@ -248,6 +248,18 @@ groups:
         spec.cache.ttlSeconds is longer than the period in which the directory server counts failures, and that all clients use the proxy.
       runbook_url: $runbookBaseURL/BindProxyLockoutsSeen.md
 
+  - alert: BindProxyAccountsUnprotected
+    expr: sum by (namespace, bindproxy, reason) (increase(bindproxy_unprotected_attempts_total{reason!="unresolved_name",$selector}[1h])) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Guesses can lock accounts behind {{ $labels.namespace }}/{{ $labels.bindproxy }}
+      description: >-
+        In the last hour the soft lockout forwarded passwords without knowing enough about their accounts ({{ $labels.reason }}). First: read the
+        conditions AccountStateReadable and LockoutSafe, which name the missing right.
+      runbook_url: $runbookBaseURL/BindProxyAccountsUnprotected.md
+
   - alert: BindProxyAuditEventsLost
     expr: sum by (namespace, bindproxy) (increase(bindproxy_audit_events_total{result="dropped",$selector}[10m])) > 0
     for: 5m

@@ -15,6 +15,8 @@ groups:
     expr: increase(bindproxy_upstream_queue_timeouts_total[10m]) > 0
   - alert: BindproxyLockouts              # accounts are still locked: ttlSeconds may be too short
     expr: increase(bindproxy_upstream_lockouts_seen_total[1h]) > 0
+  - alert: BindproxyAccountsUnprotected   # the soft lockout cannot see enough: run `bindproxy check --connect`
+    expr: increase(bindproxy_unprotected_attempts_total{reason!="unresolved_name"}[1h]) > 0
   - alert: BindproxyConfigRefused         # a changed configuration was rejected
     expr: bindproxy_config_last_reload_successful == 0
   - alert: BindproxyCertificateEnds

@@ -95,6 +95,10 @@ pub struct SoftLockout {
     #[serde(default = "reserve")]
     #[schemars(range(min = 1, max = 999_999))]
     pub reserve: i32,
+    /// For a bind name whose account is not found. Limit gives it the budget of an account, and Refuse refuses its
+    /// passwords without the directory. Default: Limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unresolved_names: Option<config::UnresolvedNames>,
 }
 
 fn filter() -> String {

@@ -463,6 +463,12 @@ pub struct AccountReport {
     pub entry_changed: Option<String>,
     /// Failed binds that count towards a lockout now.
     pub failures: u32,
+    /// True if the directory hides the counter, so that `failures` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failures_hidden: bool,
+    /// True if the directory hides the lock, so that `locked` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lock_hidden: bool,
     /// With so many failures, the soft lockout holds back passwords that were not right before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back_from: Option<u32>,

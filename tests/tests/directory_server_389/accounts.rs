@@ -2,9 +2,9 @@
 
 use bindproxy::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
+use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::Change;
 
-use crate::every_directory::accounts::{Reading, check};
 use crate::every_directory::first_sentence::tells_obstacle;
 use crate::every_directory::settled::start;
 

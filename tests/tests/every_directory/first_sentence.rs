@@ -1,11 +1,11 @@
 //! The first sentence of `explain` is true. The oracle is a direct bind with the right password.
 
 use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::reading::ask;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use super::accounts::ask;
 use super::settled::start;
 
 const POLICY: (&str, &str) = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 3600, lockoutSeconds: 0");

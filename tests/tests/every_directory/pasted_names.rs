@@ -4,10 +4,10 @@ use std::process::Command;
 
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Proxy, binary};
+use bindproxy_tests::reading::ask;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::stale_device::login;
 
-use super::accounts::ask;
 use super::settled::start;
 
 /// Runs a command that has to exit with 0, and returns its output.

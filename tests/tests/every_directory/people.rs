@@ -4,10 +4,10 @@ use std::process::Command;
 
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::binary;
+use bindproxy_tests::reading::Reading;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use super::accounts::Reading;
 use super::setting;
 use crate::WAYS;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
 
-use super::accounts::Reading;
 use crate::WAYS;
 
 /// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.

@@ -4,12 +4,12 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::reading::Reading;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::Stopwatch;
 
-use super::accounts::Reading;
 use super::settled::{self, SETTLED, account, reset};
 use crate::WAYS;
 

@@ -1,7 +1,11 @@
 //! `bindproxy check --connect` reads how a directory locks accounts, and calculates what one old password does. Other
 //! programs rely on the policies of their directories, so these directories are not shared with them.
 
-#![allow(clippy::expect_used, reason = "a test says by panicking what went wrong")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test says by panicking what went wrong")]
+
+mod directory_server_389;
+mod openldap;
+mod samba;
 
 use std::process::Command;
 
@@ -14,7 +18,15 @@ use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samb
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::test_directory::TestDirectory;
+use parking_lot::Mutex;
 
+/// One test at a time changes the policies of a directory, and removes those that it has added.
+static TURN_AT_389: Mutex<()> = Mutex::new(());
+static TURN_AT_SAMBA: Mutex<()> = Mutex::new(());
+
+const PASSWORD: &str = "reader-password";
+const SOFT_LOCKOUT: (&str, &str) = ("softLockout", "reserve: 2");
+const PATIENT: (&str, &str) = ("upstreamPolicy", "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60");
 const UNREADABLE: &str = "the directory does not show its lockout policy";
 /// Failures that lock an account (0: none do), the seconds for which they count (0: until a success), and the result.
 const POLICIES: [(u32, u32, &str); 3] = [
@@ -42,7 +54,7 @@ fn set(directory: &dyn TestDirectory, dn: &str, attributes: &[(&str, String)]) {
     directory.modify(dn, &changes.collect::<Vec<_>>());
 }
 
-/// The proxy believes that it can read accounts if there is one whose password was changed.
+/// The proxy believes that it can read accounts if it finds one.
 fn add_account(directory: &dyn TestDirectory) {
     let dn = directory.add_user("changed", "former");
     directory.modify(&dn, &[(Change::Replace, "userPassword", &[b"present"])]);
@@ -54,7 +66,7 @@ fn expect(directory: &dyn TestDirectory, reader: &str, password: &str, expected:
 }
 
 #[test]
-fn openldap() {
+fn the_arithmetic_for_openldap() {
     const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     add_account(&slapd);
@@ -73,8 +85,9 @@ fn openldap() {
 }
 
 #[test]
-fn directory_server_389() {
+fn the_arithmetic_for_389_ds() {
     let Some(directory) = DirectoryServer389::shared() else { return };
+    let _turn = TURN_AT_389.lock();
     add_account(directory);
     for (failures, window, expected) in POLICIES {
         let attributes = [
@@ -93,8 +106,9 @@ fn directory_server_389() {
 }
 
 #[test]
-fn samba() {
+fn the_arithmetic_for_samba() {
     let Some(samba) = Samba::shared() else { return };
+    let _turn = TURN_AT_SAMBA.lock();
     for (failures, window, expected) in POLICIES {
         let interval = format!("-{}", u64::from(window) * 10_000_000);
         let attributes = [("lockoutThreshold", failures.to_string()), ("lockOutObservationWindow", interval)];

@@ -1,10 +1,10 @@
 //! The rights that the reading account needs.
 
 use bindproxy::account::{Kind, grant};
+use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{Settings, Slapd};
 
-use crate::every_directory::accounts::{Reading, check};
 use crate::every_directory::first_contact::Contact;
 
 #[test]

@@ -3,13 +3,13 @@
 
 use bindproxy::account::{Kind, grant};
 use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::reading::{Reading, ask};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::PATIENCE;
 
-use crate::every_directory::accounts::{Reading, ask};
 use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
 use crate::every_directory::pasted_names::run;
 use crate::every_directory::settled::start;

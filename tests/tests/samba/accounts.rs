@@ -3,12 +3,12 @@
 use std::thread;
 
 use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::reading::{Reading, ask, check, explain};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::Samba;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::every_directory::accounts::{Reading, ask, check, explain};
 use crate::every_directory::first_contact::Contact;
 use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
 use crate::every_directory::settled::{SETTLED, start};

@@ -100,9 +100,10 @@ fn configuration(
         lockout_policy: lockout_policy.as_ref().map(lockout_config).transpose()?,
         soft_lockout: match soft_lockout {
             None => None,
-            Some(crd::SoftLockout { reserve }) => {
-                Some(config::SoftLockout { reserve: u32::try_from(*reserve)?, ..Default::default() })
-            }
+            Some(crd::SoftLockout { reserve, unresolved_names }) => Some(config::SoftLockout {
+                reserve: u32::try_from(*reserve)?,
+                unresolved_names: unresolved_names.unwrap_or_default(),
+            }),
         },
         sources: sources.iter().map(source).collect(),
         limits: limits_config(limits)?,

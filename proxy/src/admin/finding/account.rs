@@ -140,6 +140,8 @@ impl AccountReport {
         let usable = Self {
             locked: state.lock.is_in_force(),
             locked_until: until.map(text),
+            lock_hidden: state.lock == Lock::Hidden,
+            failures_hidden: state.failures.is_none(),
             locked_for_seconds: until.map(|until| until.since(state.read_at).as_secs()),
             password_changed,
             entry_changed,

@@ -66,6 +66,8 @@ fn account_state(account: &AccountReport) -> String {
         password_changed,
         entry_changed,
         failures,
+        failures_hidden,
+        lock_hidden,
         held_back_from,
         held_back,
         max_failures,
@@ -73,6 +75,7 @@ fn account_state(account: &AccountReport) -> String {
         last_failure_seconds_ago: _,
     } = account;
     let mut parts = vec![match (locked, locked_until) {
+        (false, _) if *lock_hidden => "lock not known".to_owned(),
         (false, _) => "no lock".to_owned(),
         (true, Some(until)) => format!("locked until {}", safe(until)),
         (true, None) if max_failures.is_some() => "locked until an administrator unlocks it".to_owned(),
@@ -85,6 +88,7 @@ fn account_state(account: &AccountReport) -> String {
     parts.extend(unsure.as_deref().map(whole));
     parts.extend(must_change_password.then(|| "must change the password".to_owned()));
     parts.push(match failures {
+        _ if *failures_hidden => "failures not known".to_owned(),
         1 => "1 failure counts".to_owned(),
         failures => format!("{failures} failures count"),
     });

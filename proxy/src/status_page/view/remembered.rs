@@ -48,8 +48,10 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
             span.soft {
                 @if let Some(error) = error { (error) }
                 @if let Some(account) = account {
-                    (words::counted(account.failures.into(), "failure")) " count"
-                    @if account.failures == 1 { "s" }
+                    @if account.failures_hidden { "failures not known" } @else {
+                        (words::counted(account.failures.into(), "failure")) " count"
+                        @if account.failures == 1 { "s" }
+                    }
                     @if let Some(changed) = &account.entry_changed {
                         @if let Some(changed) = words::distance(changed, now) { ", entry changed " (changed) }
                     }

@@ -56,6 +56,19 @@ tests:
     - exp_labels: {severity: info, namespace: mail, bindproxy: corp}
   - {alertname: BindProxyLockoutsSeen, eval_time: 80m, exp_alerts: []}
 
+- name: the directory hides a counter, and elsewhere people only mistype their names
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_unprotected_attempts_total{namespace="mail",bindproxy="corp",pod="corp-0",reason="hidden_counter"}', values: '0+0x4 1+0x90'}
+  - {series: 'bindproxy_unprotected_attempts_total{namespace="mail",bindproxy="lab",pod="lab-0",reason="unresolved_name"}', values: '0+9x95'}
+  alert_rule_test:
+  - {alertname: BindProxyAccountsUnprotected, eval_time: 9m, exp_alerts: []}
+  - alertname: BindProxyAccountsUnprotected
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, reason: hidden_counter}
+  - {alertname: BindProxyAccountsUnprotected, eval_time: 80m, exp_alerts: []}
+
 - name: the output for audit events fails for a while
   interval: 1m
   input_series:

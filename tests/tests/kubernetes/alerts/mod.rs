@@ -19,12 +19,13 @@ const FOLDER: &str = "charts/bindproxy-operator/files";
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 10] = [
+const LEFT_OUT: [(&str, &str); 11] = [
     ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
     ("BindProxyPanic", "needs a bug"),
     ("BindProxyInvalidBindsForwarded", "compares with a full day"),
     ("BindProxySharingRefusesClients", "needs a client that is refused again and again for half an hour"),
+    ("BindProxyAccountsUnprotected", "needs a directory that hides something from the reading account"),
     ("BindProxyAuditEventsLost", "needs a receiver that takes no events for minutes"),
     ("BindProxyRightPasswordInShadow", "needs a password that is changed past a proxy in shadow mode"),
     ("BindProxyOperatorStalled", "needs half an hour in which the operator answers and does nothing"),

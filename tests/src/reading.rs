@@ -1,0 +1,96 @@
+//! A proxy that reads the state of accounts, and what it says about them.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::ldap::Endpoint;
+use crate::process;
+use crate::proxy::{Configuration, Proxy, binary};
+use crate::scratch::Scratch;
+use crate::stale_device::login;
+use crate::test_directory::TestDirectory;
+use crate::wait::{self, PATIENCE};
+
+/// A proxy that reads accounts as `reader`.
+pub struct Reading {
+    pub proxy: Proxy,
+    pub files: Scratch,
+}
+
+impl Reading {
+    pub fn start(directory: &dyn TestDirectory, reader: &str, password: &str) -> Self {
+        Self::with(directory, reader, password, &[])
+    }
+
+    /// `sections` are further ones of the configuration, with their fields.
+    pub fn with(directory: &dyn TestDirectory, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
+        Self::before(&directory.endpoint(), reader, password, sections)
+    }
+
+    pub fn before(directory: &Endpoint, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
+        let files = Scratch::new("reader");
+        let [name, password] = [("directory.name", reader), ("directory.password", password)]
+            .map(|(file, text)| files.write(file, format!("{text}\n")).display().to_string());
+        let section = format!("bindDNFile: {name}, passwordFile: {password}");
+        let configuration = Configuration::in_front_of(directory);
+        let configuration = configuration.section("directory", &section);
+        let configuration = sections.iter().fold(configuration, |all, (name, fields)| all.section(name, fields));
+        Self { proxy: configuration.start(), files }
+    }
+
+    /// What `/statusz` says about the access to accounts.
+    pub fn access(&self) -> Value {
+        self.upstream()["accounts"].clone()
+    }
+
+    fn upstream(&self) -> Value {
+        let (_, body) = self.proxy.get("/statusz").expect("an answer");
+        let status: Value = serde_json::from_str(&body).expect("JSON");
+        status["upstreams"][0].clone()
+    }
+
+    pub fn has_access(&self) -> bool {
+        let access = self.access();
+        // 389 DS tracks passwords, but no entry shows it before the first change.
+        access["reason"] == "Readable" || access["reason"] == "NotTracked"
+    }
+
+    /// What `explain` says about the account at the directory.
+    pub fn explain(&self, name: &str) -> Value {
+        explain(&self.proxy, name)
+    }
+
+    /// Waits for the first survey, and returns what `/statusz` says about lockouts then.
+    pub fn safety(&self) -> Value {
+        wait::until_true("the survey", PATIENCE, || self.proxy.log().contains("the state of accounts can"));
+        self.upstream()["lockout"].clone()
+    }
+
+    /// Sends so many different wrong passwords.
+    pub fn guess(&self, name: &str, guesses: usize) {
+        for guess in 0..guesses {
+            assert_eq!(login(&self.proxy.endpoint(), name, &format!("guess {guess} for {name:?}")), 49, "{name:?}");
+        }
+    }
+}
+
+pub fn explain(proxy: &Proxy, name: &str) -> Value {
+    let (status, explained) = ask(proxy, name);
+    assert_eq!(status, 200, "{explained}");
+    explained["directories"][0].clone()
+}
+
+/// Asks for an explanation. Returns the HTTP status and the answer.
+pub fn ask(proxy: &Proxy, name: &str) -> (u16, Value) {
+    let encoded: String = name.bytes().map(|octet| format!("%{octet:02x}")).collect();
+    let (status, body) = proxy.get(&format!("/api/v1/explain?name={encoded}")).expect("an answer");
+    (status, serde_json::from_str(&body).expect("JSON"))
+}
+
+/// Exit status and output of `check --connect` with the configuration of a running proxy.
+pub fn check(proxy: &Proxy) -> (Option<i32>, String) {
+    let (status, output) =
+        process::outcome(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file()));
+    (status.code(), output)
+}

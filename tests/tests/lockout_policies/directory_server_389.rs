@@ -1,0 +1,154 @@
+//! What 389 DS hides, its local policies, and what it takes for a lock.
+
+use bindproxy::account::{Kind, grant};
+use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
+use bindproxy_tests::front;
+use bindproxy_tests::reading::{Reading, check};
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::test_directory::TestDirectory;
+use bindproxy_tests::wait::{self, PATIENCE};
+use parking_lot::MutexGuard;
+
+use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_389};
+
+/// The server with a threshold of 3, and a reading account with the advised rules.
+struct Setting {
+    server: &'static DirectoryServer389,
+    reader: String,
+    /// Entries that other tests must not find.
+    added: Vec<String>,
+    _turn: MutexGuard<'static, ()>,
+}
+
+impl Setting {
+    fn new(reader: &str) -> Option<Self> {
+        let (server, turn) = (DirectoryServer389::shared()?, TURN_AT_389.lock());
+        let policy = [
+            ("passwordLockout", "on"),
+            ("passwordMaxFailure", "3"),
+            ("passwordResetFailureCount", "3600"),
+            ("nsslapd-pwpolicy-local", "on"),
+        ];
+        front::replace(&mut server.admin(), "cn=config", &policy);
+        let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
+        setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &setting.reader));
+        setting.add_rule("cn=config", &grant::configuration_rule(&setting.reader));
+        Some(setting)
+    }
+
+    fn add_rule(&self, dn: &str, rule: &str) {
+        self.server.modify(dn, &[(Change::Add, "aci", &[rule.as_bytes()])]);
+    }
+
+    fn hide(&self, dn: &str, attribute: &str) {
+        let who = &self.reader;
+        self.add_rule(
+            dn,
+            &format!(r#"(targetattr="{attribute}")(version 3.0; acl "no"; deny (all) userdn="ldap:///{who}";)"#),
+        );
+    }
+
+    /// Adds an account with a local policy, and returns the DNs of both.
+    fn add_under(&mut self, name: &str, settings: &[(&str, &str)]) -> (String, String) {
+        let (dn, policy) = (self.server.add_user(name, "right"), format!("cn={name},{PEOPLE}"));
+        let classes = [("objectClass", "ldapsubentry"), ("objectClass", "passwordpolicy")];
+        front::add(&mut self.server.admin(), &policy, &[&classes, settings].concat());
+        front::replace(&mut self.server.admin(), &dn, &[("pwdpolicysubentry", &policy)]);
+        self.added.extend([dn.clone(), policy.clone()]);
+        (dn, policy)
+    }
+
+    fn proxy(&self) -> Reading {
+        Reading::with(self.server, &self.reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT])
+    }
+}
+
+impl Drop for Setting {
+    fn drop(&mut self) {
+        let mut admin = self.server.admin();
+        self.added.iter().for_each(|dn| drop(admin.ask(&request::delete(dn))));
+    }
+}
+
+#[test]
+fn a_new_password_ends_a_lock_although_its_time_stays() {
+    let Some(setting) = Setting::new("lock-reader") else { return };
+    let (server, reading) = (setting.server, setting.proxy());
+    let dn = server.add_user("helped", "former");
+    server.lock(&dn);
+    assert_eq!(reading.explain(&dn)["account"]["locked"], true);
+    server.modify(&dn, &[(Change::Replace, "userPassword", &[b"present"])]);
+    assert!(!server.values(&dn, "accountUnlockTime").is_empty());
+    assert_eq!(reading.explain(&dn)["account"]["locked"], false);
+    reading.guess(&dn, 8);
+    assert!(reading.explain(&dn)["account"]["failures"] == server.failures(&dn));
+    assert_eq!(login(&server.endpoint(), &dn, "present"), 0);
+}
+
+#[test]
+fn a_local_policy_has_its_own_threshold_and_tracking() {
+    let Some(mut setting) = Setting::new("local-reader") else { return };
+    let server = setting.server;
+    server.modify(&server.add_user("tracked", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
+    front::replace(&mut server.admin(), "cn=config", &[("passwordLockout", "off")]);
+    let (dn, policy) = setting.add_under("local", &[("passwordLockout", "on"), ("passwordMaxFailure", "5")]);
+    let reading = setting.proxy();
+    assert_eq!(reading.safety()["maxFailures"], 5);
+    reading.guess(&dn, 8);
+    assert!((2..=3).contains(&server.failures(&dn)) && !server.locked(&dn));
+    server.modify(&dn, &[(Change::Replace, "userPassword", &[b"present"])]);
+    let account = &reading.explain(&dn)["account"];
+    assert!(account["entryChanged"].is_string() && account["maxFailures"] == 5, "{account}");
+    assert_eq!(login(&server.endpoint(), &dn, "wrong"), 49);
+    server.assert_failures(&dn, 1);
+    assert!(reading.explain(&dn)["account"]["lastFailureSecondsAgo"].as_u64() < Some(600));
+
+    setting.hide(&policy, "passwordLockout");
+    let reading = setting.proxy();
+    assert_eq!(reading.safety()["gap"], "HiddenPolicy");
+    assert_eq!(check(&reading.proxy).0, Some(1));
+
+    front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "off")]);
+    assert_eq!(setting.proxy().safety()["reason"], "NoLockout");
+}
+
+#[test]
+fn what_is_hidden_for_one_account_is_not_taken_for_absent() {
+    let Some(mut setting) = Setting::new("partial-reader") else { return };
+    let server = setting.server;
+    for (attribute, gap) in [
+        ("passwordRetryCount", "HiddenCounter"),
+        ("retryCountResetTime", "HiddenCounter"),
+        ("accountUnlockTime", "HiddenLock"),
+        ("pwdpolicysubentry", "HiddenPolicy"),
+    ] {
+        let reading = setting.proxy();
+        assert_eq!(reading.safety()["reason"], "Safe", "{attribute}");
+        let dn = server.add_user(&format!("without-{attribute}"), "right");
+        setting.added.push(dn.clone());
+        setting.hide(&dn, attribute);
+        reading.guess(&dn, 1);
+        reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
+        wait::until_true(attribute, PATIENCE, || reading.safety()["gap"] == gap);
+        assert_eq!(server.admin().ask(&request::delete(&dn)).code(), 0);
+    }
+}
+
+#[test]
+fn an_account_as_dsidm_makes_it_is_read() {
+    let Some(mut setting) = Setting::new("class-reader") else { return };
+    let base = "ou=staff,dc=example,dc=org";
+    let (dn, mut admin) = (format!("uid=modern,{base}"), setting.server.admin());
+    let reader = setting.server.add_user("staff-reader", PASSWORD);
+    let rule = grant::rule(Kind::DirectoryServer389, &reader);
+    front::add(&mut admin, base, &[("objectClass", "organizationalUnit"), ("aci", &rule)]);
+    let classes = ["nsPerson", "nsAccount", "nsOrgPerson"].map(|class| ("objectClass", class));
+    let names = [("cn", "modern"), ("displayName", "Modern"), ("userPassword", "right")];
+    front::add(&mut admin, &dn, &[&classes[..], &names].concat());
+    setting.added.extend([dn.clone(), base.to_owned()]);
+    let reading = Reading::with(setting.server, &reader, PASSWORD, &[PATIENT]);
+    let (status, output) = check(&reading.proxy);
+    assert_eq!(status, Some(0), "{output}");
+    assert_eq!(reading.explain(&dn)["account"]["failures"], 0);
+}

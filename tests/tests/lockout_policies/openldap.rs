@@ -1,0 +1,193 @@
+//! What slapd hides, and which of its policies applies to an account.
+
+use bindproxy::account::{Kind, grant};
+use bindproxy_tests::front;
+use bindproxy_tests::reading::{Reading, check};
+use bindproxy_tests::request::Change;
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT};
+
+const DEFAULT: &str = "cn=default,ou=policies,dc=example,dc=org";
+const OPEN: &str = "to * by * read";
+
+/// Starts a server whose default policy locks after 9 failures.
+fn start(settings: &Settings) -> Option<(Slapd, String)> {
+    let slapd = Slapd::start(settings)?;
+    front::replace(&mut slapd.admin(), DEFAULT, &[("pwdMaxFailure", "9"), ("pwdMustChange", "FALSE")]);
+    let reader = slapd.add_user("reader", PASSWORD);
+    Some((slapd, reader))
+}
+
+fn with_rule(rule: &str) -> Option<(Slapd, String)> {
+    start(&Settings { access: vec![rule.to_owned(), OPEN.to_owned()], ..Settings::default() })
+}
+
+/// Adds an account with a policy of its own, and returns its DN.
+fn add_under(slapd: &Slapd, name: &str, settings: &[(&str, &str)]) -> String {
+    let policy = format!("cn={name},ou=policies,dc=example,dc=org");
+    let always = [("objectClass", "person"), ("objectClass", "pwdPolicy"), ("sn", name), ("pwdAttribute", "2.5.4.35")];
+    front::add(&mut slapd.admin(), &policy, &[&always, settings].concat());
+    slapd.add_user_with(name, "right", &[("pwdPolicySubentry", &policy)])
+}
+
+#[test]
+fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
+    for (attribute, right, gap, words) in [
+        ("pwdFailureTime", "none", "HiddenCounter", "hides how many failed binds"),
+        ("pwdFailureTime", "search", "HiddenCounter", "hides how many failed binds"),
+        ("pwdAccountLockedTime", "compare", "HiddenLock", "hides whether an account is locked"),
+        ("pwdChangedTime", "none", "HiddenChange", "hides when the password"),
+        ("pwdPolicySubentry", "none", "HiddenPolicy", "hides a lockout policy"),
+    ] {
+        let Some((slapd, reader)) = with_rule(&format!("to attrs={attribute} by self read by * {right}")) else {
+            return;
+        };
+        let dn = slapd.add_user("alice", "right");
+        assert_eq!(login(&slapd.endpoint(), &dn, "wrong"), 49);
+        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+        assert_eq!(reading.safety()["gap"], gap, "{attribute}");
+        assert_eq!(reading.proxy.metric("bindproxy_lockout_safe", &[]), 0.0);
+        assert_eq!(reading.access()["reason"], "NoRights");
+        let (status, output) = check(&reading.proxy);
+        assert!(status == Some(1) && output.contains(words), "{output}");
+        assert!(output.contains(&grant::rule(Kind::OpenLdap, &reader)), "{output}");
+        let account = &reading.explain(&dn)["account"];
+        assert_eq!(account["failuresHidden"] == true, gap == "HiddenCounter", "{account}");
+        assert_eq!(account["lockHidden"] == true, gap == "HiddenLock", "{account}");
+        assert_eq!(account["failures"] == slapd.failures(&dn), gap != "HiddenCounter", "{account}");
+    }
+}
+
+#[test]
+fn an_account_that_alone_is_hidden_is_found_when_it_is_read_and_other_entries_change_nothing() {
+    let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
+    let Some((slapd, reader)) = with_rule(only) else { return };
+    let alice = slapd.add_user("alice", "right");
+    add_under(&slapd, "same", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "9")]);
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+    let policy = "cn=same,ou=policies,dc=example,dc=org";
+    for entry in ["cn=Subschema", PEOPLE, DEFAULT, policy, &Slapd::dn("nobody")] {
+        reading.guess(entry, 1);
+    }
+    assert_eq!(reading.proxy.metric("bindproxy_account_reads_total", &[("result", "ok")]), 0.0);
+    assert_eq!(reading.proxy.metric("bindproxy_account_reads_total", &[("result", "hidden")]), 0.0);
+
+    let reads = || reading.proxy.metric("bindproxy_account_reads_total", &[("result", "ok")]);
+    let searches = || slapd.logged(&format!("SRCH base=\"{alice}\"")) as f64;
+    reading.guess(&alice, 2);
+    let before = (reads(), searches());
+    reading.guess(&alice, 4);
+    assert!(reads() > before.0);
+    assert_eq!(searches() - before.1, reads() - before.0, "one search for each read");
+    assert_eq!(reading.safety()["reason"], "Safe");
+
+    reading.guess(&slapd.add_user("secret", "right"), 1);
+    reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
+    assert_eq!(reading.safety()["gap"], "HiddenCounter");
+    assert_eq!(reading.explain(&alice)["account"]["failures"], slapd.failures(&alice));
+}
+
+#[test]
+fn each_account_has_the_budget_of_its_own_policy() {
+    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let [four, seven, never] = [("four", "TRUE", "4"), ("seven", "TRUE", "7"), ("never", "FALSE", "3")]
+        .map(|(name, locks, most)| add_under(&slapd, name, &[("pwdLockout", locks), ("pwdMaxFailure", most)]));
+    let usual = slapd.add_user("usual", "right");
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    for (dn, threshold) in [(&four, 4), (&seven, 7), (&usual, 4)] {
+        assert_eq!(reading.explain(dn)["account"]["maxFailures"], threshold, "{dn}");
+        reading.guess(dn, 12);
+        assert!(!slapd.locked(dn) && (threshold - 3..=threshold - 2).contains(&slapd.failures(dn)), "{dn}");
+    }
+    reading.guess(&never, 12);
+    assert!(slapd.locked(&never), "slapd writes the lock that it ignores");
+    assert_eq!(reading.explain(&never)["account"]["locked"], false);
+    assert_eq!(login(&reading.proxy.endpoint(), &never, "right"), 0);
+    let (status, output) = check(&reading.proxy);
+    assert!(status == Some(0) && output.contains("write the default as lockoutPolicy"), "{output}");
+
+    let written = ("lockoutPolicy", "maxFailures: 9, windowSeconds: 0, lockoutSeconds: 0");
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+    assert_eq!([&four, &usual].map(|dn| reading.explain(dn)["account"]["maxFailures"].clone()), [4, 9]);
+}
+
+#[test]
+fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
+    let global = "database config\naccess to * by users read";
+    let Some((slapd, reader)) = start(&Settings { global, ..Settings::default() }) else { return };
+    add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    assert_eq!(reading.explain(&slapd.add_user("usual", "right"))["account"]["maxFailures"], 9);
+}
+
+#[test]
+fn a_policy_that_an_account_names_and_hides_is_not_covered_by_a_written_one() {
+    let closed = "to dn.base=cn=closed,ou=policies,dc=example,dc=org";
+    for rule in [format!("{closed} by * none"), format!("{closed} attrs=pwdLockout by * search")] {
+        let Some((slapd, reader)) = with_rule(&rule) else { return };
+        add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
+        let written = ("lockoutPolicy", "maxFailures: 9, windowSeconds: 0, lockoutSeconds: 0");
+        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+        assert_eq!(reading.safety()["gap"], "HiddenPolicy", "{rule}");
+        assert_eq!(check(&reading.proxy).0, Some(1));
+    }
+}
+
+#[test]
+fn a_reserve_that_shrinks_is_told_everywhere() {
+    const TOLD: &str = "softLockout.reserve shrinks from 2 to 1";
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let reader = slapd.add_user("reader", PASSWORD);
+    slapd.add_user("alice", "right");
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    assert_eq!(reading.safety()["reason"], "Safe");
+    let (status, output) = check(&reading.proxy);
+    assert_eq!(status, Some(0));
+    for said in [output, reading.proxy.log(), reading.access().to_string()] {
+        assert!(said.contains(TOLD), "{said}");
+    }
+}
+
+#[test]
+fn explain_agrees_with_slapd_about_the_right_password() {
+    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[PATIENT]);
+    let (past, future) = ("20200101000000Z", "20990101000000Z");
+    for (number, (attribute, time, obstacle)) in [
+        ("pwdStartTime", future, Some("notNow")),
+        ("pwdStartTime", past, None),
+        ("pwdEndTime", past, Some("accountExpired")),
+        ("pwdAccountTmpLockoutEnd", future, Some("notNow")),
+        ("pwdAccountLockedTime", past, Some("locked")),
+        ("pwdAccountLockedTime", future, None),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let dn = slapd.add_user_with(&format!("user-{number}"), "right", &[(attribute, time)]);
+        let account = &reading.explain(&dn)["account"];
+        let told = ["notNow", "accountExpired", "locked"].into_iter().find(|field| account[field] == true);
+        assert_eq!(told, obstacle, "{attribute} {time}");
+        assert_eq!(login(&slapd.endpoint(), &dn, "right") == 0, obstacle.is_none(), "{attribute} {time}");
+    }
+}
+
+/// Without `ppolicy_use_lockout`, slapd refuses a locked account like a wrong password.
+#[test]
+fn a_reading_account_that_was_right_is_tried_again_when_a_lock_would_have_ended() {
+    let Some((slapd, reader)) = start(&Settings::default()) else { return };
+    let brief = [("pwdMaxFailure", "3"), ("pwdLockoutDuration", "2"), ("pwdFailureCountInterval", "2")];
+    front::replace(&mut slapd.admin(), DEFAULT, &brief);
+    let dn = slapd.add_user("alice", "right");
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[PATIENT]);
+    assert_eq!(reading.safety()["reason"], "Safe");
+    let lock = (Change::Replace, "pwdAccountLockedTime", &[&b"000001010000Z"[..]][..]);
+    slapd.modify(&reader, &[lock]);
+    assert!(reading.explain(&dn)["error"].to_string().contains("or the account is locked"));
+    slapd.unlock(&reader);
+    wait::until_true("accounts to be read", PATIENCE, || reading.explain(&dn)["account"].is_object());
+}

@@ -1,0 +1,147 @@
+//! The fine-grained policies of Samba, what it hides, and all names that it takes for an account.
+
+use bindproxy_tests::front;
+use bindproxy_tests::reading::{Reading, check};
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba, unicode_password};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use parking_lot::MutexGuard;
+
+use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_SAMBA};
+
+const HOUR: &str = "-36000000000";
+
+fn with_threshold(threshold: &str) -> Option<(&'static Samba, MutexGuard<'static, ()>)> {
+    let (samba, turn) = (Samba::shared()?, TURN_AT_SAMBA.lock());
+    front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", threshold), ("lockOutObservationWindow", HOUR)]);
+    Some((samba, turn))
+}
+
+/// Deletes an entry that other tests must not find.
+struct Added(&'static Samba, String);
+
+impl Drop for Added {
+    fn drop(&mut self) {
+        self.0.admin().ask(&request::delete(&self.1));
+    }
+}
+
+#[test]
+fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
+    let Some((samba, _turn)) = with_threshold("0") else { return };
+    let (reader, dn) = (samba.add_user("pso-reader", PASSWORD), samba.add_user("under-pso", "right"));
+    let policy = Added(samba, format!("CN=five,CN=Password Settings Container,CN=System,{DOMAIN}"));
+    let settings = [
+        ("objectClass", "msDS-PasswordSettings"),
+        ("msDS-PasswordSettingsPrecedence", "1"),
+        ("msDS-PasswordReversibleEncryptionEnabled", "FALSE"),
+        ("msDS-PasswordHistoryLength", "0"),
+        ("msDS-PasswordComplexityEnabled", "FALSE"),
+        ("msDS-MinimumPasswordLength", "1"),
+        ("msDS-MinimumPasswordAge", "0"),
+        ("msDS-MaximumPasswordAge", "-9223372036854775808"),
+        ("msDS-LockoutThreshold", "5"),
+        ("msDS-LockoutObservationWindow", HOUR),
+        ("msDS-LockoutDuration", HOUR),
+        ("msDS-PSOAppliesTo", &dn),
+    ];
+    front::add(&mut samba.admin(), &policy.1, &settings);
+
+    let ordinary = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    assert_eq!(ordinary.safety()["gap"], "HiddenPolicy");
+    let (status, output) = check(&ordinary.proxy);
+    assert!(status == Some(1) && output.contains("Password Settings Container"), "{output}");
+
+    let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    assert_eq!(reading.safety()["maxFailures"], 5);
+    reading.guess(&dn, 8);
+    assert!((2..=3).contains(&samba.failures(&dn)) && !samba.locked(&dn));
+    assert!(reading.explain(&reader)["account"]["maxFailures"].is_null());
+}
+
+#[test]
+fn a_counter_that_one_account_hides_is_not_zero() {
+    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let reader = samba.add_user("denied-reader", PASSWORD);
+    let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+    // The GUID is that of badPwdCount.
+    let rights = "D:P(OD;;RP;bf96792e-0de6-11d0-a285-00aa003049e2;;DU)(A;;GA;;;DA)(A;;GR;;;AU)";
+    let account = Added(samba, samba.add_user_with("closed", "right", &[("nTSecurityDescriptor", rights)]));
+    reading.guess(&account.1, 1);
+    reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
+    wait::until_true("the reason", PATIENCE, || reading.safety()["gap"] == "HiddenCounter");
+    assert_eq!(reading.explain(&account.1)["account"]["failuresHidden"], true);
+}
+
+#[test]
+fn a_second_reset_that_demands_a_change_is_seen() {
+    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let (reader, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
+    let reset = |password| {
+        samba.modify(&dn, &[(Change::Replace, "unicodePwd", &[&unicode_password(password)])]);
+        samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"0"])]);
+    };
+    let reading = Reading::with(samba, &reader, PASSWORD, &[PATIENT]);
+    let answer = || reading.proxy.endpoint().connect().ask(&request::bind(&dn, "second")).diagnostic();
+    reset("first");
+    assert!(answer().contains("data 52e") && answer().contains("data 52e"));
+    assert_eq!(samba.binds(&dn), 1);
+    reset("second");
+    wait::until_true("Samba's own answer", PATIENCE, || answer().contains("data 773"));
+}
+
+/// Samba is asked which of the spellings it takes, and the proxy must find the account for each of those.
+#[test]
+fn every_name_that_samba_takes_leads_to_the_account() {
+    let Some((samba, _turn)) = with_threshold("5") else { return };
+    let reader = samba.add_user("forms-reader", PASSWORD);
+    let more = [("userPrincipalName", "jürgen.k@mail.example"), ("displayName", "Jürgen K")];
+    let dn = samba.add_user_with("jü k", "right", &more);
+    let octets = samba.values(&dn, "objectSid").remove(0);
+    let numbers = octets[8..].chunks(4).map(|part| u32::from_le_bytes(part.try_into().unwrap()).to_string());
+    let tail = numbers.collect::<Vec<_>>().join("-");
+    let guid: String = samba.values(&dn, "objectGUID")[0].iter().map(|octet| format!("{octet:02x}")).collect();
+    let plain = [
+        dn.clone(),
+        dn.to_uppercase().replace(',', ", "),
+        dn.replace(',', ";"),
+        "jürgen.k@mail.example".to_owned(),
+        "JÜRGEN.K@MAIL.EXAMPLE".to_owned(),
+        "jürgen\\.k@mail.example".to_owned(),
+        "JÜ  K@example.test".to_owned(),
+        "jü k @ EXAMPLE".to_owned(),
+        "j\\ü k@example".to_owned(),
+        "EXAMPLE\\jü k".to_owned(),
+        "example \\ JÜ   K".to_owned(),
+        "example.test/Users/jü k".to_owned(),
+        "EXAMPLE.TEST / users / JÜ  K".to_owned(),
+        "example.test/Users\njü k".to_owned(),
+        format!("S-1-5-{tail}"),
+        format!("s-1-5-{tail}"),
+        format!("S-01-0x5-0{tail}"),
+        format!("S-1-05-{tail}x"),
+        format!("<SID=S-1-5-{tail}>"),
+        format!("<GUID={guid}>"),
+        format!("<GUID={guid}>;{dn}"),
+        "jü k".to_owned(),
+        "Jürgen K".to_owned(),
+    ];
+    let padded = |name: &String| [name.clone(), format!("{name} "), format!(" {name}"), format!("{name}\0more")];
+    let mut direct = samba.endpoint().connect();
+    let taken: Vec<_> = plain.iter().flat_map(padded).filter(|name| direct.bind(name, "right") == 0).collect();
+    println!("Samba takes {} of {} names", taken.len(), plain.len() * 4);
+    assert!(taken.len() > plain.len(), "{taken:?}");
+
+    let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let unfound = || reading.proxy.metric("bindproxy_account_reads_total", &[("result", "not_found")]);
+    let is_missed = |name: &&String| {
+        let before = unfound();
+        reading.guess(name, 1);
+        unfound() > before
+    };
+    assert_eq!(taken.iter().filter(is_missed).collect::<Vec<_>>(), [""; 0]);
+    assert!(samba.failures(&dn) <= 3, "{} failures", samba.failures(&dn));
+    assert_eq!(login(&samba.endpoint(), &dn, "right"), 0);
+}
