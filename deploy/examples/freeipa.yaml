@@ -2,7 +2,7 @@
 # yaml-language-server: $schema=../bindproxy.schema.json
 #
 # Files in the same folder: server.crt and server.key (for clients; `ipa-getcert request` makes
-# and renews them), ipa-ca.crt (a copy of /etc/ipa/ca.crt), hash.key
+# and renews them), ipa-ca.crt (a copy of /etc/ipa/ca.crt), directory.password, hash.key
 # (`head -c 32 /dev/urandom | base64`), admin.token (`openssl rand -hex 32`).
 listeners:
 - name: ldap
@@ -29,12 +29,18 @@ cache:
   keyFile: hash.key
   stateFile: /var/lib/bindproxy/failures
   verdicts: {preset: freeipa}
-# Do not add `directory`: FreeIPA's lockout plugin makes every failure look like a new password, so old passwords would
-# lock accounts. Without it there is no soft lockout, and nobody can sign in to the status page. So the page is for this
-# host only, at https://localhost:8443, unless a reverse proxy signs people in (`proxyLogin`).
-# Adding or moving the page needs a restart.
+# The account with which the proxy reads locks and password changes. `bindproxy check --connect`
+# prints the commands for the role that it needs.
+directory:
+  bindDN: 'uid=bindproxy,cn=users,cn=accounts,dc=example,dc=org'
+  passwordFile: directory.password
+# Guessing cannot lock an account: 2 of the 6 failures that FreeIPA allows by default are never passed on.
+softLockout: {reserve: 2}
+# The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:
-  address: "127.0.0.1:8443"
+  address: "[::]:8443"
+  login:
+    viewers: '(memberOf=cn=helpdesk,cn=groups,cn=accounts,dc=example,dc=org)'
 admin:
   address: "127.0.0.1:9390"
   tokenFile: admin.token

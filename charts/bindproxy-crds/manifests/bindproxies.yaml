@@ -2289,6 +2289,12 @@ spec:
                     maximum: 999999
                     minimum: 1
                     type: integer
+                  unresolvedNames:
+                    description: What happens to a bind name for which no account is found.
+                    enum:
+                    - Limit
+                    - Refuse
+                    type: string
                 type: object
               sources:
                 description: >-

@@ -31,7 +31,7 @@ impl Lookup {
         // Samba reads a name up to its first NUL.
         let name = name.split('\0').next().filter(|name| !name.is_empty())?;
         if is_dn(name) || (name.contains('=') && (domain.is_samba || name.starts_with('<'))) {
-            return entry(name);
+            return entry(first_id(name).unwrap_or(name));
         }
         if !domain.is_samba {
             if let Some(guid) = name.strip_prefix('{').and_then(|name| name.strip_suffix('}')) {
@@ -66,6 +66,12 @@ pub fn entry_search(dn: &str, directory: &Directory) -> Search {
 #[must_use]
 pub fn is_stand_in(entry: &Entry, directory: &Directory) -> bool {
     directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
+}
+
+/// Returns the part of `<GUID=...>;<SID=...>;CN=...` by which Samba finds the account. A search takes only one part.
+fn first_id(name: &str) -> Option<&str> {
+    let ids = || name.split(';').take_while(|part| part.starts_with('<') && part.ends_with('>'));
+    ids().find(|id| id.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("<GUID="))).or_else(|| ids().next())
 }
 
 /// Returns whether the name starts like a DN, with an attribute type and `=`.

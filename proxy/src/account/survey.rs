@@ -37,7 +37,7 @@ const NORMAL_USER: &str = "805306368";
 /// The most policies that are read.
 const MOST_POLICIES: u32 = 100;
 /// So many accounts stand for all. What is hidden in another one is found when it is read.
-const SAMPLE: u32 = 20;
+pub const SAMPLE: u32 = 20;
 
 /// The administrator's part of the answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -284,14 +284,14 @@ pub fn settle_strictest(directory: &mut Directory) {
 
 /// Returns the searches for some accounts, to find out what can be read of them.
 #[must_use]
-pub fn samples(directory: &Directory) -> Vec<Search> {
+pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
     let accounts = read::usual_accounts(directory.kind);
     let filter = match directory.kind {
         Kind::OpenLdap | Kind::DirectoryServer389 => accounts,
         Kind::FreeIpa => Filter::all([Filter::equals("objectClass", free_ipa::PRINCIPAL), accounts]),
         Kind::ActiveDirectory => normal_user(),
     };
-    below(&directory.base_dns, &filter, &read::attributes(directory.kind), SAMPLE)
+    below(&directory.base_dns, &filter, &read::attributes(directory.kind), size)
 }
 
 fn normal_user() -> Filter {

@@ -51,10 +51,8 @@ fn the_example_of_each_directory_is_complete() {
     for name in ["openldap", "389ds", "active-directory", "freeipa"] {
         let text = fs::read_to_string(deploy().join(format!("examples/{name}.yaml"))).unwrap();
         let config = folder.load(&text).unwrap().config;
-        // With FreeIPA, reading accounts does harm.
-        let reads = name != "freeipa";
         let has_login = config.status_page.expect(name).login.is_some();
-        assert_eq!([config.directory.is_some(), config.soft_lockout.is_some(), has_login], [reads; 3], "{name}");
+        assert_eq!([config.directory.is_some(), config.soft_lockout.is_some(), has_login], [true; 3], "{name}");
         assert!(config.upstreams.len() > 1 || config.upstreams[0].discover.is_some(), "{name}");
         assert!(config.cache.state_file.expect(name).starts_with("/var/lib/bindproxy"), "{name}");
     }

@@ -60,15 +60,25 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
     assert!(reading.explain(&reader)["account"]["maxFailures"].is_null());
 }
 
+/// Returns a security descriptor ([MS-DTYP] 2.4.6) that allows everything but to read `badPwdCount`.
+fn all_but_the_counter() -> Vec<u8> {
+    const AUTHENTICATED: &[u8] = &[1, 1, 0, 0, 0, 0, 0, 5, 11, 0, 0, 0];
+    const COUNTER: &[u8] = b"\x2e\x79\x96\xbf\xe6\x0d\xd0\x11\xa2\x85\x00\xaa\x00\x30\x49\xe2";
+    let header = [1, 0, 0x04, 0x90, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 20, 0, 0, 0];
+    let list = [4, 0, 68, 0, 2, 0, 0, 0];
+    let deny = [6, 0, 40, 0, 0x10, 0, 0, 0, 1, 0, 0, 0];
+    let allow = [0, 0, 20, 0, 0xFF, 0x01, 0x0F, 0];
+    [&header[..], &list, &deny, COUNTER, AUTHENTICATED, &allow, AUTHENTICATED].concat()
+}
+
 #[test]
 fn a_counter_that_one_account_hides_is_not_zero() {
     let Some((samba, _turn)) = with_threshold("5") else { return };
     let reader = samba.add_user("denied-reader", PASSWORD);
     let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
-    // The GUID is that of badPwdCount.
-    let rights = "D:P(OD;;RP;bf96792e-0de6-11d0-a285-00aa003049e2;;DU)(A;;GA;;;DA)(A;;GR;;;AU)";
-    let account = Added(samba, samba.add_user_with("closed", "right", &[("nTSecurityDescriptor", rights)]));
+    let account = Added(samba, samba.add_user("closed", "right"));
+    samba.modify(&account.1, &[(Change::Replace, "nTSecurityDescriptor", &[&all_but_the_counter()])]);
     reading.guess(&account.1, 1);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 0.0);
     wait::until_true("the reason", PATIENCE, || reading.safety()["gap"] == "HiddenCounter");
@@ -125,6 +135,7 @@ fn every_name_that_samba_takes_leads_to_the_account() {
         format!("<SID=S-1-5-{tail}>"),
         format!("<GUID={guid}>"),
         format!("<GUID={guid}>;{dn}"),
+        format!("<SID=S-1-5-{tail}>;<GUID={guid}>"),
         "jü k".to_owned(),
         "Jürgen K".to_owned(),
     ];

@@ -10,24 +10,35 @@ use crate::account::{DirectoryTime, Gap, read, survey};
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// Enough to read accounts, for a client that waits.
+    Brief,
+    /// Also looks for what is hidden.
+    Full,
+}
+
 /// The most accounts of a sample for which it is worked out what is hidden.
 const MOST_EXAMINED: usize = 2;
 /// A search that may look at every entry gets one second, and is left out if less than this is left.
 const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
 
 impl Inquiry<'_> {
-    pub(super) async fn inspect(&mut self, root: &Entry) -> Result<(), ReadError> {
+    pub(super) async fn inspect(&mut self, root: &Entry, depth: Depth) -> Result<(), ReadError> {
         for (question, search) in survey::questions(&self.directory, root) {
             let asked_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
             let entries = self.entries(search).await?;
             survey::learn(Arc::make_mut(&mut self.directory), question, &entries, asked_at);
         }
         self.read_policies(root).await?;
-        for search in survey::samples(&self.directory) {
+        let sample = if depth == Depth::Full { survey::SAMPLE } else { 3 };
+        for search in survey::samples(&self.directory, sample) {
             self.read_sample(search).await?;
         }
         self.hear_witnesses().await?;
-        self.follow_references().await?;
+        if depth == Depth::Full {
+            self.follow_references().await?;
+        }
         survey::settle_strictest(Arc::make_mut(&mut self.directory));
         Ok(())
     }

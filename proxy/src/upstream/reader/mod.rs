@@ -20,6 +20,7 @@ use tokio::sync::Semaphore;
 use self::access::{Access, AccessReason, READER};
 use self::first_login::{FirstLogin, Refused, Report};
 use self::inquiry::Inquiry;
+use self::inspection::Depth;
 use self::refusal::Refusal;
 use self::witnesses::{Finding, Witnesses};
 use super::connection::bound_as::ReaderId;
@@ -341,7 +342,7 @@ impl Reader {
         connection: &mut UpstreamConnection,
         limit: Duration,
     ) -> Result<Arc<Directory>, ReadError> {
-        self.survey_until(connection, self.deadline(limit)).await
+        self.survey_until(connection, Depth::Full, self.deadline(limit)).await
     }
 
     /// Lets one session ask while the others wait for its answer.
@@ -357,16 +358,17 @@ impl Reader {
             Some(Survey::Failed { at, access: _, is_unknown_kind }) if self.clock.now().since(at) < SURVEY_RETRY => {
                 Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
             }
-            Some(Survey::Failed { .. }) | None => self.survey_until(connection, deadline).await,
+            Some(Survey::Failed { .. }) | None => self.survey_until(connection, Depth::Brief, deadline).await,
         }
     }
 
     async fn survey_until(
         &self,
         connection: &mut UpstreamConnection,
+        depth: Depth,
         deadline: Tick,
     ) -> Result<Arc<Directory>, ReadError> {
-        let asked = self.ask_about_itself(connection, deadline).await.map(Arc::new);
+        let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
         let survey = match &asked {
             Ok(directory) => Survey::Known(directory.clone()),
             Err(error) => Survey::Failed {
@@ -375,13 +377,19 @@ impl Reader {
                 is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
             },
         };
-        self.surveys.lock().insert(connection.target.name.clone(), survey);
+        let mut surveys = self.surveys.lock();
+        // A full survey may have ended meanwhile, and it knows more.
+        if let (Depth::Brief, Some(Survey::Known(directory))) = (depth, surveys.get(&connection.target.name)) {
+            return Ok(directory.clone());
+        }
+        surveys.insert(connection.target.name.clone(), survey);
         asked
     }
 
     async fn ask_about_itself(
         &self,
         connection: &mut UpstreamConnection,
+        depth: Depth,
         deadline: Tick,
     ) -> Result<Directory, ReadError> {
         self.log_in(connection, deadline).await?;
@@ -394,7 +402,7 @@ impl Reader {
         let unknown = if survey::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
         let directory = Arc::new(survey::begin(root, &self.configured, asked_at).ok_or(unknown)?);
         let mut inquiry = Inquiry { reader: self, connection, deadline, directory };
-        inquiry.inspect(root).await?;
+        inquiry.inspect(root, depth).await?;
         Ok(Arc::unwrap_or_clone(inquiry.directory))
     }
 
