@@ -67,7 +67,8 @@ fn guesses_for_six_names_of_one_account_count_together() {
             });
         }
     });
-    assert_eq!((samba.failures(&dn), samba.locked(&dn)), (2, false));
+    // The second attempt is kept for the owner.
+    assert_eq!((samba.failures(&dn), samba.locked(&dn)), (1, false));
 }
 
 #[test]
