@@ -41,7 +41,8 @@ fn main() -> ExitCode {
 }
 
 fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
-    let mut out = io::stdout().lock();
+    // Not locked: while the proxy runs, another thread writes audit events to it.
+    let mut out = io::stdout();
     match &cli.command {
         Command::Run(arguments) => run(cli, arguments),
         Command::Check(arguments) => {
