@@ -12,6 +12,7 @@ pub mod rounds;
 pub mod running;
 mod search_cache;
 mod sharing;
+mod spraying;
 pub mod systems;
 pub mod works;
 pub mod yard;
@@ -48,6 +49,8 @@ pub enum Work {
     Idle,
     /// A million random wrong passwords.
     Spray,
+    /// What the detection of sprayed passwords costs and saves.
+    Spraying,
     /// The store by itself.
     Store,
     /// A search that is remembered, and one that is not.
@@ -132,6 +135,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Login => bench.login(),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),
+            Work::Spraying => bench.spraying(),
             Work::Store => bench.store(),
             Work::SearchCache => bench.search_cache(),
             Work::Cluster => bench.cluster(),

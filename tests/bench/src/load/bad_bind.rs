@@ -15,6 +15,8 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
     let mut id = wire::FIRST_ID;
     let mut name = shared.name(shared.user(worker as u64));
     let mut password = plan.badpw.clone();
+    // The proxy remembers the passwords of earlier runs.
+    let run = std::process::id();
     loop {
         let phase = shared.phase();
         if phase == Phase::Stop || !shared.take() {
@@ -23,7 +25,7 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
         if plan.rotate {
             let number = shared.next();
             name = shared.name(shared.user(number));
-            password = format!("{}{number}X", plan.badpw);
+            password = format!("{}{run}-{}X", plan.badpw, number / plan.names_per_password);
         }
         if plan.pace_us > 0 {
             tokio::time::sleep(Duration::from_micros(plan.pace_us)).await;

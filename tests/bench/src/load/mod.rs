@@ -88,6 +88,9 @@ pub struct Plan {
     /// Every failing bind another name and another password; every search another filter.
     #[arg(long)]
     pub rotate: bool,
+    /// With `--rotate`, so many failing binds in a row have the same password.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    pub names_per_password: u64,
     /// Spread the connections over so many source addresses of 127.0.1.0/24 (0 = do not choose).
     #[arg(long, default_value_t = 0)]
     pub sources: u8,
