@@ -60,6 +60,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
             let verb = if *locked { Verb::Locked } else { Verb::Offenders { limit: *limit } };
             ask::run_verb(&verb, admin, &mut out)
         }
+        Command::Sprays(admin) => ask::run_verb(&Verb::Sprays, admin, &mut out),
         Command::Report(ReportArgs { days, admin }) => ask::run_verb(&Verb::Report { days: *days }, admin, &mut out),
         Command::Explain(ExplainArgs { name, admin }) => {
             ask::run_verb(&Verb::Explain { name: name.join(" ") }, admin, &mut out)

@@ -39,6 +39,7 @@ pub mod releases;
 pub mod samba;
 pub mod simulation;
 pub mod slapd;
+pub mod spray;
 pub mod stale_device;
 pub mod test_directory;
 pub mod two_directories;

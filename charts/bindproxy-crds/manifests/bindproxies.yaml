@@ -2327,6 +2327,33 @@ spec:
                 x-kubernetes-list-map-keys:
                 - cidr
                 x-kubernetes-list-type: map
+              spraying:
+                description: "Detects a password that fails for many accounts, and names the accounts that have it. Default: off."
+                properties:
+                  mode:
+                    default: Report
+                    description: |-
+                      Report forwards a sprayed password like any other. Refuse answers it like a wrong one, unless it is that of the
+                      account's last login.
+                    enum:
+                    - Report
+                    - Refuse
+                    type: string
+                  names:
+                    default: 10
+                    description: A password is sprayed when it has failed for this many accounts.
+                    format: int32
+                    maximum: 100
+                    minimum: 3
+                    type: integer
+                  windowSeconds:
+                    default: 86400
+                    description: Seconds for which a failure counts.
+                    format: int32
+                    maximum: 604800
+                    minimum: 60
+                    type: integer
+                type: object
               statusPage:
                 default:
                   enabled: false

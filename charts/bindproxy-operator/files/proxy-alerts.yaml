@@ -260,6 +260,19 @@ groups:
         conditions AccountStateReadable and LockoutSafe, which name the missing right.
       runbook_url: $runbookBaseURL/BindProxyAccountsUnprotected.md
 
+  - alert: BindProxySprayedPasswordAccepted
+    # Spraying alone is no alert: at a public server it never stops.
+    expr: sum by (namespace, bindproxy) (increase(bindproxy_spray_hits_total{$selector}[1h])) > 0
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: An account behind {{ $labels.namespace }}/{{ $labels.bindproxy }} has a sprayed password
+      description: >-
+        In the last hour, a password that has failed for many accounts was right in {{ $value | humanize }} logins. A stranger may have entered these
+        accounts. First: run kubectl bindproxy sprays, and change the passwords of the accounts that it names.
+      runbook_url: $runbookBaseURL/BindProxySprayedPasswordAccepted.md
+
   - alert: BindProxyAuditEventsLost
     expr: sum by (namespace, bindproxy) (increase(bindproxy_audit_events_total{result="dropped",$selector}[10m])) > 0
     for: 5m

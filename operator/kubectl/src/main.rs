@@ -68,6 +68,11 @@ enum Command {
         #[arg(long, conflicts_with = "limit")]
         locked: bool,
     },
+    /// List the passwords that are tried for many accounts, and the accounts that have one of them.
+    Sprays {
+        /// The BindProxy, if the namespace has several.
+        name: Option<String>,
+    },
     /// Forget the failed logins of a person, or of everybody, in all pods.
     #[command(group = clap::ArgGroup::new("what").required(true).args(["who", "all"]))]
     Flush {
@@ -158,6 +163,7 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
         }
         Command::Offenders { name, limit: _, locked: true } => (name, Verb::Locked, Form::Text),
         Command::Offenders { name, limit, locked: false } => (name, Verb::Offenders { limit }, Form::Text),
+        Command::Sprays { name } => (name, Verb::Sprays, Form::Text),
         Command::Explain { who, of } => (of.proxy, Verb::Explain { name: who.join(" ") }, Form::Text),
         Command::ExplainSearch { base, identity, filter, attributes, of } => {
             (of.proxy, Verb::ExplainSearch { base, filter, attributes, identity }, Form::Text)

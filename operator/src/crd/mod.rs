@@ -20,6 +20,7 @@ mod reference_page;
 mod relay;
 mod search_cache;
 mod service;
+mod spraying;
 mod status;
 mod status_page;
 mod upstream;
@@ -38,6 +39,7 @@ pub use reference_page::reference_text;
 pub use relay::{Relay, RelayTarget, RelayTls};
 pub use search_cache::{SearchCache, SearchRule};
 pub use service::{NetworkPolicy, Service, ServiceType, TrafficPolicy};
+pub use spraying::Spraying;
 pub use status::{BindProxyStatus, PeerCount, UpstreamStatus};
 pub use status_page::{ProxyLogin, StatusPage, StatusPageLogin};
 pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMode};
@@ -175,6 +177,9 @@ pub struct BindProxySpec {
     /// off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub soft_lockout: Option<SoftLockout>,
+    /// Detects a password that fails for many accounts, and names the accounts that have it. Default: off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spraying: Option<Spraying>,
     /// Names for the addresses that binds come from, for the status page and kubectl bindproxy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]

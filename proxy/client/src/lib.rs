@@ -27,6 +27,8 @@ pub enum Verb {
     },
     /// List the accounts that the directory has locked.
     Locked,
+    /// List the sprayed passwords, and the accounts that have one.
+    Sprays,
     Explain {
         /// A login, a mail address, a part of a name, a bind name, or a short hash from the log.
         name: String,
@@ -116,6 +118,7 @@ fn request(
         Verb::Status => (Method::GET, "/api/v1/status".to_owned(), None),
         Verb::Offenders { limit } => (Method::GET, format!("/api/v1/offenders?limit={limit}"), None),
         Verb::Locked => (Method::GET, "/api/v1/locked".to_owned(), None),
+        Verb::Sprays => (Method::GET, "/api/v1/sprays".to_owned(), None),
         Verb::Explain { name } => (Method::GET, format!("/api/v1/explain?name={}", percent_encoded(name)), None),
         Verb::ExplainSearch { base, filter, attributes, identity } => {
             let [base, filter, attributes, identity] =

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::pod_status::PodStatus;
 use super::reach::CheckReport;
 use super::report::{DayReport, ShadowReport};
+use super::sprays::SprayReport;
 pub use crate::account::people::Person;
 use crate::cluster::peers::{Awaited, ClusterReport};
 use crate::config::SearchRule;
@@ -23,6 +24,8 @@ pub trait AdminApi: Send + Sync {
     /// Explains why somebody cannot log in. `who` is a login, a mail address, a part of a name, a bind name, or a short
     /// hash from the log (`~1a2b3c4d`).
     fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
+    /// Returns the passwords that have failed for many accounts, and the accounts that have one.
+    fn sprays(&self) -> Awaited<'_, SprayReport>;
     /// Returns the accounts that the directories have locked.
     fn locked(&self) -> Awaited<'_, LockedAccounts>;
     /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
@@ -150,6 +153,9 @@ pub struct BindCounts {
     /// Refused by the soft lockout.
     #[serde(default)]
     pub lockout_refused: u64,
+    /// Refused because their password is sprayed.
+    #[serde(default)]
+    pub spray_refused: u64,
     /// Without name and password.
     pub anonymous: u64,
     /// With any SASL mechanism.
@@ -173,6 +179,7 @@ impl BindCounts {
             cache_rejected: decided(BindDecision::CacheRejected),
             coalesced: decided(BindDecision::Coalesced),
             lockout_refused: decided(BindDecision::LockoutRefused),
+            spray_refused: decided(BindDecision::SprayRefused),
             anonymous: decided(BindDecision::Anonymous),
             sasl: decided(BindDecision::Sasl),
             unavailable: decided(BindDecision::Unavailable),
@@ -397,7 +404,7 @@ pub enum Finding {
     LockedByGuesses,
     /// The failures that are known here do not explain the lock.
     LockedElsewhere,
-    /// The soft lockout holds back passwords that may be right.
+    /// The soft lockout or `spraying` holds back passwords that may be right.
     HeldBack,
     /// Also if the password has expired.
     MustChangePassword,

@@ -15,6 +15,7 @@ pub mod reach;
 pub mod report;
 mod routes;
 mod search_explanation;
+pub mod sprays;
 pub mod text;
 pub(crate) mod words;
 

@@ -17,7 +17,7 @@ use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body, text};
 use crate::stats::days::MOST_DAYS;
 
-const PATHS: [&str; 14] = [
+const PATHS: [&str; 15] = [
     "GET /livez",
     "GET /readyz",
     "GET /startupz",
@@ -29,6 +29,7 @@ const PATHS: [&str; 14] = [
     "GET /api/v1/explain?name=NAME",
     "GET /api/v1/explain-search?base=DN&filter=FILTER&attributes=A,B&identity=NAME",
     "GET /api/v1/locked",
+    "GET /api/v1/sprays",
     "GET /api/v1/check",
     "GET /api/v1/report?days=N",
     "POST /api/v1/flush",
@@ -48,6 +49,7 @@ pub(super) fn router(state: AdminState) -> Router {
         .route("/api/v1/explain", get(explain))
         .route("/api/v1/explain-search", get(explain_search))
         .route("/api/v1/locked", get(locked))
+        .route("/api/v1/sprays", get(sprays))
         .route("/api/v1/check", get(check))
         .route("/api/v1/report", get(report))
         .route("/api/v1/flush", post(flush))
@@ -190,6 +192,10 @@ async fn explain_search(
 
 async fn locked(State(state): State<AdminState>, headers: HeaderMap) -> Response {
     answer(&headers, &state.api.locked().await, text::locked)
+}
+
+async fn sprays(State(state): State<AdminState>, headers: HeaderMap) -> Response {
+    answer(&headers, &state.api.sprays().await, text::sprays)
 }
 
 async fn report(State(state): State<AdminState>, headers: HeaderMap, RawQuery(query): RawQuery) -> Response {

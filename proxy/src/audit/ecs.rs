@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, Shown, milliseconds};
+use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
 use crate::account::people::login_of;
 use crate::admin::answers::Flush;
 use crate::admin::api::Person;
+use crate::bind::sprays::News;
 use crate::status::rfc3339;
 
 #[must_use]
@@ -35,12 +36,21 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
                     "listener": &*attempted.listener,
                 },
             });
-            if let Some(address) = &shown.address {
-                value["source"] = json!({ "ip": address });
-                if let Some(name) = &shown.source_name {
-                    value["bindproxy"]["source"] = json!(name);
-                }
-            }
+            set_source(&mut value, (shown.address, shown.source_name));
+            value
+        }
+        Event::Spraying { news: News::Sprayed(spray), at } => {
+            let mut value = spraying(milliseconds(*at), "password-sprayed", "failure", SPRAYED);
+            value["bindproxy"] = json!({ "password": spray.number, "names": spray.names });
+            set_source(&mut value, reporter.place(spray.source));
+            value
+        }
+        Event::Spraying { news: News::Hit(hit), at } => {
+            let mut value = spraying(milliseconds(*at), "sprayed-password-accepted", "success", SPRAY_HIT);
+            let name = String::from_utf8_lossy(&hit.name);
+            value["user"] = json!({ "name": login_of(&name), "id": name });
+            value["bindproxy"] = json!({ "password": hit.password, "listener": &*hit.listener });
+            set_source(&mut value, reporter.place(hit.source));
             value
         }
         Event::Locked { account, at } => {
@@ -67,6 +77,30 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
         value["bindproxy"]["cluster"] = json!(cluster);
     }
     value
+}
+
+fn set_source(value: &mut Value, (address, name): (Option<String>, Option<String>)) {
+    if let Some(address) = address {
+        value["source"] = json!({ "ip": address });
+    }
+    if let Some(name) = name {
+        value["bindproxy"]["source"] = json!(name);
+    }
+}
+
+fn spraying(at: u64, action: &str, outcome: &str, message: &str) -> Value {
+    json!({
+        "@timestamp": time(at),
+        "message": message,
+        "event": {
+            "kind": "alert",
+            "category": ["authentication"],
+            "type": ["info"],
+            "action": action,
+            "outcome": outcome,
+        },
+        "network": { "protocol": "ldap" },
+    })
 }
 
 fn change(at: u64, action: &str, user: Value, message: &str) -> Value {

@@ -5,6 +5,8 @@ use std::time::Duration;
 use super::attempts::Attempted;
 use crate::admin::answers::Flush;
 use crate::admin::api::{LockedAccount, Person};
+use crate::bind;
+use crate::bind::sprays::News;
 use crate::clock::Tick;
 use crate::config::Source;
 
@@ -16,6 +18,10 @@ pub enum Event {
         attempted: Attempted,
         now: Duration,
         tick: Tick,
+    },
+    Spraying {
+        news: News,
+        at: Duration,
     },
     Locked {
         account: Box<LockedAccount>,
@@ -40,6 +46,18 @@ pub struct Reporter<'a> {
     pub sources: &'a [Source],
 }
 
+impl Reporter<'_> {
+    /// Returns the address of a source, and its name in `sources`. A unix socket has neither.
+    pub(super) fn place(&self, source: bind::Source) -> (Option<String>, Option<String>) {
+        let address = source.to_string();
+        let name = Source::of_address(self.sources, &address).map(|source| source.name.clone());
+        (Some(address).filter(|_| source != bind::Source::local()), name)
+    }
+}
+
+pub(super) const SPRAYED: &str = "one password has failed for many accounts";
+pub(super) const SPRAY_HIT: &str = "a sprayed password was right for this account; change it";
+
 /// Failed binds, as both schemas show them.
 pub(super) struct Shown {
     /// Milliseconds since 1970.
@@ -57,14 +75,13 @@ pub(super) struct Shown {
 impl Shown {
     pub(super) fn of(attempted: &Attempted, now: Duration, tick: Tick, reporter: &Reporter<'_>) -> Self {
         let moment = |at: Tick| milliseconds(now.saturating_sub(tick.since(at)));
-        let source = attempted.source.to_string();
-        let address = Some(source.clone()).filter(|address| address != "local");
+        let (address, source_name) = reporter.place(attempted.source);
         let here = attempted.count > attempted.forwarded;
         Self {
             start: moment(attempted.first),
             end: moment(attempted.last),
             name: String::from_utf8_lossy(&attempted.name).into_owned(),
-            source_name: Source::of_address(reporter.sources, &source).map(|source| source.name.clone()),
+            source_name,
             address,
             message: if here { "refused from memory; the directory was not asked" } else { "refused by the directory" },
             decision: if here { "cache_rejected" } else { "upstream" },

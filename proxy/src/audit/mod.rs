@@ -1,5 +1,5 @@
-//! Writes events for the security team: who sends wrong passwords, who is locked out, and who made the proxies forget
-//! failures.
+//! Writes events for the security team: who sends wrong passwords, who is locked out, who has a sprayed password, and who
+//! made the proxies forget failures.
 //!
 //! Nothing here delays a login. The failures are read once a second from the table of devices that `offenders` shows,
 //! so the number of lines depends on the number of devices and not on that of binds.
@@ -26,6 +26,7 @@ use self::locks::Locks;
 use self::output::Output;
 use crate::admin::answers::Api;
 use crate::admin::api::AdminApi as _;
+use crate::bind::sprays::{Hit, News, Spray, Sprays};
 use crate::config::{Audit, AuditFormat};
 use crate::metrics::AuditResult;
 use crate::stats::offenders;
@@ -60,6 +61,7 @@ impl Auditor {
             let settings = self.settings.load_full();
             if let Some(audit) = &settings.config.audit {
                 let mut events = self.attempts(&mut attempts, audit, is_last);
+                events.extend(self.spraying());
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
                 if reading.is_multiple_of(LOCKS_EVERY) && !is_last && self.api.is_first_member() {
                     events.extend(locks.read(self.api.locked().await, self.now()));
@@ -79,6 +81,16 @@ impl Auditor {
         let (now, tick) = (self.now(), self.shared.gate.time.now());
         let of = |attempted| Event::Attempts { attempted, now, tick };
         attempts.read(&ranking.pairs, tick, interval).into_iter().map(of).collect()
+    }
+
+    fn spraying(&self) -> impl Iterator<Item = Event> {
+        let (news, lost) = self.shared.gate.sprays.with(Sprays::take_news).unwrap_or_default();
+        self.shared.metrics.audited(AuditResult::Dropped, lost);
+        let (now, tick) = (self.now(), self.shared.clock.now());
+        news.into_iter().map(move |news| {
+            let (News::Sprayed(Spray { last, .. }) | News::Hit(Hit { last, .. })) = news;
+            Event::Spraying { at: now.saturating_sub(tick.since(last)), news }
+        })
     }
 
     async fn write(&self, output: &mut Output, settings: &Settings, audit: &Audit, events: &[Event]) {

@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, Shown, milliseconds};
+use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
 use crate::account::people::login_of;
 use crate::admin::answers::Flush;
 use crate::admin::api::Person;
+use crate::bind::sprays::News;
 
 const AUTHENTICATION: u32 = 3002;
 const ACCOUNT_CHANGE: u32 = 3001;
@@ -17,6 +18,7 @@ const SUCCESS: u32 = 1;
 const FAILURE: u32 = 2;
 const LOW: u32 = 2;
 const MEDIUM: u32 = 3;
+const CRITICAL: u32 = 5;
 
 #[must_use]
 pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
@@ -31,22 +33,34 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set(&mut value, "status_detail", json!("INVALID_CREDENTIALS"));
             set(&mut value, "message", json!(shown.message));
             set(&mut value, "user", json!({ "name": login_of(&shown.name), "uid": shown.name }));
-            if let Some(address) = &shown.address {
-                let mut endpoint = json!({ "ip": address });
-                if let Some(name) = &shown.source_name {
-                    set(&mut endpoint, "name", json!(name));
-                }
-                set(&mut value, "src_endpoint", endpoint);
-            }
+            set_origin(&mut value, (shown.address, shown.source_name));
             set(&mut value, "service", json!({ "name": &*attempted.listener }));
-            set(&mut value, "auth_protocol_id", json!(OTHER));
-            set(&mut value, "auth_protocol", json!("LDAP simple bind"));
-            set(&mut value, "is_remote", json!(shown.address.is_some()));
             if let Some(unmapped) = value.get_mut("unmapped") {
                 set(unmapped, "decision", json!(shown.decision));
                 set(unmapped, "forwarded", json!(attempted.forwarded));
                 set(unmapped, "passwords", json!(attempted.passwords));
             }
+            value
+        }
+        Event::Spraying { news: News::Sprayed(spray), at } => {
+            let mut value = basis(AUTHENTICATION, LOGON, MEDIUM, FAILURE, milliseconds(*at), reporter);
+            set(&mut value, "message", json!(SPRAYED));
+            set(&mut value, "user", json!({ "name": "*" }));
+            set_origin(&mut value, reporter.place(spray.source));
+            set(&mut value["unmapped"], "action", json!("password-sprayed"));
+            set(&mut value["unmapped"], "password", json!(spray.number));
+            set(&mut value["unmapped"], "names", json!(spray.names));
+            value
+        }
+        Event::Spraying { news: News::Hit(hit), at } => {
+            let mut value = basis(AUTHENTICATION, LOGON, CRITICAL, SUCCESS, milliseconds(*at), reporter);
+            let name = String::from_utf8_lossy(&hit.name);
+            set(&mut value, "message", json!(SPRAY_HIT));
+            set(&mut value, "user", json!({ "name": login_of(&name), "uid": name }));
+            set_origin(&mut value, reporter.place(hit.source));
+            set(&mut value, "service", json!({ "name": &*hit.listener }));
+            set(&mut value["unmapped"], "action", json!("sprayed-password-accepted"));
+            set(&mut value["unmapped"], "password", json!(hit.password));
             value
         }
         Event::Locked { account, at } => {
@@ -96,6 +110,20 @@ fn basis(class: u32, activity: u32, severity: u32, status: u32, time: u64, repor
         },
         "unmapped": unmapped,
     })
+}
+
+/// Adds from where and how a bind came.
+fn set_origin(value: &mut Value, (address, name): (Option<String>, Option<String>)) {
+    set(value, "auth_protocol_id", json!(OTHER));
+    set(value, "auth_protocol", json!("LDAP simple bind"));
+    set(value, "is_remote", json!(address.is_some()));
+    if let Some(address) = address {
+        let mut endpoint = json!({ "ip": address });
+        if let Some(name) = name {
+            set(&mut endpoint, "name", json!(name));
+        }
+        set(value, "src_endpoint", endpoint);
+    }
 }
 
 fn user(person: &Person) -> Value {

@@ -15,6 +15,7 @@ use super::{ecs, ocsf};
 use crate::admin::answers::Flush;
 use crate::admin::api::{LockedAccount, Person};
 use crate::bind::Source;
+use crate::bind::sprays::{Hit, News, Spray};
 use crate::clock::Tick;
 use crate::config;
 
@@ -43,6 +44,9 @@ fn events() -> Vec<Event> {
         flush: Flush { name: name.map(str::to_owned), by: by.map(str::to_owned) },
         at: NOW,
     };
+    let spray = Spray { number: 1, names: 10, refused: 0, source: mail_server, first: Tick(0), last: Tick(9) };
+    let Attempted { name, source, listener, last, .. } = attempted(mail_server, 0);
+    let hit = Hit { name, source, listener, password: 1, count: 1, last, told: last };
     vec![
         Event::Attempts { attempted: attempted(mail_server, 1), now: NOW, tick: Tick(160_000) },
         Event::Attempts { attempted: attempted(Source::local(), 12), now: NOW, tick: Tick(160_000) },
@@ -50,6 +54,8 @@ fn events() -> Vec<Event> {
         Event::Unlocked { person, at: NOW },
         flush(Some("uid=alice,ou=people,dc=corp"), Some("jonas.weber")),
         flush(None, None),
+        Event::Spraying { news: News::Sprayed(spray), at: NOW },
+        Event::Spraying { news: News::Hit(hit), at: NOW },
     ]
 }
 

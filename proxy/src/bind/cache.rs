@@ -32,6 +32,8 @@ const MAX_SHARDS: usize = 64;
 /// Minimum number of entries per shard.
 const MIN_QUOTA: usize = 64;
 
+/// Time for which a flush gives an attempt.
+pub const FLUSH_COUNTS: Duration = Duration::from_secs(600);
 /// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
 /// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
 pub const SWEEP_SLOTS: usize = 512;
@@ -319,6 +321,21 @@ impl<W> BindCache<W> {
         let Credential { name, digest, previous } = *credential;
         let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
         is((name, digest)) || previous.is_some_and(is)
+    }
+
+    /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
+    #[must_use]
+    pub fn was_right(&self, credential: &Credential) -> bool {
+        let Credential { name, digest, previous } = *credential;
+        let was = |(name, digest)| self.shard(&name).names.was_right(&name, &digest);
+        was((name, digest)) || previous.is_some_and(was)
+    }
+
+    /// Returns true if the name was flushed lately, and no password has failed since.
+    #[must_use]
+    pub fn is_after_flush(&self, name: &NameKey, now: Tick) -> bool {
+        let since = self.purged_at(name).map(|purged| now.since(purged));
+        since.is_some_and(|since| since < FLUSH_COUNTS && self.attempts_within(name, Some(since), now) == 0)
     }
 
     /// Returns true if a password of this name was right since it is remembered.

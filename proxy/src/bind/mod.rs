@@ -23,12 +23,15 @@ mod shard;
 mod slab;
 mod source;
 mod spelling;
+pub mod sprays;
 mod tree;
 mod trust;
 mod ttl;
 pub mod verdict;
 
-pub use cache::{BindCache, FlushScope, Flushed, Outcome, Policy, Remembered, SWEEP_SLOTS, Settled, Stats};
+pub use cache::{
+    BindCache, FLUSH_COUNTS, FlushScope, Flushed, Outcome, Policy, Remembered, SWEEP_SLOTS, Settled, Stats,
+};
 pub use effect::{Effect, NotRecorded, PurgeCause};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};

@@ -162,6 +162,10 @@ impl NameTable {
         self.get(name).and_then(Known::last_good).is_some_and(|good| good.digest == digest.password())
     }
 
+    pub(super) fn was_right(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.get(name).is_some_and(|known| known.facts.successes.iter().any(|good| good.digest == digest.password()))
+    }
+
     /// Returns whether this is the last good password of the name and was valid less than `time` ago.
     pub(super) fn was_right_within(&self, name: &NameKey, digest: &Digest, time: Duration, now: Tick) -> bool {
         let last_good = self.get(name).and_then(Known::last_good);

@@ -1,4 +1,4 @@
-//! The commands that query a running proxy: `status`, `offenders`, `report`, `explain` and `flush`.
+//! The commands that query a running proxy: `status`, `offenders`, `sprays`, `report`, `explain` and `flush`.
 
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

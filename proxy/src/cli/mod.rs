@@ -50,6 +50,8 @@ pub enum Command {
     Status(AdminArgs),
     /// Show the devices that keep sending wrong passwords to any member of the cluster.
     Offenders(OffendersArgs),
+    /// Show the passwords that are tried for many accounts, and the accounts that have one of them.
+    Sprays(AdminArgs),
     /// Show the failed binds and prevented lockouts of the last days, and the devices to work through.
     Report(ReportArgs),
     /// Show why somebody cannot log in, which device is the cause, and what to do now.

@@ -40,6 +40,7 @@ pub(crate) mod secret;
 mod shape;
 mod show;
 mod source;
+mod spraying;
 mod status_page;
 mod syntax;
 mod tree;
@@ -68,6 +69,7 @@ pub use search_cache::{SealedClients, SearchCache, SearchRule};
 pub use secret::{AdminToken, DirectoryLogin, HashKey};
 pub use show::show;
 pub use source::Source;
+pub use spraying::{Spraying, SprayingMode};
 pub use status_page::{ProxyLogin, StatusPage, StatusPageLogin};
 pub use upstream::{
     ClientTls, HealthCheck, Sharing, SharingMode, Strategy, TellClientAddress, Upstream, UpstreamPolicy, UpstreamTls,
@@ -109,6 +111,9 @@ pub struct Config {
     /// Default: off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub soft_lockout: Option<SoftLockout>,
+    /// Detects a password that fails for many accounts, and names the accounts that have it. Default: off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spraying: Option<Spraying>,
     /// Names for the addresses that binds come from, for `explain`, `offenders` and the status page. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<Source>,

@@ -42,6 +42,7 @@ impl<'a> RestartOnly<'a> {
             directory: _,
             lockout_policy: _,
             soft_lockout: _,
+            spraying: _,
             search_cache: _,
             sources: _,
             limits: _,

@@ -12,6 +12,7 @@ use super::forwarded::Forwarded;
 use crate::account::decide::{self, Present};
 use crate::account::{AccountId, AccountPolicy, AccountState, Change, Kind, Lock, Lockout, StateMark};
 use crate::bind::record::{Holder, Holds, Presented, Record, What, Wrong};
+use crate::bind::sprays::Tried;
 use crate::bind::{BindCache, Credential, Effect, PasswordTag, PasswordTags, Source, Verdict};
 use crate::clock::Tick;
 use crate::config::{SoftLockout, UnresolvedNames};
@@ -61,6 +62,8 @@ pub enum Refusal {
     StillWrong,
     /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
     HeldBack { began_at: Option<u32> },
+    /// The password has failed for many other accounts.
+    Sprayed,
 }
 
 /// What one session of all members may do at a time.
@@ -79,6 +82,7 @@ pub struct Admit<'a, W> {
     protection: Protection,
     bind: Bind<'a>,
     is_last_good: bool,
+    is_account_locked: bool,
     holder: Option<(Holder, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
@@ -95,11 +99,40 @@ impl<'a, W> Admit<'a, W> {
             protection,
             bind,
             is_last_good,
+            is_account_locked: false,
             holder: None,
             lock: None,
             locks_taken: 0,
             effects: Vec::new(),
         }
+    }
+
+    /// Returns the refusal of a sprayed password, which comes before [`Self::start`] so that it reads no account and uses
+    /// none of its budget. `is_sprayed` is asked only if the password would be refused, and gets the account if known.
+    pub fn refuse_sprayed(&self, now: Tick, is_sprayed: impl FnOnce(Option<AccountId>) -> bool) -> Option<Next> {
+        let credential = &self.bind.credential;
+        if self.is_last_good || self.cache.is_after_flush(&credential.name, now) {
+            return None;
+        }
+        let recorded = || self.cache.record_of(credential)?.0.account();
+        let account = match self.protection {
+            Protection::ByName => None,
+            _ => recorded().or_else(|| self.accounts.id(&credential.name)),
+        };
+        let is_proven = account.map(Holder::Account).is_some_and(|holder| {
+            let record = self.cache.record(holder);
+            self.is_proven(&record, self.cache.password_tags(holder, self.bind.password), record.last_mark())
+        });
+        (!is_proven && is_sprayed(account)).then(|| Next::Refuse(self.refusal(None), Refusal::Sprayed))
+    }
+
+    /// Returns what a refusal says about the password. One that was held back counts as wrong.
+    #[must_use]
+    pub fn tried(&self, refusal: Refusal) -> Option<Tried> {
+        let counts = matches!(refusal, Refusal::HeldBack { .. })
+            && !self.is_account_locked
+            && !self.cache.was_right(&self.bind.credential);
+        counts.then(|| Tried::Guess(self.holder.and_then(|(holder, _)| holder.account())))
     }
 
     /// Returns the first step.
@@ -138,6 +171,7 @@ impl<'a, W> Admit<'a, W> {
     pub fn read(&mut self, read: Read, now: Tick) -> Next {
         let name = self.bind.credential.name;
         let present = self.accounts.note(self.cache, name, &read, now);
+        self.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
         let holder = match &read.found {
             Found::Account(state) => Holder::Account(state.account),
             Found::Nobody => Holder::Name(name),
@@ -274,7 +308,7 @@ impl<'a, W> Admit<'a, W> {
         if !decide::repeated(&failure, Some(present)).refuses() {
             return None;
         }
-        let verdict = self.refusal(read);
+        let verdict = self.refusal(read.kind);
         let mark = Some(mark).filter(|_| wrong.holds != Holds::Settling || has_settled);
         self.effects.extend(self.cache.adopt(credential, (at, wrong), mark, &verdict, now));
         self.effects.extend(self.cache.note_names(credential.name, state, now));
@@ -286,7 +320,7 @@ impl<'a, W> Admit<'a, W> {
         let &SoftLockout { reserve, unresolved_names } = settings;
         let (password, state) = (self.turn_to(holder), read.state());
         if matches!(read.found, Found::Nobody) && unresolved_names == UnresolvedNames::Refuse {
-            return Next::Refuse(self.refusal(&read), Refusal::HeldBack { began_at: None });
+            return Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at: None });
         }
         let unprotected = unprotected(&read);
         let lockout = match state.map(|state| state.policy) {
@@ -315,12 +349,12 @@ impl<'a, W> Admit<'a, W> {
         self.effects.extend(events.filter_map(|what| self.cache.note(holder, what, now)));
         self.effects
             .extend(state.into_iter().flat_map(|state| self.cache.note_names(self.bind.credential.name, state, now)));
-        Next::Refuse(self.refusal(&read), Refusal::HeldBack { began_at })
+        Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at })
     }
 
     /// Returns an answer that cannot be told from the directory's own to a wrong password.
-    fn refusal(&self, read: &Read) -> Arc<Verdict> {
-        let is_active_directory = read.kind == Some(Kind::ActiveDirectory);
+    fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {
+        let is_active_directory = kind == Some(Kind::ActiveDirectory);
         self.cache.usual_refusal(&self.bind.credential.name).unwrap_or_else(|| {
             Arc::new(if is_active_directory { Verdict::of_active_directory() } else { Verdict::invalid_credentials() })
         })

@@ -7,6 +7,7 @@ use super::accounts::{Accounts, Found, Read};
 use crate::account::decide::{self, Refused, Retention, WasRight};
 use crate::account::{AccountState, Kind, StateMark};
 use crate::bind::record::{Holder, Holds, Presented, Record, What, Wrong};
+use crate::bind::sprays::Tried;
 use crate::bind::{BindCache, Class, Credential, Effect, PasswordTags, Source, Verdict};
 use crate::clock::Tick;
 use crate::codec::code;
@@ -112,6 +113,21 @@ impl Forwarded {
             accounts.note(cache, credential.name, after, *now);
         }
         effects
+    }
+
+    /// Returns what the answer says about the password. One that was right for the name before is no guess: a whole class
+    /// may have had it. A locked account may refuse every password.
+    #[must_use]
+    pub fn tried<W>(&self, answered: &Answered<'_, W>, class: Class) -> Option<Tried> {
+        match class {
+            Class::Success | Class::PasswordWasRight => Some(Tried::Right),
+            Class::NotAboutPassword => None,
+            Class::WrongPassword | Class::WrongPasswordShort => {
+                let is_locked = self.before().is_some_and(|state| state.lock.is_in_force());
+                let counts = !is_locked && !answered.cache.was_right(&answered.credential);
+                counts.then(|| Tried::Guess(self.holder.and_then(Holder::account)))
+            }
+        }
     }
 
     fn before(&self) -> Option<&AccountState> {

@@ -17,6 +17,7 @@ mod learned;
 mod reading_account;
 mod recheck;
 mod shadow;
+mod spraying;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,6 +34,7 @@ use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::reading_account::ReadingAccount;
 pub use self::recheck::Recheck;
+pub use self::spraying::SprayWatch;
 use crate::account::StateMark;
 use crate::bind::{
     BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
@@ -50,6 +52,7 @@ pub struct Gate {
     pub time: Arc<ClusterClock>,
     /// The states of accounts that were read lately.
     pub accounts: Accounts,
+    pub sprays: SprayWatch,
     has_news: AtomicBool,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -108,6 +111,7 @@ impl Gate {
             cache: Arc::new(cache),
             time: Arc::new(time),
             accounts: Accounts::default(),
+            sprays: SprayWatch::new(metrics.spraying.clone()),
             has_news: AtomicBool::new(false),
             clock,
             metrics,

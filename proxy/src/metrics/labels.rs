@@ -34,6 +34,8 @@ closed_label! {
         /// Answered with the result of an identical bind that was in progress.
         Coalesced = "coalesced",
         LockoutRefused = "lockout_refused",
+        /// Refused because its password has failed for many other accounts.
+        SprayRefused = "spray_refused",
         /// Without name and password.
         Anonymous = "anonymous",
         /// With any SASL mechanism. Always forwarded.

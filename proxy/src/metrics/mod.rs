@@ -13,6 +13,7 @@ mod register;
 mod relay;
 mod search_cache;
 mod sharing;
+mod spraying;
 pub mod table;
 mod upstream;
 
@@ -37,6 +38,7 @@ use relay::RelayFamilies;
 pub use relay::{RelayMetrics, RelayTargetMetrics};
 pub use search_cache::{SearchCacheMetrics, SearchRuleMetrics};
 pub use sharing::SharingMetrics;
+pub use spraying::SprayMetrics;
 use upstream::UpstreamFamilies;
 pub use upstream::UpstreamMetrics;
 
@@ -108,6 +110,7 @@ pub struct Metrics {
     cluster: ClusterMetrics,
     queue: PoolQueueMetrics,
     pub sharing: SharingMetrics,
+    pub spraying: SprayMetrics,
     account_reads: AccountReads,
     unprotected: Vec<IntCounter>,
     lockout_safe: IntGauge,
@@ -187,6 +190,7 @@ impl Metrics {
                 timeouts: counter(&table::QUEUE_TIMEOUTS),
             },
             sharing: SharingMetrics::new(&registrar),
+            spraying: SprayMetrics::new(&registrar),
             account_reads: AccountReads(each(&table::ACCOUNT_READS, AccountRead::LABELS)),
             unprotected: each(&table::UNPROTECTED_ATTEMPTS, Unprotected::LABELS),
             lockout_safe: gauge(&table::LOCKOUT_SAFE),

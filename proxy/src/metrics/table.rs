@@ -91,6 +91,12 @@ families! {
         "Binds in shadow mode, by what `Enforce` would have done and by the result for the client. `would=\"refuse\",result=\"success\"` is a right password that would have been refused.";
     UPSTREAM_LOCKOUTS_SEEN = Kind::Counter, "bindproxy_upstream_lockouts_seen_total", [],
         "Binds whose answer from the directory shows a locked account.";
+    SPRAYED_PASSWORDS = Kind::Gauge, "bindproxy_sprayed_passwords", [],
+        "Passwords that have lately failed for many accounts (`spraying`).";
+    SPRAY_HITS = Kind::Counter, "bindproxy_spray_hits_total", [],
+        "Binds in which a sprayed password was right. `bindproxy sprays` names the accounts.";
+    SPRAY_EVICTIONS = Kind::Counter, "bindproxy_spray_evictions_total", [],
+        "Wrong passwords that `spraying` forgot early, because a table was full.";
 
     REQUESTS = Kind::Counter, "bindproxy_requests_total",
         [closed("op", Operation::LABELS), closed("result", RequestResult::LABELS)],

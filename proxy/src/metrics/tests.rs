@@ -65,7 +65,7 @@ fn exercise(metrics: &Metrics, listeners: &[String], upstreams: &[String]) {
 }
 
 #[test]
-fn four_listeners_and_four_upstreams_stay_under_600_series_and_all_exist_from_the_start() {
+fn four_listeners_and_four_upstreams_stay_under_650_series_and_all_exist_from_the_start() {
     let (listeners, upstreams) = (names("l", 4), names("u", 4));
     let metrics = Metrics::new(&listeners, &upstreams);
     let _relay = (metrics.relay("mail"), metrics.relay_target("mail", "mx1"));
@@ -76,7 +76,7 @@ fn four_listeners_and_four_upstreams_stay_under_600_series_and_all_exist_from_th
     // A relay and a rule for searches come on top.
     let count =
         later.iter().filter(|series| !series.starts_with("bindproxy_relay_") && !series.contains("rule=")).count();
-    assert!(count < 600, "{count} series");
+    assert!(count < 650, "{count} series");
     let new: Vec<&String> = later.difference(&at_start).collect();
     let expected = |series: &&String| {
         series.starts_with("bindproxy_config_info") || series.starts_with("bindproxy_certificate_not_after")

@@ -23,7 +23,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::admin::answers;
 use crate::admin::{self, AdminError};
-use crate::bind::{BindCache, Effect, HashKey, Release};
+use crate::bind::sprays::Sprays;
+use crate::bind::{BindCache, Effect, HashKey, PurgeCause, Release};
 use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
@@ -98,6 +99,7 @@ impl Server {
         let shared = Shared::new(clock, cache, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
+        shared.gate.sprays.configure(&loaded.config);
         let state_file = StateFile::open(&loaded.config.cache, shared.gate.clone(), shared.status.clone());
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
@@ -209,6 +211,9 @@ impl Host for ClusterHost {
 
     fn learned(&self, effects: &[Effect]) {
         self.0.gate.heard(effects);
+        if effects.iter().any(|effect| matches!(effect, Effect::Purged { name: None, cause: PurgeCause::Flush, .. })) {
+            self.0.gate.sprays.with(Sprays::forget_passwords);
+        }
     }
 
     fn searches(&self, update: &SearchUpdate) {

@@ -236,6 +236,7 @@ impl Reloader {
         {
             cluster.rotate(tls.clone(), key_ids(&self.shared.gate.cache), config.coordination);
         }
+        self.shared.gate.sprays.configure(&loaded.config);
         self.relays.adopt(relays, &self.shared.metrics);
         self.activate(&next);
         let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();

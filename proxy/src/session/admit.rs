@@ -5,7 +5,9 @@ use zeroize::Zeroizing;
 use super::Session;
 use super::bind_controls::password_with_controls;
 use super::forward_bind::{Answer, Unanswered};
-use crate::bind::{Outcome, Verdict};
+use crate::account::AccountId;
+use crate::bind::sprays::{Login, Tried};
+use crate::bind::{NameKey, Outcome, Verdict};
 use crate::codec::bind::Bind;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::codec::code;
@@ -59,7 +61,14 @@ impl Session {
         let presented =
             admit::Bind { credential: *attempt.credential(), password: password.octets(), source: self.source };
         let mut admit = Admit::new(&gate.cache, &gate.accounts, protection, presented);
-        let (mut next, mut lock) = (admit.start(gate.time.of(worker.now())), None);
+        let now = worker.now();
+        let is_sprayed = |account| {
+            let login = self.login_of(bind, presented.credential.name, account);
+            gate.sprays.refuse(bind.password().unwrap_or_default(), &login, now)
+        };
+        let may_refuse = gate.sprays.may_refuse(now) && !self.is_in_shadow();
+        let sprayed = may_refuse.then(|| admit.refuse_sprayed(gate.time.of(now), is_sprayed)).flatten();
+        let (mut next, mut lock) = (sprayed.unwrap_or_else(|| admit.start(gate.time.of(now))), None);
         loop {
             gate.learned(admit.take_effects());
             let account = admit.counted_account().filter(|_| worker.with_settings(|it| it.targets.counts_apart()));
@@ -97,6 +106,7 @@ impl Session {
                     let password = attempt.password();
                     drop(lock);
                     attempt.refuse(&verdict);
+                    self.note_tried(bind, presented.credential.name, || admit.tried(refusal));
                     let decision = self.note_refusal(bind, refusal);
                     self.answer_locally(bind, &verdict, decision, password).await;
                     return None;
@@ -131,8 +141,12 @@ impl Session {
         let upstream = answer.upstream.clone();
         let outcome = verdict.map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream });
         let retention = forwarded.retention(&answered);
-        let would =
-            attempt.settle_with(outcome, retention, |meaning, learned| forwarded.record(&answered, meaning, learned));
+        let mut class = None;
+        let would = attempt.settle_with(outcome, retention, |meaning, learned| {
+            class = meaning.0;
+            forwarded.record(&answered, meaning, learned)
+        });
+        self.note_tried(bind, credential.name, || forwarded.tried(&answered, class?));
         if is_refused {
             let failed = match would {
                 None => Failed::Forwarded(passwords),
@@ -143,6 +157,21 @@ impl Session {
                 gate.record_lockout(credential.name);
             }
         }
+    }
+
+    /// Tells `spraying` what a bind has shown about its password.
+    fn note_tried(&self, bind: &Bind, key: NameKey, tried: impl FnOnce() -> Option<Tried>) {
+        let sprays = &self.worker.shared.gate.sprays;
+        let Some(tried) = sprays.is_on().then(tried).flatten() else { return };
+        let (password, now) = (bind.password().unwrap_or_default(), self.worker.now());
+        match tried {
+            Tried::Guess(account) => sprays.failed(password, &self.login_of(bind, key, account), now),
+            Tried::Right => sprays.accepted(password, &self.login_of(bind, key, None), now),
+        }
+    }
+
+    fn login_of<'a>(&'a self, bind: &'a Bind, key: NameKey, account: Option<AccountId>) -> Login<'a> {
+        Login { name: bind.name(), key, account, source: self.source, listener: &self.listener.name }
     }
 
     fn protection(&self) -> Protection {
@@ -165,7 +194,11 @@ impl Session {
     }
 
     fn note_refusal(&self, bind: &Bind, refusal: Refusal) -> BindDecision {
-        let Refusal::HeldBack { began_at } = refusal else { return BindDecision::CacheRejected };
+        let began_at = match refusal {
+            Refusal::StillWrong => return BindDecision::CacheRejected,
+            Refusal::Sprayed => return BindDecision::SprayRefused,
+            Refusal::HeldBack { began_at } => began_at,
+        };
         if let Some(failures) = began_at {
             let name = self.worker.shared.gate.cache.name_key(bind.name());
             let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);

@@ -115,10 +115,10 @@ async fn overview(
 ) -> Response {
     let name = asked.name.trim();
     let explain = async { if name.is_empty() { None } else { Some(page.api.explain(name.to_owned()).await) } };
-    let (explained, locked, offenders, report) =
-        tokio::join!(explain, page.api.locked(), page.api.offenders(MANY), page.api.report(WEEK));
-    let (status, pod) = (page.api.status(), page.api.pod_status());
-    let overview = Overview { name, explained, locked, offenders, status, pod, report, now: page.now() };
+    let (explained, locked, offenders, report, sprays) =
+        tokio::join!(explain, page.api.locked(), page.api.offenders(MANY), page.api.report(WEEK), page.api.sprays());
+    let (status, pod, spraying) = (page.api.status(), page.api.pod_status(), health::Spraying::of(&sprays));
+    let overview = Overview { name, explained, locked, offenders, status, pod, spraying, report, now: page.now() };
     let (title, contents) = overview.page(&visitor);
     page.shown(StatusCode::OK, &title, Some(&visitor), &contents)
 }

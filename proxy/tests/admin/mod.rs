@@ -16,6 +16,7 @@ use bindproxy::admin::pod_status::{
     Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason,
 };
 use bindproxy::admin::reach::{CheckReport, CheckResult, Finding};
+use bindproxy::admin::sprays::SprayReport;
 use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, listen, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
@@ -143,6 +144,10 @@ impl AdminApi for BindCache {
         let device = Offender { name: "=1+1".to_owned(), source: "10.0.0.7".to_owned(), ..Offender::default() };
         let devices = Offenders { offenders: vec![device], ..Offenders::default() };
         Box::pin(ready(Report { days, devices, ..Report::default() }))
+    }
+
+    fn sprays(&self) -> Awaited<'_, SprayReport> {
+        Box::pin(ready(SprayReport::default()))
     }
 
     fn locked(&self) -> Awaited<'_, LockedAccounts> {
@@ -505,7 +510,8 @@ fn an_unknown_path_is_answered_with_those_that_there_are() {
     }
 }
 
-const GUARDED: [&str; 4] = ["/api/v1/check", "/api/v1/status", "/api/v1/offenders", "/api/v1/explain?name=~1a2b3c4d"];
+const GUARDED: [&str; 5] =
+    ["/api/v1/check", "/api/v1/sprays", "/api/v1/status", "/api/v1/offenders", "/api/v1/explain?name=~1a2b3c4d"];
 
 #[test]
 fn with_a_token_the_api_asks_for_it_and_the_rest_stays_open() {

@@ -142,6 +142,7 @@ fn command_lines_that_are_and_are_not() {
         "demo --once --listen 127.0.0.1:0",
         "status --admin http://10.0.0.1:9390 --token-file t -o json",
         "offenders --limit 5",
+        "sprays",
         "explain uid=alice,dc=example,dc=org",
         "flush uid=alice",
         "flush --all",

@@ -145,6 +145,7 @@ cache:
 directory: {bindDN: "cn=bindproxy,dc=corp,dc=example", passwordFile: directory.password, baseDNs: ["dc=corp,dc=example"], checkSeconds: 2}
 lockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 0}
 softLockout: {reserve: 2}
+spraying: {mode: Refuse, names: 20, windowSeconds: 3600}
 searchCache:
   maxBytes: 1048576
   maxAnswerBytes: 4096

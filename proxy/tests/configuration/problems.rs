@@ -78,7 +78,7 @@ upstreamPolicy: {healthCheck: {interval: 5}}
         &[
             "chache: no such field; write `cache`",
             "ttlSeconds: no such field; move it to `cache.ttlSeconds` or `searchCache.rules[].ttlSeconds`",
-            "zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
             "cache.ttlSecond: no such field; write `ttlSeconds`",
             "cache.maxTtlSeconds: no such field; write `maxTTLSeconds`",
             "cache.verdicts.prset: no such field; write `preset`",
@@ -855,6 +855,18 @@ fn a_soft_lockout_needs_a_counter_and_a_budget() {
 }
 
 #[test]
+fn spraying_names_the_values_that_it_takes() {
+    for (fields, problem) in [
+        ("names: 2", "spraying.names: 2 is too small; write 3 to 100"),
+        ("names: 101", "spraying.names: 101 is too large; write 3 to 100"),
+        ("windowSeconds: 59", "spraying.windowSeconds: 59 is too small; write 60 to 604800"),
+        ("windowSeconds: 604801", "spraying.windowSeconds: 604801 is too large; write 60 to 604800"),
+    ] {
+        expect(&format!("{BASE}spraying: {{{fields}}}\n"), &[problem]);
+    }
+}
+
+#[test]
 fn the_admin_address_is_its_own() {
     expect(
         &format!("{BASE}{}", "admin: {address: \"0.0.0.0:3389\", tokenFile: admin.token}\n"),
@@ -940,7 +952,7 @@ gossip: {}
             "limits.maxConnections: 0 is too small; write at least 1",
             r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; write a whole number from 0 to 31622400, in seconds"#,
             r#"logging.level: "loud" is not a valid value; write one of `error`, `warn`, `info`, `debug`, `trace`"#,
-            "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
         ],
     );
 }

@@ -2,15 +2,22 @@
 //! other on it.
 
 use std::fmt::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process::{self, Process};
+use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::spray::{Login, Site};
+use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{packages, ports};
 
 use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
@@ -73,15 +80,49 @@ impl Dovecot {
         assert!(succeeded != failed, "{output}\n{}", self.process.log());
         succeeded
     }
+
+    /// Sends logins in the protocol of its login processes, all at once, and tells which succeeded.
+    fn logins(&self, logins: &[Login]) -> Vec<bool> {
+        let mut socket = UnixStream::connect(self.scratch.join("run/auth-client")).expect("its auth socket");
+        socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
+        let lines = BufReader::new(socket.try_clone().expect("a second handle")).lines();
+        let answers = lines.map(|line| line.expect("an answer")).filter_map(|line| {
+            let mut fields = line.split('\t');
+            let word = fields.next().filter(|word| ["OK", "FAIL"].contains(word))?;
+            assert!(!line.contains("temp"), "{line}\n{}", self.process.log());
+            Some((fields.next()?.parse::<usize>().ok()?, word == "OK"))
+        });
+        write!(socket, "VERSION\t1\t2\nCPID\t{}\n", std::process::id()).expect("greet");
+        for (id, (user, password)) in (1..).zip(logins) {
+            let plain = STANDARD.encode(format!("\0{user}\0{password}"));
+            let request = format!("AUTH\t{id}\tPLAIN\tservice=imap\tnologin\tno-penalty\tresp={plain}\n");
+            socket.write_all(request.as_bytes()).expect("ask");
+        }
+        let mut told: Vec<_> = answers.take(logins.len()).collect();
+        told.sort_unstable();
+        told.into_iter().map(|(_, is_in)| is_in).collect()
+    }
+}
+
+fn is_installed() -> bool {
+    packages::installed(&["/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/dovecot/modules/auth/libauthdb_ldap.so"])
+}
+
+#[test]
+fn a_spray_at_the_mail_server_does_not_reach_the_directory() {
+    let Some(site) = is_installed().then(|| Site::start(Settings::default())).flatten() else { return };
+    site.slapd.add_user("dovecot", SERVICE_PASSWORD);
+    let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("directory", "");
+    let proxy = configuration.section("softLockout", "reserve: 2").section("spraying", "mode: Refuse").start();
+    proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+    let dovecot = Dovecot::start(&Page::read("dovecot.md"), &proxy.ldaps());
+    site.work(|logins| dovecot.logins(logins));
+    site.withstands(1, |logins| dovecot.logins(logins));
 }
 
 #[test]
 fn a_stale_password_counts_once_and_searches_can_be_cached() {
-    if !packages::installed(&[
-        "/usr/sbin/dovecot",
-        "/usr/bin/doveadm",
-        "/usr/lib/dovecot/modules/auth/libauthdb_ldap.so",
-    ]) {
+    if !is_installed() {
         return;
     }
     let Some(slapd) = Slapd::shared() else { return };

@@ -25,6 +25,7 @@ mod search_cache;
 mod secrecy;
 mod sharing;
 mod silent_strangers;
+mod spraying;
 mod stage;
 mod storm;
 mod versions;

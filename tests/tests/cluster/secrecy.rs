@@ -1,15 +1,17 @@
 //! The messages, logs and metrics of a member contain no password and no name, nor a hash that anybody could compute.
-//! Only the ranking of offenders, which other members have to ask for, contains names.
+//! Only the ranking of offenders and the hits of a spray, which other members have to ask for, contain names.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use bindproxy::cluster::message::Message;
+use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
-use bindproxy_tests::{request, scrape};
+use bindproxy_tests::lab::impostor::Impostor;
+use bindproxy_tests::{request, scrape, wait};
 
 use crate::forged::lab_with_a_listener;
-use crate::stage::slapd;
+use crate::stage::{SOON, plan, slapd};
 
 const STALE: &str = "stale-Pa55word-that-must-not-be-seen";
 const RIGHT: &str = "right-Pa55word-that-must-not-be-seen";
@@ -17,9 +19,12 @@ const UID: &str = "secret-Person-of-the-lab";
 
 /// Everything that must not be seen, with a name for the message.
 fn forbidden(dn: &str) -> Vec<(String, Vec<u8>)> {
+    with_hashes(&[STALE, RIGHT, UID, dn, &dn.to_lowercase(), &UID.to_lowercase(), &dn.to_uppercase()])
+}
+
+fn with_hashes(texts: &[&str]) -> Vec<(String, Vec<u8>)> {
     let mut all = Vec::new();
-    let lower = (dn.to_lowercase(), UID.to_lowercase());
-    for text in [STALE, RIGHT, UID, dn, &lower.0, &lower.1, &dn.to_uppercase()] {
+    for &text in texts {
         all.push((text.to_owned(), text.as_bytes().to_vec()));
         for algorithm in ["-md5", "-sha1", "-sha256", "-sha512", "-blake2b512"] {
             let hash = openssl(&["dgst", algorithm, "-binary"], text.as_bytes());
@@ -89,5 +94,37 @@ fn frames_logs_and_metrics_give_nothing_away() {
         }
         // The search finds what is there.
         assert!(contains(&[b"...", &wanted[..], b"..."].concat(), &wanted));
+    }
+}
+
+#[test]
+fn a_sprayed_password_is_only_a_number() {
+    let lab = Lab::start(&plan(1).section("spraying", "names: 3").section("audit", "output: {stdout: true}"));
+    let (pod, credentials) = (lab.pod(0), lab.credentials());
+    for (number, password) in ["a", "b", "c", STALE].into_iter().enumerate() {
+        let dn = slapd().add_user(&format!("sprayed-{number}"), password);
+        assert_eq!(login(pod, &dn, STALE).0, if password == STALE { 0 } else { 49 });
+    }
+    wait::until_true("the audit event", SOON, || pod.log().contains("sprayed-password-accepted"));
+    let (cluster, authority) = (&credentials.cluster, &credentials.authority);
+    let mut member = Impostor::new(&authority.member("genuine", cluster), &authority.ca_file, cluster, cluster);
+    let greeting = member.dial(pod.cluster_address(), &[]).hello().expect("a greeting").clone();
+    (member.hello.now, member.hello.keys) = (greeting.now, greeting.keys);
+    let query = Message::Query { number: 1, body: br#"{"kind":"sprays"}"#.to_vec() };
+    let heard = member.dial(pod.cluster_address(), &[query]);
+    let reply = heard.messages.iter().find_map(|message| match message {
+        Message::Reply { number: _, body } => Some(String::from_utf8_lossy(body).into_owned()),
+        _ => None,
+    });
+    let reply = reply.unwrap_or_else(|| panic!("no reply in {:?}", heard.messages));
+    assert!(reply.contains("uid=sprayed-3,"), "{reply}");
+    // The key of the hash is not known here, but a hash would be a long run of digits.
+    assert!(reply.split(|c: char| !c.is_ascii_hexdigit()).all(|digits| digits.len() < 6), "{reply}");
+
+    let (_, metrics) = scrape::get(pod.admin(), "/metrics").expect("metrics");
+    for (what, wanted) in with_hashes(&[STALE]) {
+        for octets in [&heard.octets, metrics.as_bytes(), pod.log().as_bytes()] {
+            assert!(!contains(octets, &wanted), "{what} is in {}", String::from_utf8_lossy(octets));
+        }
     }
 }

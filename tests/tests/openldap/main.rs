@@ -30,6 +30,7 @@ mod session_identity;
 mod shadow;
 mod sharing;
 mod slow;
+mod spraying;
 mod stale_password;
 mod state_file;
 mod transparent;

@@ -9,6 +9,7 @@ mod names;
 mod not_poisoned;
 mod session_identity;
 mod sharing;
+mod spraying;
 mod transparent;
 
 use bindproxy_tests::differential::{self, Server};

@@ -4,6 +4,7 @@
 
 mod keyboard;
 mod rights;
+mod spraying;
 
 use std::net::SocketAddr;
 

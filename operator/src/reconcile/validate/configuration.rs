@@ -68,6 +68,7 @@ fn configuration(
         directory,
         lockout_policy,
         soft_lockout,
+        spraying,
         sources,
         status_page,
         cluster,
@@ -104,6 +105,12 @@ fn configuration(
                 reserve: u32::try_from(*reserve)?,
                 unresolved_names: unresolved_names.unwrap_or_default(),
             }),
+        },
+        spraying: match *spraying {
+            None => None,
+            Some(crd::Spraying { mode, names, window_seconds }) => {
+                Some(config::Spraying { mode, names: u32::try_from(names)?, window_seconds: seconds(window_seconds)? })
+            }
         },
         sources: sources.iter().map(source).collect(),
         limits: limits_config(limits)?,

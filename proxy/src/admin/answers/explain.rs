@@ -33,8 +33,11 @@ impl Api {
         let keys = &sought[0].keys;
         let cached = self.cached(NameQuery::Keys(keys));
         let query = Query::Explain { keys: keys.iter().map(|key| Hex(key.0)).collect() };
-        let (Answers { views, missing }, mut records) =
-            tokio::join!(self.ask_all(&query, explained::View::of(cached.as_ref())), self.records(&sought));
+        let (Answers { views, missing }, mut records, spray_refusal) = tokio::join!(
+            self.ask_all(&query, explained::View::of(cached.as_ref())),
+            self.records(&sought),
+            self.spray_refusal(keys)
+        );
         let Recorded { mut devices, record } = records.pop().ok_or(Unresolved::Nobody)?;
         self.describe(&mut devices).await;
 
@@ -47,7 +50,8 @@ impl Api {
         let merged = explained::merged(first, keys.first().map_or(0, NameKey::short), &views, missing);
         let failures = Failures { devices, remembered: remembered(&merged), last_login, record };
         let name = person.as_ref().map_or(first, |person| person.name());
-        let explanation = concluded(merged, name, &account, failures);
+        let is_latest = |refusal| last_login.is_none_or(|login| refusal < login);
+        let explanation = concluded(merged, name, &account, failures, spray_refusal.is_some_and(is_latest));
         Ok(Explanation { person, bind_names: names, directories, ..explanation })
     }
 
@@ -84,7 +88,7 @@ impl Api {
         let name = devices.first().map_or(&hash, |device| &device.name).clone();
         let merged = explained::merged(&hash, short.0, &views, missing);
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, record: found.record };
-        Ok(concluded(merged, &name, &Account::Hidden, failures))
+        Ok(concluded(merged, &name, &Account::Hidden, failures, false))
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
@@ -154,15 +158,21 @@ fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
 }
 
 /// Adds the conclusion to what the members remember.
-fn concluded(merged: Explanation, who: &str, account: &Account, failures: Failures) -> Explanation {
+fn concluded(merged: Explanation, who: &str, account: &Account, failures: Failures, is_sprayed: bool) -> Explanation {
     let diagnosis = Diagnosis::of(account, &failures);
+    let next = match diagnosis.finding() {
+        Finding::HeldBack => explained::HELD_BACK.to_owned(),
+        _ if is_sprayed => "a sprayed password is answered as if it were wrong".to_owned(),
+        _ => merged.next,
+    };
+    let diagnosis = if is_sprayed { diagnosis.after_spray_refusal() } else { diagnosis };
     let finding = diagnosis.finding();
     Explanation {
         finding,
         can_log_in: diagnosis.can_log_in(),
         sentence: diagnosis.sentence(who),
         next_steps: diagnosis.next_steps(who),
-        next: if finding == Finding::HeldBack { explained::HELD_BACK.to_owned() } else { merged.next },
+        next,
         recorded_for_seconds: match failures.record {
             Record::Exact(time) => Some(time.as_secs()),
             Record::Untold(_) | Record::Nameless => None,

@@ -10,6 +10,7 @@ use super::subject::{Fit, Subject};
 use super::{Answers, Api};
 use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
 use crate::admin::words::shortened;
+use crate::bind::sprays::Sprays;
 use crate::bind::{FlushScope, Flushed, ShortHash};
 use crate::worker::Shared;
 use crate::worker::settings::CLOCKS_APART;
@@ -126,6 +127,9 @@ pub(super) fn here(shared: &Arc<Shared>, scope: FlushScope<'_>) -> Flushed {
         FlushScope::Name(name) => shared.searches.flush_name(name),
         // The search cache cannot tell which name a short hash stands for.
         FlushScope::All | FlushScope::Short(_) => shared.searches.flush_all(),
+    }
+    if matches!(scope, FlushScope::All) {
+        shared.gate.sprays.with(Sprays::forget_passwords);
     }
     let flushed = shared.gate.flush(scope);
     tracing::info!(removed = flushed.removed, "failed binds flushed by the admin API");

@@ -14,6 +14,7 @@ use crate::admin::api::{
 };
 use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
+use crate::admin::sprays::SprayReport;
 use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
 use crate::config::SearchRule;
@@ -36,6 +37,7 @@ mod records;
 mod report;
 mod reporting;
 mod sources;
+mod sprays;
 mod subject;
 mod upstreams;
 
@@ -192,6 +194,8 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             query::encoded(&offending_view(shared, limit.min(offending::MAX_PAIRS)).bounded())
         }
         Query::Report { first } => query::encoded(&reporting::View::of(&shared.gate, first).bounded()),
+        Query::Sprays => sprays::reply(sprays::view(shared)),
+        Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {
             let Flushed { removed, effects } = flush::here(shared, FlushScope::Short(short(text)?.0));
             query::encoded(&FlushShortReply { known: !effects.is_empty(), removed: removed as u64 })
@@ -291,6 +295,10 @@ impl AdminApi for Api {
         Box::pin(self.report_of_all(days))
     }
 
+    fn sprays(&self) -> Awaited<'_, SprayReport> {
+        Box::pin(self.sprays_of_all())
+    }
+
     fn locked(&self) -> Awaited<'_, LockedAccounts> {
         Box::pin(self.locked_now())
     }
@@ -313,6 +321,8 @@ impl AdminApi for Api {
     fn before_scrape(&self) {
         let live = self.shared.gate.cache.stats().live;
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
+        let sprayed = self.shared.gate.sprays.with(|tables| tables.sprayed(self.shared.clock.now()).count());
+        self.shared.metrics.spraying.passwords.set(i64::try_from(sprayed.unwrap_or(0)).unwrap_or(i64::MAX));
         for upstream in self.settings.load().targets.upstreams() {
             upstreams::set_gauges(&self.shared, upstream);
         }

@@ -35,6 +35,10 @@ pub(super) enum Query {
     },
     /// Return the counts from this day on.
     Report { first: Day },
+    /// List the sprayed passwords and their hits.
+    Sprays,
+    /// Tell how many seconds ago a sprayed password was refused for a name with one of these short hashes.
+    SprayRefusal { names: Vec<u32> },
     /// Flush the failed binds of the name with this short hash, at every member.
     FlushShort { short: String },
     /// A query of a later version.

@@ -13,6 +13,7 @@ pub(super) enum Case<'a> {
     Open(Open, Seen<'a>),
     Unknown(Unknown<'a>, Seen<'a>),
     HeldBack { passwords: HeldBack, failures: u32, has_last_login: bool, seen: Seen<'a> },
+    SprayRefused,
     Locked(&'a AccountReport, Cause<'a>),
     Barred(Bar),
     Missing,
@@ -35,6 +36,15 @@ impl<'a> Diagnosis<'a> {
         })
     }
 
+    /// Adds that a sprayed password of the account was refused. What keeps every password out remains the finding.
+    #[must_use]
+    pub fn after_spray_refusal(self) -> Self {
+        match self.0 {
+            Case::Open(..) | Case::Unknown(..) => Self(Case::SprayRefused),
+            _ => self,
+        }
+    }
+
     #[must_use]
     pub fn finding(&self) -> Finding {
         match &self.0 {
@@ -42,7 +52,7 @@ impl<'a> Diagnosis<'a> {
             Case::Open(_, Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
             Case::Open(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
             Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,
-            Case::HeldBack { .. } => Finding::HeldBack,
+            Case::HeldBack { .. } | Case::SprayRefused => Finding::HeldBack,
             Case::Locked(_, Cause::Guesses) => Finding::LockedByGuesses,
             Case::Locked(_, Cause::OldPassword(_)) => Finding::LockedByOldPassword,
             Case::Locked(_, Cause::TooFew | Cause::Elsewhere(_) | Cause::Unknown(_)) => Finding::LockedElsewhere,
@@ -60,7 +70,7 @@ impl<'a> Diagnosis<'a> {
     pub fn can_log_in(&self) -> Option<bool> {
         match self.0 {
             Case::Open(..) => Some(true),
-            Case::Unknown(..) | Case::HeldBack { .. } => None,
+            Case::Unknown(..) | Case::HeldBack { .. } | Case::SprayRefused => None,
             Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => Some(false),
         }
     }

@@ -33,6 +33,9 @@ impl Diagnosis<'_> {
                     }
                 }
             }
+            Case::SprayRefused => {
+                format!("A password was not tried, because it failed for many other accounts. It may be that of {who}.")
+            }
             Case::Locked(lock, cause @ (Cause::OldPassword(_) | Cause::Guesses)) => {
                 format!("{}, by {}.", locked(who, lock), in_words(cause))
             }
@@ -82,6 +85,10 @@ impl Diagnosis<'_> {
                     Seen::Few(_) | Seen::Nothing(_) => one(wait),
                 }
             }
+            Case::SprayRefused => vec![format!(
+                "If {who} cannot log in, set another password. Or make bindproxy forget the failed logins (flush): it \
+                 then tries the next password. Have that one changed, because strangers guess it."
+            )],
             Case::Locked(_, Cause::OldPassword(devices)) => {
                 let enter =
                     format!("Enter the new password {}. Then unlock the account in the directory.", on(devices));

@@ -14,6 +14,7 @@ mod offenders;
 mod people;
 mod report;
 mod search;
+mod sprays;
 mod status;
 
 use layout::{facts, list, safe, whole};
@@ -25,6 +26,7 @@ pub(super) use people::{locked, people};
 pub(crate) use report::csv;
 pub(super) use report::report;
 pub(super) use search::search;
+pub(super) use sprays::sprays;
 pub(super) use status::status;
 
 pub(super) fn flush(report: &FlushReport) -> String {

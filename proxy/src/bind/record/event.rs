@@ -14,6 +14,14 @@ pub enum Holder {
 
 impl Holder {
     #[must_use]
+    pub fn account(self) -> Option<AccountId> {
+        match self {
+            Self::Account(account) => Some(account),
+            Self::Name(_) => None,
+        }
+    }
+
+    #[must_use]
     pub fn octets(self) -> [u8; 16] {
         match self {
             Self::Account(AccountId(octets)) | Self::Name(NameKey(octets)) => octets,

@@ -13,6 +13,7 @@ mod relays;
 mod search_cache;
 mod servers;
 mod sources;
+mod spraying;
 mod status_page;
 mod upstreams;
 mod verdicts;
@@ -40,6 +41,9 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     }
     if let Some(settings) = &config.soft_lockout {
         directory::soft_lockout(settings, config, report);
+    }
+    if let Some(settings) = &config.spraying {
+        spraying::check(settings, report);
     }
     if let Some(settings) = &config.search_cache {
         search_cache::check(settings, config, report);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use crate::account::{AccountState, Change, DirectoryTime, Kind, Lock, LockoutPolicy, ROUNDING};
+use crate::bind::FLUSH_COUNTS;
 use crate::bind::PasswordTags;
 use crate::bind::record::{Record, ServerTag, SourceTag, Wrong};
 use crate::clock::Tick;
@@ -15,8 +16,6 @@ use crate::clock::Tick;
 const PAUSE: Duration = Duration::from_secs(1);
 /// Guessing is over when no other password was held back for this time.
 const QUIET: Duration = Duration::from_secs(10);
-/// Time for which a flush gives an attempt.
-const FLUSH_COUNTS: Duration = Duration::from_secs(600);
 /// Where a lock has no end, the attempt that is kept for the owner is free for anybody after this time.
 const KEPT_AT_MOST: Duration = Duration::from_secs(900);
 

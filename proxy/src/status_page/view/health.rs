@@ -7,16 +7,39 @@ use maud::{Markup, html};
 use super::bars;
 use crate::admin::api::{Report, StatusReport, UpstreamReport};
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth};
+use crate::admin::sprays::SprayReport;
 use crate::cluster::peers::{ClusterReport, MemberState};
 use crate::status_page::words;
 
-pub(in crate::status_page) fn logins(status: &StatusReport) -> Markup {
+/// All that the page may know about sprayed passwords.
+#[derive(Clone, Copy)]
+pub(in crate::status_page) struct Spraying {
+    passwords: u64,
+    names: u64,
+}
+
+impl Spraying {
+    /// Members cannot tell if they see the same password or name, so the largest numbers of one member count.
+    pub(in crate::status_page) fn of(report: &SprayReport) -> Option<Self> {
+        let names = report.passwords.iter().map(|password| password.names).max()?;
+        Some(Self { passwords: report.sprayed, names: names.into() })
+    }
+}
+
+pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spraying>) -> Markup {
     html! {
         section.card aria-labelledby="s" {
             div.head { h2 id="s" { "Does login work for everybody?" } }
             ul.plain {
                 @for upstream in &status.upstreams { (directory(upstream)) }
                 @if let Some(cluster) = &status.cluster { (proxies(cluster)) }
+                @if let Some(Spraying { passwords, names }) = spraying {
+                    li {
+                        span { "Spraying" }
+                        span.soft { (words::counted(passwords, "password")) " tried for about " (words::counted(names, "name")) }
+                        span.tag.warn { "Seen" }
+                    }
+                }
                 @if let Some(error) = &status.config_error {
                     li {
                         span { "Configuration" }

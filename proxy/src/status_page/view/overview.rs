@@ -21,6 +21,7 @@ pub(in crate::status_page) struct Overview<'a> {
     pub offenders: Offenders,
     pub status: StatusReport,
     pub pod: PodStatus,
+    pub spraying: Option<health::Spraying>,
     /// Of the last seven days.
     pub report: Report,
     /// The time since 1970.
@@ -30,7 +31,7 @@ pub(in crate::status_page) struct Overview<'a> {
 impl Overview<'_> {
     /// Returns the title and the contents of the page.
     pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Markup) {
-        let Self { name, explained, mut locked, mut offenders, status, pod, report, now } = self;
+        let Self { name, explained, mut locked, mut offenders, status, pod, spraying, report, now } = self;
         let [who_is_locked, who_has_a_device] = match &explained {
             Some(Ok(_)) => ["Who else is locked out?", "Who else has a device that sends an old password?"],
             Some(Err(_)) | None => ["Who is locked out now?", "Who has a device that sends an old password?"],
@@ -53,7 +54,7 @@ impl Overview<'_> {
             (found)
             (locked::table(&locked, who_is_locked))
             (devices::people(&offenders, who_has_a_device, Some(FEW)))
-            div.two { (health::logins(&status)) (health::protection(&report, &pod, now)) }
+            div.two { (health::logins(&status, spraying)) (health::protection(&report, &pod, now)) }
         };
         (title, contents)
     }

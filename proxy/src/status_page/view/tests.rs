@@ -208,6 +208,7 @@ fn shown_beside(
         offenders: Offenders { offenders: devices.to_vec(), ..Offenders::default() },
         status: status("mail/corp"),
         pod: pod(),
+        spraying: None,
         report: report(),
         now: NOW,
     };

@@ -69,6 +69,20 @@ tests:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, reason: hidden_counter}
   - {alertname: BindProxyAccountsUnprotected, eval_time: 80m, exp_alerts: []}
 
+- name: a sprayed password is right once; elsewhere the spray finds nothing, and a pod restarts
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_spray_hits_total{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0+0x4 1+0x90'}
+  - {series: 'bindproxy_spray_hits_total{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '3+0x4 0+0x90'}
+  - {series: 'bindproxy_sprayed_passwords{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '0+1x95'}
+  alert_rule_test:
+  - {alertname: BindProxySprayedPasswordAccepted, eval_time: 4m, exp_alerts: []}
+  - alertname: BindProxySprayedPasswordAccepted
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: mail, bindproxy: corp}
+  - {alertname: BindProxySprayedPasswordAccepted, eval_time: 80m, exp_alerts: []}
+
 - name: the output for audit events fails for a while
   interval: 1m
   input_series:

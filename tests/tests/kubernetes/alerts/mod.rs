@@ -19,7 +19,7 @@ const FOLDER: &str = "charts/bindproxy-operator/files";
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 11] = [
+const LEFT_OUT: [(&str, &str); 12] = [
     ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
     ("BindProxyPanic", "needs a bug"),
@@ -28,6 +28,7 @@ const LEFT_OUT: [(&str, &str); 11] = [
     ("BindProxyAccountsUnprotected", "needs a directory that hides something from the reading account"),
     ("BindProxyAuditEventsLost", "needs a receiver that takes no events for minutes"),
     ("BindProxyRightPasswordInShadow", "needs a password that is changed past a proxy in shadow mode"),
+    ("BindProxySprayedPasswordAccepted", "needs `spraying` and a spray; the suite `openldap` shows its counter"),
     ("BindProxyOperatorStalled", "needs half an hour in which the operator answers and does nothing"),
     ("BindProxyOperatorWatchRestarts", "needs thirty failures of one watch, which waits longer after each"),
     ("BindProxyOperatorApplyConflicts", "needs two writers of one field, and the operator's writes take precedence"),

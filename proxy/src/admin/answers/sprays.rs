@@ -1,0 +1,129 @@
+//! Gathers the sprayed passwords and their hits from all members.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use super::query::{self, LIST_BYTES, Query};
+use super::{Answers, Api};
+use crate::admin::sprays::{SprayHit, SprayReport, SprayedPassword};
+use crate::bind::NameKey;
+use crate::bind::sprays::{Hit, Spray};
+use crate::config::Source;
+use crate::worker::Shared;
+
+/// The most passwords that are listed for one member.
+const MOST_PASSWORDS: usize = 100;
+
+impl Api {
+    pub(super) async fn sprays_of_all(&self) -> SprayReport {
+        let own = view(&self.shared);
+        if own.mode.is_none() {
+            return SprayReport { answered: vec![self.node_name.clone()], ..own };
+        }
+        let mut all = SprayReport { mode: own.mode, ..SprayReport::default() };
+        let Answers { views, missing } = self.ask_all(&Query::Sprays, own).await;
+        let settings = self.settings.load();
+        let named = |address: &str| Source::of_address(&settings.config.sources, address).map(|it| it.name.clone());
+        for (node, view) in views {
+            all.passwords.extend(view.passwords.into_iter().map(|password| SprayedPassword {
+                node: node.clone(),
+                source_name: named(&password.source),
+                ..password
+            }));
+            let hits = view.hits.into_iter();
+            all.hits.extend(hits.map(|hit| SprayHit { node: node.clone(), source_name: named(&hit.source), ..hit }));
+            all.sprayed = all.sprayed.max(view.sprayed);
+            all.truncated |= view.truncated;
+            all.answered.push(node);
+        }
+        sorted(SprayReport { missing, ..all })
+    }
+
+    /// Returns the time since any member refused a sprayed password for one of these names, unless a flush lets its
+    /// next password pass.
+    pub(super) async fn spray_refusal(&self, keys: &[NameKey]) -> Option<Duration> {
+        let gate = &self.shared.gate;
+        if !gate.sprays.is_on() {
+            return None;
+        }
+        let barred = keys.iter().filter(|key| !gate.cache.is_after_flush(key, gate.time.now()));
+        let names: Vec<u32> = barred.map(NameKey::short).collect();
+        let own = refused_seconds_ago(&self.shared, &names);
+        let Answers { views, missing: _ } = self.ask_all(&Query::SprayRefusal { names }, own).await;
+        views.into_iter().filter_map(|(_, seconds)| seconds).min().map(Duration::from_secs)
+    }
+}
+
+pub(super) fn refused_seconds_ago(shared: &Shared, names: &[u32]) -> Option<u64> {
+    let now = shared.clock.now();
+    let ago = shared.gate.sprays.with(|tables| names.iter().filter_map(|name| tables.refused_ago(*name, now)).min());
+    ago.flatten().map(|ago| ago.as_secs())
+}
+
+/// Returns this member's part of the report.
+pub(super) fn view(shared: &Shared) -> SprayReport {
+    let now = shared.clock.now();
+    let copied = shared.gate.sprays.with(|tables| {
+        (tables.mode(), tables.sprayed(now).collect::<Vec<_>>(), tables.hits().cloned().collect::<Vec<_>>())
+    });
+    let Some((mode, sprayed, hits)) = copied else { return SprayReport::default() };
+    let password = |&Spray { number, names, refused, source, first, last }| SprayedPassword {
+        number,
+        names,
+        refused,
+        source: source.to_string(),
+        first_seen_seconds_ago: now.since(first).as_secs(),
+        last_seen_seconds_ago: now.since(last).as_secs(),
+        ..SprayedPassword::default()
+    };
+    let hit = |hit: &Hit| SprayHit {
+        name: String::from_utf8_lossy(&hit.name).into_owned(),
+        password: hit.password,
+        binds: hit.count,
+        source: hit.source.to_string(),
+        listener: hit.listener.to_string(),
+        last_seen_seconds_ago: now.since(hit.last).as_secs(),
+        ..SprayHit::default()
+    };
+    let mut view = sorted(SprayReport {
+        mode: Some(mode),
+        sprayed: sprayed.len() as u64,
+        passwords: sprayed.iter().map(password).collect(),
+        hits: hits.iter().map(hit).collect(),
+        truncated: sprayed.len() > MOST_PASSWORDS,
+        ..SprayReport::default()
+    });
+    view.passwords.truncate(MOST_PASSWORDS);
+    view
+}
+
+/// Encodes a view for another member, without the oldest hits if not all of them fit.
+pub(super) fn reply(mut view: SprayReport) -> Vec<u8> {
+    loop {
+        let reply = query::encoded(&view);
+        if reply.len() <= LIST_BYTES || view.hits.is_empty() {
+            return reply;
+        }
+        view.hits.truncate(view.hits.len() * 3 / 4);
+        view.truncated = true;
+    }
+}
+
+fn sorted(mut report: SprayReport) -> SprayReport {
+    report.passwords.sort_by_key(|password| (Reverse(password.names), password.number));
+    report.hits.sort_by(|a, b| (a.last_seen_seconds_ago, &a.name).cmp(&(b.last_seen_seconds_ago, &b.name)));
+    report
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reply_with_the_longest_names_fits_and_says_that_it_is_cut() {
+        let hits = vec![SprayHit { name: "\u{1}".repeat(512), ..SprayHit::default() }; 1024];
+        let reply = reply(SprayReport { hits, ..SprayReport::default() });
+        let read: SprayReport = query::decoded(&reply).unwrap();
+        assert!(reply.len() <= LIST_BYTES && read.truncated && !read.hits.is_empty());
+    }
+}

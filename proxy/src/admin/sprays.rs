@@ -1,0 +1,66 @@
+//! The answer to `/api/v1/sprays`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::SprayingMode;
+
+/// The sprayed passwords, and the accounts that have one. Each member counts for itself, so a password or a hit is listed
+/// for every member that has seen it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SprayReport {
+    /// That of the queried process. Missing without `spraying`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<SprayingMode>,
+    /// The most passwords that are sprayed at one member.
+    pub sprayed: u64,
+    /// Those with the most names first.
+    pub passwords: Vec<SprayedPassword>,
+    /// The latest first. They must not appear on the status page: a viewer could try a password for a few names, and then
+    /// read who has it.
+    pub hits: Vec<SprayHit>,
+    /// True if there are more passwords or hits than listed.
+    pub truncated: bool,
+    /// Node names of the members that answered.
+    pub answered: Vec<String>,
+    /// Node names of the members that did not answer.
+    pub missing: Vec<String>,
+}
+
+/// A password that has failed for many accounts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SprayedPassword {
+    pub node: String,
+    /// Stands for the password at this member.
+    pub number: u64,
+    /// The approximate number of accounts for which it was tried.
+    pub names: u32,
+    /// Binds that were refused because it is sprayed.
+    pub refused: u64,
+    /// The address of the latest bind.
+    pub source: String,
+    /// Its name in `sources`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_name: Option<String>,
+    pub first_seen_seconds_ago: u64,
+    pub last_seen_seconds_ago: u64,
+}
+
+/// The binds of one name from one address in which a sprayed password was right.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SprayHit {
+    pub node: String,
+    /// The bind name.
+    pub name: String,
+    /// See [`SprayedPassword::number`].
+    pub password: u64,
+    pub binds: u64,
+    pub source: String,
+    /// Its name in `sources`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_name: Option<String>,
+    pub listener: String,
+    pub last_seen_seconds_ago: u64,
+}
