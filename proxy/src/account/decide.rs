@@ -219,9 +219,14 @@ impl Refused<'_> {
             state.lock.is_in_force()
                 || matches!(state.standing, Standing::NotNow | Standing::Expired | Standing::Unsure(Unsure::Idle))
         };
+        // A lock whose time is over stays in the entry until a bind is checked, or a little longer at a consumer.
+        let has_just_ended = after.lock == Lock::Over
+            && after
+                .last_failure
+                .zip(after.policy.limits().and_then(|policy| policy.lockout))
+                .is_none_or(|(last, lock)| after.read_at.since(last) < lock + 2 * ROUNDING);
         let was_unchecked = match before {
-            Some(before) => !self.was_counted() && (checks_nothing(before) || checks_nothing(after)),
-            // A lock whose time is over stays in the entry until a bind is checked, so this one was not.
+            Some(before) => !self.was_counted() && (checks_nothing(before) || checks_nothing(after) || has_just_ended),
             None => checks_nothing(after) || after.lock == Lock::Over,
         };
         if hides_locks && was_unchecked {
@@ -336,6 +341,7 @@ pub(crate) mod tests {
             ("right under the same state", None, just_failed, Yes(Some(mark(5))), AsWithoutState),
             ("counted", Some(openldap(5, 0, open)), openldap(5, 1, open), No, UntilChange(mark(5))),
             ("the lock was over", Some(openldap(5, 3, Lock::Over)), openldap(5, 4, open), No, UntilChange(mark(5))),
+            ("the lock ended just now", Some(openldap(5, 3, Lock::Over)), openldap(5, 3, Lock::Over), No, Nothing),
             ("locked meanwhile", Some(openldap(5, 2, open)), openldap(5, 3, locked), No, Briefly),
             ("not counted", Some(openldap(5, 1, open)), openldap(5, 1, open), No, ForTtl(mark(5))),
             ("a foreign domain", Some(active(1)), active(1), No, ForTtl(mark(5))),

@@ -173,7 +173,7 @@ impl Forwarded {
         // A failure that was answered meanwhile may have come after it, and must keep counting.
         let failed = record.wrong(*password);
         let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(A_TICK);
-        let mark = read.or_else(|| known.map_or_else(|| record.last_mark(), |right| right.mark));
+        let mark = read.or_else(|| known?.mark);
         let mut events = vec![(What::Right { password: password.current, mark }, at)];
         if matches!(holder, Holder::Account(_)) {
             events.push((What::LoggedInAs(answered.credential.name), at));

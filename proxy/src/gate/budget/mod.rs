@@ -83,7 +83,10 @@ impl Budget<'_> {
     pub fn left(&self) -> Left {
         let spent = self.spent();
         // The directory counts nothing during a lock, and OpenLDAP does not lock again for the first failure after it.
-        let is_harmless = self.state.is_some_and(|state| state.lock.is_in_force() || state.lock == Lock::Over);
+        let is_first =
+            || self.record.failures().all(|(at, wrong)| wrong.shown_by.is_some() || !self.is_pending(at, &wrong));
+        let is_harmless =
+            self.state.is_some_and(|state| state.lock.is_in_force() || (state.lock == Lock::Over && is_first()));
         if is_harmless || spent == 0 || spent.saturating_add(1) < self.limit() {
             Left::Free
         } else if self.would_lock(spent) {

@@ -154,7 +154,16 @@ impl World {
         let known = histories().map(|history| history.changed.max(history.unlocked)).max().unwrap_or_default();
         let tried = self.tried.borrow().get(&(account, login.password)).copied();
         let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, _)| last == login.password);
+        let threshold = self.plan.settings.threshold as u32;
+        let would_lock = |server: usize| servers[server].read(account, self.now()).failures >= Some(threshold - 1);
+        let has_failed = self.were_wrong.borrow().contains(&(account, login.password));
         let is_unfair = match (told, tried) {
+            // The same password may have been set again, and nobody can know that without the risk of a lock.
+            (Told::HeldBack, _) if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) => {
+                false
+            }
+            // Under its other name, it may have failed again at a replica that was behind.
+            (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
             // It has been right under one of the names since the last change, and all members know.
             (Told::HeldBack, _) => let_in.is_some_and(|(_, at)| {
                 at > known.after(MARGIN)
