@@ -37,7 +37,7 @@ impl Gate {
         let mut waiting = None;
         let decision = self.cache.decide(&credential, Source::local(), self.time.now(), || wait(&mut waiting));
         let turn = match (decision, waiting) {
-            (Decision::Lead(lease), _) => WaitFor::Owner(Attempt::new(self.clone(), lease)),
+            (Decision::Lead(lease), _) => WaitFor::Owner(Box::new(Attempt::new(self.clone(), lease))),
             (Decision::Wait, Some(turn)) => WaitFor::Identical(turn),
             (Decision::Wait, None) | (Decision::Answer(_), _) => return Err(WaitError::TimedOut),
         };
@@ -51,7 +51,7 @@ impl Gate {
                 if let Some(pause) = report.and_then(|report| pause(&report, self.time.now())) {
                     tokio::time::sleep(pause).await;
                 }
-                Ok(turn)
+                Ok(*turn)
             }
             WaitOutcome::Failed(no_turn) => Err(no_turn),
             WaitOutcome::Answer(_) => Err(WaitError::TimedOut),

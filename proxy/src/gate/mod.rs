@@ -76,7 +76,7 @@ pub enum WaitFor {
     /// An identical bind of this process is waiting for the directory.
     Identical(oneshot::Receiver<Release>),
     /// Another member may own the name.
-    Owner(Attempt),
+    Owner(Box<Attempt>),
 }
 
 /// The decision about a bind that has waited.
@@ -84,7 +84,7 @@ pub enum WaitOutcome {
     /// The answer to an identical bind.
     Answer(Arc<Verdict>),
     /// Forward it.
-    Go(Attempt),
+    Go(Box<Attempt>),
     /// Answer with an error.
     Failed(WaitError),
 }
@@ -153,7 +153,7 @@ impl Gate {
                     return Entry::Check(Recheck { attempt, remembered });
                 }
                 if self.owner_to_ask(&attempt).is_some() {
-                    Entry::Wait(WaitFor::Owner(attempt))
+                    Entry::Wait(WaitFor::Owner(Box::new(attempt)))
                 } else {
                     Entry::Go(attempt)
                 }
@@ -190,7 +190,7 @@ impl Gate {
                 };
                 match released {
                     Some(Release::Answer(verdict)) => return WaitOutcome::Answer(verdict),
-                    Some(Release::Forward(lease)) => Attempt::new(self.clone(), lease),
+                    Some(Release::Forward(lease)) => Box::new(Attempt::new(self.clone(), lease)),
                     None => return WaitOutcome::Failed(WaitError::TimedOut),
                 }
             }
@@ -209,7 +209,7 @@ impl Gate {
         })
     }
 
-    async fn ask_owner(&self, cluster: &Arc<ClusterHandle>, mut attempt: Attempt, limit: Duration) -> WaitOutcome {
+    async fn ask_owner(&self, cluster: &Arc<ClusterHandle>, mut attempt: Box<Attempt>, limit: Duration) -> WaitOutcome {
         let credential = *attempt.credential();
         let mut rules = AskOwner::new(cluster.is_strict(), self.clock.now(), limit);
         let mut question = cluster.ask(&credential);
@@ -244,9 +244,9 @@ impl Gate {
             // The failure may have become known while the owner was asked.
             Permit::Go => match self.cache.heard_of(&credential, self.time.now()) {
                 None => WaitOutcome::Go(attempt),
-                Some(verdict) => answered_elsewhere(attempt, verdict),
+                Some(verdict) => answered_elsewhere(*attempt, verdict),
             },
-            Permit::Answer(verdict) => answered_elsewhere(attempt, verdict),
+            Permit::Answer(verdict) => answered_elsewhere(*attempt, verdict),
             Permit::Busy => WaitOutcome::Failed(WaitError::Busy),
             Permit::TimedOut => WaitOutcome::Failed(WaitError::TimedOut),
         }

@@ -26,10 +26,10 @@ impl FirstLogin for ReadingAccount {
                 Entry::Answer(verdict) => return Err(Refused::Before(verdict.code())),
                 Entry::Go(attempt) => return Ok(report(attempt)),
                 Entry::Wait(turn) => turn,
-                Entry::Check(recheck) => WaitFor::Owner(recheck.attempt),
+                Entry::Check(recheck) => WaitFor::Owner(Box::new(recheck.attempt)),
             };
             match gate.wait(turn, LIMIT).await {
-                WaitOutcome::Go(attempt) => Ok(report(attempt)),
+                WaitOutcome::Go(attempt) => Ok(report(*attempt)),
                 WaitOutcome::Answer(verdict) => Err(Refused::Before(verdict.code())),
                 WaitOutcome::Failed(_) => Err(Refused::NoTurn),
             }

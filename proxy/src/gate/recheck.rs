@@ -33,6 +33,6 @@ impl Recheck {
             attempt.conclude(Conclusion::Verdict(Arc::clone(&verdict)));
             return Err(verdict);
         }
-        Ok(WaitFor::Owner(attempt))
+        Ok(WaitFor::Owner(Box::new(attempt)))
     }
 }

@@ -35,7 +35,7 @@ impl Session {
                     }
                 }
             }
-            BindPlan::Wait(turn) => self.wait_for_turn(&bind, *turn).await,
+            BindPlan::Wait(turn) => self.wait_for_turn(&bind, turn).await,
             BindPlan::Go(attempt) => self.ask_directory(&bind, Some(*attempt)).await,
             BindPlan::Forward => self.ask_directory(&bind, None).await,
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(&bind, layer).await,
@@ -110,7 +110,7 @@ impl Session {
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         let gate = self.worker.shared.gate.clone();
         match gate.wait(turn, limit).await {
-            WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(attempt)).await,
+            WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(*attempt)).await,
             WaitOutcome::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
             WaitOutcome::Failed(no_turn) => self.answer_without_turn(bind, no_turn),
         }

@@ -19,7 +19,7 @@ pub enum BindPlan {
     /// Read the account first, because the same wrong password may be right now.
     Check(Box<Recheck>),
     /// Wait for an identical bind, or for the owner of the name.
-    Wait(Box<WaitFor>),
+    Wait(WaitFor),
     /// Forward the bind, and settle the attempt with the verdict.
     Go(Box<Attempt>),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
@@ -103,7 +103,7 @@ impl Session {
                 BindPlan::Answer { verdict, name: credential.name, password: PasswordCounter::one(&credential.digest) }
             }
             Entry::Check(recheck) => BindPlan::Check(Box::new(recheck)),
-            Entry::Wait(turn) => BindPlan::Wait(Box::new(turn)),
+            Entry::Wait(turn) => BindPlan::Wait(turn),
             Entry::Go(attempt) => BindPlan::Go(Box::new(attempt)),
         }
     }
