@@ -173,6 +173,14 @@ pub fn is_settling(state: &AccountState) -> bool {
     state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING)
 }
 
+/// Returns true if a failure of this `age` was remembered briefly only because the account was settling, and a second one
+/// would lock it.
+#[must_use]
+pub fn is_retry_too_risky(state: &AccountState, age: Duration) -> bool {
+    let was_settling = state.changed.time().is_some_and(|at| state.read_at.since(at) < age + SETTLING + ROUNDING);
+    was_settling && Present::of(state, false).room == 0
+}
+
 /// A bind that was answered with a bare 49, with the states that were read on its connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Refused<'a> {
@@ -319,6 +327,14 @@ pub(crate) mod tests {
         ] {
             assert_eq!(repeated(&remembered, present), decision, "{why}");
         }
+    }
+
+    #[test]
+    fn a_failure_right_after_a_change_is_not_repeated_into_a_lock() {
+        let is_risky = |changed, failures| {
+            is_retry_too_risky(&account(Kind::OpenLdap, changed, failures, Lock::Open), Duration::from_secs(10))
+        };
+        assert_eq!([is_risky(NOW - 11, 4), is_risky(NOW - 11, 3), is_risky(NOW - 60, 4)], [true, false, false]);
     }
 
     #[test]

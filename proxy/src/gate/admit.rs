@@ -294,7 +294,11 @@ impl<'a, W> Admit<'a, W> {
             _ if is_void => return None,
             Holds::UntilChange => state.credential,
             Holds::Settling if has_settled => state.credential,
-            Holds::Settling | Holds::ForTtl if now < wrong.until => decide::for_ttl(state.credential),
+            Holds::Settling | Holds::ForTtl
+                if now < wrong.until || decide::is_retry_too_risky(state, now.since(at)) =>
+            {
+                decide::for_ttl(state.credential)
+            }
             Holds::Settling | Holds::ForTtl | Holds::NotAtAll => return None,
         };
         let is_live = now < wrong.until;

@@ -91,7 +91,8 @@ impl Budget<'_> {
             Left::Free
         } else if self.would_lock(spent) {
             // The members' own count misses unlocks and logins elsewhere, so there an administrator knows better.
-            if self.counter().is_none() && self.is_pardoned() { Left::Kept } else { Left::Nothing }
+            let is_overruled = self.counter().is_none() && self.pardoned >= self.last_failure() && self.is_pardoned();
+            if is_overruled { Left::Kept } else { Left::Nothing }
         } else if spent < self.limit() || self.is_pardoned() || self.has_held_long_enough(spent) {
             Left::Kept
         } else {

@@ -127,6 +127,21 @@ fn failures_count_that_the_server_does_not_show() {
 }
 
 #[test]
+fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
+    let state = AccountState { failures: None, ..account(Kind::OpenLdap, 5, 0, Lock::Open) };
+    let mut site = Site { shown_by: None, state, ..Site::new(Kind::OpenLdap, 2) };
+    site.note(What::Right {
+        password: PasswordTag(1),
+        mark: Some(account(Kind::OpenLdap, 4, 0, Lock::Open).credential),
+    });
+    site.note(What::Pardoned);
+    assert_eq!((site.tries(OWNER, 1), site.tries(GUESSER, 2)), (true, false), "the former password, and a guess");
+    site.wait(20);
+    site.note(What::Pardoned);
+    assert!(site.tries(OWNER, 3));
+}
+
+#[test]
 fn an_unlock_at_the_directory_gives_the_budget_back() {
     let mut site = Site::new(Kind::OpenLdap, 5);
     site.guesses(100);
