@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation differential generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+.PHONY: help demo check test test-slow simulation differential stories generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -73,6 +73,16 @@ differential: ## odd but legal LDAP, directly and through the proxy, must be ans
 	  $(TIMED) "$$directory" cargo test --locked --package bindproxy-tests --test $$directory differential -- --nocapture || status=1; \
 	done; \
 	exit $$status
+
+# Without SEED it begins somewhere new each time; with SEED alone it replays that one story.
+stories: ## owners, stale devices and guessers at five directories: the promises about accounts must hold (MINUTES=5, SEED=7 DIRECTORY=free_ipa)
+	@$(TELL_TIMES); \
+	.ci/need cargo cc; \
+	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
+	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
+	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
+	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 5 \
+	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
 
 # By way of target/, so that a fault leaves the committed files as they are.
 generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md

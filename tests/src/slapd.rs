@@ -1,7 +1,7 @@
 //! OpenLDAP slapd with the ppolicy overlay.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::certificates::Authority;
 use crate::ldap::{Connection, Endpoint, Security};
 use crate::process::{self, Process};
+use crate::proxy::with_file;
 use crate::request::{self, Change};
 use crate::scratch::Scratch;
 use crate::wait::Stopwatch;
@@ -21,6 +22,7 @@ pub const ADMIN: &str = "cn=admin,dc=example,dc=org";
 pub const ADMIN_PASSWORD: &str = "admin-password";
 
 const CONFIGURATION: &str = "slapd.conf";
+const SASL: &str = "sasl2";
 const PROGRAMS: [&str; 2] = ["/usr/sbin/slapd", "/usr/sbin/slapadd"];
 
 /// What differs between the instances that suites need.
@@ -48,6 +50,10 @@ pub struct Settings {
     pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
+    /// `ppolicy_forward_updates`: only that provider writes the failed binds.
+    pub forwards_failures: bool,
+    /// The socket at which `{SASL}` passwords are checked. Needs root.
+    pub saslauthd: Option<PathBuf>,
     /// Listens on all addresses, for clients in other network namespaces.
     pub listens_everywhere: bool,
     /// Further names and addresses in the server's certificate, besides `localhost` and 127.0.0.1.
@@ -84,6 +90,11 @@ impl Slapd {
         let _identity = authority.server("server", &names);
         std::fs::create_dir(scratch.join("db")).expect("make the database's directory");
         let configuration = scratch.write(CONFIGURATION, configuration(scratch.path(), settings));
+        if let Some(socket) = &settings.saslauthd {
+            std::fs::create_dir(scratch.join(SASL)).expect("make the directory for SASL");
+            let options = format!("pwcheck_method: saslauthd\nsaslauthd_path: {}\n", socket.display());
+            scratch.write(&format!("{SASL}/slapd.conf"), options);
+        }
         let seed = scratch.write("seed.ldif", format!("{SEED}\n{}", settings.entries));
         process::run(Command::new("/usr/sbin/slapadd").args(["-q", "-f"]).arg(&configuration).arg("-l").arg(seed));
 
@@ -237,16 +248,14 @@ fn launch(scratch: &Scratch, address: SocketAddr, secure_address: SocketAddr, ev
     let [plain, secure] = [address, secure_address]
         .map(|address| if everywhere { SocketAddr::from(([0, 0, 0, 0], address.port())) } else { address });
     let unix = Endpoint::unix(&scratch.join("ldapi")).url();
-    let mut process = Process::start(
-        "slapd",
-        Command::new("/usr/sbin/slapd")
-            .arg("-f")
-            .arg(scratch.join(CONFIGURATION))
-            .arg("-h")
-            .arg(format!("ldap://{plain} ldaps://{secure} {unix}"))
-            .args(["-d", "256"]),
-        &scratch.join("log"),
-    );
+    let mut command = Command::new("/usr/sbin/slapd");
+    command.arg("-f").arg(scratch.join(CONFIGURATION));
+    command.arg("-h").arg(format!("ldap://{plain} ldaps://{secure} {unix}")).args(["-d", "256"]);
+    // Debian's slapd looks for the options of SASL in a fixed place.
+    if scratch.join(SASL).exists() {
+        command = with_file(&command, &scratch.join(SASL), "/etc/ldap/sasl2");
+    }
+    let mut process = Process::start("slapd", &mut command, &scratch.join("log"));
     let endpoint = Endpoint::tcp(address);
     process.wait_until("accepting connections", Duration::from_secs(30), || endpoint.try_connect().is_ok());
     process
@@ -270,6 +279,17 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
             provider.url()
         )
     });
+    let (chain, forwarding) = match settings.follows.as_ref().filter(|_| settings.forwards_failures).map(Endpoint::url)
+    {
+        None => Default::default(),
+        Some(url) => (
+            format!(
+                "moduleload back_ldap\noverlay chain\nchain-uri {url}
+chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD} mode=none"
+            ),
+            format!("updateref {url}\nppolicy_forward_updates"),
+        ),
+    };
     let access = if settings.access.is_empty() {
         format!("access to dn.subtree=ou=scratch,{SUFFIX} by users write by * read\naccess to * by * read")
     } else {
@@ -298,6 +318,7 @@ sizelimit unlimited
 {version_2}
 {global}
 authz-regexp uid=([^,]*),cn=[^,]*,cn=auth uid=$1,{PEOPLE}
+{chain}
 database mdb
 suffix {SUFFIX}
 rootdn {ADMIN}
@@ -316,6 +337,7 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {most_views}
 {codes}
 {provider}
+{forwarding}
 "
     )
 }

@@ -2,5 +2,15 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
+mod directory;
 mod free_ipa;
+mod named;
+mod oracle;
+mod play;
+mod proxies;
 mod scripted;
+mod seeded;
+mod setup;
+mod stage;
+mod story;
+mod tap;

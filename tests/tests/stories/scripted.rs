@@ -1,12 +1,14 @@
 //! The scripted directories count and lock as their models do. What fails here says nothing about the proxy.
 
-use bindproxy_tests::domain::Domain;
 use bindproxy_tests::free_ipa::FreeIpa;
 use bindproxy_tests::front::{self, Entry};
 use bindproxy_tests::request;
-use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, Samba};
+use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::directory;
+use crate::setup::{Kind, Policy};
 
 #[test]
 fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
@@ -27,9 +29,9 @@ fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
 
 #[test]
 fn the_failures_of_three_controllers_add_up_at_the_first() {
-    let Some(samba) = Samba::start_quiet(0) else { return };
-    let domain = Domain::around(&samba);
-    let (dn, controllers) = (samba.add_user("scripted", "right"), domain.controllers());
+    let Some(domain) = directory::of(Kind::ThreeControllers) else { return };
+    domain.add_user(&mut domain.admin(), "scripted", "right", Some(Policy::for_good(3)));
+    let (dn, controllers) = (domain.dn("scripted"), <[_; 3]>::try_from(domain.servers()).unwrap());
     let mut admins = controllers.each_ref().map(|controller| controller.connect());
     admins.iter_mut().for_each(|admin| assert_eq!(admin.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD), 0));
     for (controller, name) in [(1, dn.as_str()), (2, "scripted@example.test"), (2, "EXAMPLE\\scripted")] {

@@ -1,0 +1,74 @@
+//! The five directories under one interface. Each runs once for all tests.
+
+pub(crate) mod active_directory;
+pub(crate) mod directory_server_389;
+pub(crate) mod free_ipa;
+pub(crate) mod openldap;
+
+use bindproxy_tests::ldap::{Connection, Endpoint};
+use bindproxy_tests::request;
+
+use crate::setup::{Kind, Policy, Rights};
+
+pub(crate) const READER_PASSWORD: &str = "reader-password";
+
+/// What the directory shows of an account, without regard to the time that has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Counter {
+    pub(crate) failures: u32,
+    /// Also after the lock's time is over, so that a slow test cannot miss a lock.
+    pub(crate) has_locked: bool,
+}
+
+pub(crate) trait Directory: Sync {
+    fn kind(&self) -> Kind;
+    /// The first one locks.
+    fn servers(&self) -> Vec<Endpoint>;
+    /// Returns name and password.
+    fn administrator(&self) -> (&'static str, &'static str);
+    fn dn(&self, user: &str) -> String;
+    fn set_default(&self, admin: &mut Connection, policy: Policy);
+    fn add_user(&self, admin: &mut Connection, user: &str, password: &str, own: Option<Policy>);
+    /// Returns the DNs that [`Directory::add_user`] may have added.
+    fn entries(&self, user: &str) -> Vec<String>;
+    fn counter(&self, admin: &mut Connection, dn: &str, policy: Policy) -> Counter;
+    fn unlock(&self, admin: &mut Connection, dn: &str);
+
+    /// Returns at least five names that the directory takes for the user, the DN first.
+    fn names(&self, _admin: &mut Connection, user: &str) -> Vec<String> {
+        spellings(&self.dn(user))
+    }
+
+    /// Returns the request by which an administrator sets a password, or the owner who gives her `old` one.
+    fn new_password(&self, dn: &str, _old: Option<&str>, new: &str) -> Vec<u8> {
+        request::replace_password(dn, new)
+    }
+
+    /// Returns the rights for which there is a reading account.
+    fn rights(&self) -> &'static [Rights] {
+        &Rights::ALL
+    }
+
+    fn admin(&self) -> Connection {
+        let (mut connection, (name, password)) = (self.servers()[0].connect(), self.administrator());
+        assert_eq!(connection.bind(name, password), 0);
+        connection
+    }
+}
+
+/// Returns `None` if the server is not installed and that is allowed.
+pub(crate) fn of(kind: Kind) -> Option<&'static dyn Directory> {
+    Some(match kind {
+        Kind::OpenLdap => openldap::shared()?,
+        Kind::DirectoryServer389 => directory_server_389::shared()?,
+        Kind::FreeIpa => free_ipa::shared()?,
+        Kind::Samba => active_directory::one_controller()?,
+        Kind::ThreeControllers => active_directory::three_controllers()?,
+    })
+}
+
+fn spellings(dn: &str) -> Vec<String> {
+    let (kind, rest) = dn.split_once('=').unwrap();
+    let escaped = format!("{kind}=\\{:02x}{}", rest.as_bytes()[0], &rest[1..]);
+    vec![dn.to_owned(), dn.to_uppercase(), dn.replace(',', ", "), format!("{dn} "), escaped]
+}

@@ -1,0 +1,92 @@
+use std::sync::OnceLock;
+
+use bindproxy_tests::front::{self, Entry};
+use bindproxy_tests::ldap::{Connection, Endpoint};
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
+
+use super::{Counter, Directory, READER_PASSWORD};
+use crate::setup::{Kind, Policy, Rights};
+
+pub(crate) fn shared() -> Option<&'static Slapd> {
+    static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
+    SHARED.get_or_init(|| start(Settings::default())).as_ref()
+}
+
+/// Starts one with the reading accounts.
+pub(crate) fn start(settings: Settings) -> Option<Slapd> {
+    let hide =
+        |what: &str, rights: Rights| format!("to {what} by dn.exact={} none by * break", Slapd::dn(&rights.reader()));
+    let access = vec![
+        hide(&format!("dn.subtree=ou=policies,{SUFFIX}"), Rights::NoPolicy),
+        hide("attrs=pwdFailureTime", Rights::NoCounter),
+        hide("attrs=pwdChangedTime", Rights::NoChange),
+        "to * by * read".to_owned(),
+    ];
+    // Only `cn=config` tells which of several policies is the default.
+    let global = "database config\naccess to * by dn.regex=^uid=reader-nopolicy, none by users read";
+    let slapd = Slapd::start(&Settings { access, global, ..settings })?;
+    front::replace(&mut slapd.admin(), &policy_dn("default"), &[("pwdMustChange", "FALSE")]);
+    Rights::ALL.iter().for_each(|rights| drop(slapd.add_user(&rights.reader(), READER_PASSWORD)));
+    Some(slapd)
+}
+
+fn policy_dn(name: &str) -> String {
+    format!("cn={name},ou=policies,{SUFFIX}")
+}
+
+fn write(admin: &mut Connection, dn: &str, policy: Policy) {
+    let attributes = [
+        ("pwdLockout", "TRUE"),
+        ("pwdMaxFailure", &policy.threshold.to_string()),
+        ("pwdFailureCountInterval", &policy.window_seconds.unwrap_or(0).to_string()),
+        ("pwdLockoutDuration", &policy.lock_seconds.unwrap_or(0).to_string()),
+    ];
+    front::replace(admin, dn, &attributes);
+}
+
+impl Directory for Slapd {
+    fn kind(&self) -> Kind {
+        Kind::OpenLdap
+    }
+
+    fn servers(&self) -> Vec<Endpoint> {
+        vec![self.endpoint()]
+    }
+
+    fn administrator(&self) -> (&'static str, &'static str) {
+        (ADMIN, ADMIN_PASSWORD)
+    }
+
+    fn dn(&self, user: &str) -> String {
+        Slapd::dn(user)
+    }
+
+    fn set_default(&self, admin: &mut Connection, policy: Policy) {
+        write(admin, &policy_dn("default"), policy);
+    }
+
+    fn add_user(&self, admin: &mut Connection, user: &str, password: &str, own: Option<Policy>) {
+        let Some(own) = own else { return drop(Slapd::add_user(self, user, password)) };
+        let attributes = [("objectClass", "device"), ("objectClass", "pwdPolicy"), ("pwdAttribute", "userPassword")];
+        front::add(admin, &policy_dn(user), &attributes);
+        write(admin, &policy_dn(user), own);
+        self.add_user_with(user, password, &[("pwdPolicySubentry", &policy_dn(user))]);
+    }
+
+    fn entries(&self, user: &str) -> Vec<String> {
+        vec![Slapd::dn(user), policy_dn(user)]
+    }
+
+    fn counter(&self, admin: &mut Connection, dn: &str, _: Policy) -> Counter {
+        let entry = Entry::read(admin, dn, &["pwdFailureTime", "pwdAccountLockedTime"]).unwrap();
+        let failures = entry.values("pwdFailureTime").len().try_into().unwrap();
+        Counter { failures, has_locked: entry.text("pwdAccountLockedTime").is_some() }
+    }
+
+    /// The overlay removes the failures together with the lock.
+    fn unlock(&self, admin: &mut Connection, dn: &str) {
+        let unlock = request::modify(dn, &[(Change::Delete, "pwdAccountLockedTime", &[])]);
+        assert!(matches!(admin.ask(&unlock).code(), 0 | 16), "16 if it was not locked");
+    }
+}

@@ -1,0 +1,45 @@
+//! Stories that once ended badly. The directory's counter and what reached the directory are the oracle.
+
+mod budget;
+mod old_password;
+mod one_record;
+mod openldap;
+
+use std::thread::sleep;
+
+use crate::directory;
+use crate::play::PAUSE;
+use crate::setup::{Kind, Setup};
+use crate::stage::{Stage, Way};
+
+const OWNER: Way = Way { name: 0, source: 0, member: 0 };
+const GUESSER: Way = Way { source: 1, ..OWNER };
+
+fn stage(kind: Kind, user: &str, setup: Setup) -> Option<Stage<'static>> {
+    Some(Stage::set(directory::of(kind)?, user, setup))
+}
+
+impl Stage<'_> {
+    /// Sends as many guesses as lock the account, under three names, each from a source of its own.
+    fn spend_budget(&self, round: usize) {
+        for number in 0..self.setup.policy.threshold as usize {
+            let way = Way { source: u8::try_from(10 + round * 10 + number).unwrap(), name: number % 3, member: number };
+            assert_eq!(self.login(way, &format!("guess-{round}-{number}")), 49);
+        }
+        assert!(!self.counter().has_locked);
+    }
+
+    /// Returns the code of the second try if the first is refused.
+    fn try_twice(&self, way: Way, password: &str) -> u32 {
+        if self.login(way, password) == 0 {
+            return 0;
+        }
+        sleep(PAUSE);
+        self.login(way, password)
+    }
+
+    /// Returns how often the password has reached the directory since the last call.
+    fn forwarded(&self, password: &str) -> usize {
+        self.tap.take().iter().filter(|asked| asked.password == password).count()
+    }
+}

@@ -1,0 +1,48 @@
+//! One old password costs one failed bind.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use super::{OWNER, stage};
+use crate::oracle::history::SLOW;
+use crate::setup::{Kind, Policy, Setup};
+use crate::stage::{FIRST_PASSWORD, Place, SETTLED};
+
+/// The device has logged in with the password, and goes on with it for longer than `firstTTLSeconds` after the change.
+fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
+    let Some(stage) = stage(kind, user, setup) else { return };
+    (0..names).for_each(|name| assert_eq!(stage.login(OWNER.after(name), FIRST_PASSWORD), 0));
+    assert_eq!(stage.reset(Place::Elsewhere, "new"), 0);
+    sleep(SETTLED);
+    stage.tap.take();
+    let mut given_up = 0;
+    for attempt in 0..10 {
+        let (code, span) = stage.tap.timed(|| stage.login(OWNER.after(attempt % names), FIRST_PASSWORD));
+        assert_eq!(code, 49);
+        given_up += usize::from(span.ended - span.began > SLOW);
+        sleep(Duration::from_millis(300));
+    }
+    let forwarded = stage.forwarded(FIRST_PASSWORD);
+    assert!((1..=1 + given_up).contains(&forwarded), "{forwarded} failures, {given_up} slow answers");
+}
+
+#[test]
+fn after_a_change_elsewhere() {
+    costs_one_failure(Kind::OpenLdap, "old-one-name", Setup::under(Policy::for_good(10)), 1);
+}
+
+#[test]
+fn under_five_names() {
+    costs_one_failure(Kind::DirectoryServer389, "old-five-names", Setup::under(Policy::for_good(10)), 5);
+}
+
+#[test]
+fn at_a_threshold_of_two_without_the_soft_lockout() {
+    costs_one_failure(Kind::OpenLdap, "old-at-two", Setup { reserve: None, ..Setup::under(Policy::for_good(2)) }, 5);
+}
+
+/// Each failure changes `modifyTimestamp` there.
+#[test]
+fn at_free_ipa() {
+    costs_one_failure(Kind::FreeIpa, "old-at-ipa", Setup::under(Policy::for_good(12)), 2);
+}

@@ -1,0 +1,84 @@
+//! What is known about an account holds under all its names, at all members, and after a restart.
+
+use std::thread::sleep;
+
+use bindproxy_tests::request;
+
+use super::{OWNER, stage};
+use crate::setup::{Kind, Policy, Setup};
+use crate::stage::{FIRST_PASSWORD, Place, SETTLED, Stage};
+
+#[test]
+fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() {
+    let Some(stage) = stage(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5))) else { return };
+    assert_eq!(stage.login(OWNER, FIRST_PASSWORD), 0);
+    for name in 1..stage.names.len() {
+        stage.spend_budget(name);
+        assert_eq!(stage.login(OWNER.after(name), FIRST_PASSWORD), 0, "{}", stage.names[name]);
+    }
+}
+
+#[test]
+fn the_former_password_that_samba_still_takes_does_not_displace_the_new_one() {
+    let Some(stage) = stage(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5))) else { return };
+    assert_eq!(stage.reset(Place::Elsewhere, "new"), 0);
+    sleep(SETTLED);
+    assert_eq!(["new", FIRST_PASSWORD].map(|password| stage.login(OWNER, password)), [0, 0]);
+    stage.spend_budget(0);
+    assert_eq!(stage.login(OWNER, "new"), 0);
+}
+
+#[test]
+fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
+    let Some(stage) = stage(Kind::Samba, "set-through", Setup::under(Policy::for_good(20))) else { return };
+    let everywhere = |code| {
+        (0..stage.names.len())
+            .for_each(|name| assert_eq!(stage.login(OWNER.after(name), "new"), code, "{}", stage.names[name]))
+    };
+    everywhere(49);
+    everywhere(49);
+    assert_eq!(stage.reset(Place::Proxy, "new"), 0);
+    everywhere(0);
+}
+
+/// One proxy learns under one name, and after `between` the others are asked under the other names.
+fn the_record_is_kept(mut stage: Stage<'_>, between: impl Fn(&mut Stage<'_>)) {
+    assert_eq!([FIRST_PASSWORD, "stale"].map(|password| stage.login(OWNER, password)), [0, 49]);
+    between(&mut stage);
+    (0..6).for_each(|name| assert_eq!(stage.login(OWNER.after(name), "stale"), 49));
+    assert_eq!(stage.forwarded("stale"), 1);
+    stage.spend_budget(0);
+    assert_eq!(stage.login(OWNER.after(2), FIRST_PASSWORD), 0);
+}
+
+#[test]
+fn the_record_survives_a_restart_with_a_state_file() {
+    let setup = Setup { has_state_file: true, ..Setup::under(Policy::for_good(5)) };
+    let Some(stage) = stage(Kind::Samba, "state-file", setup) else { return };
+    the_record_is_kept(stage, |stage| stage.proxies.restart(0));
+}
+
+#[test]
+fn members_share_the_record() {
+    let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
+    let Some(stage) = stage(Kind::Samba, "members", setup) else { return };
+    the_record_is_kept(stage, |stage| stage.proxies.restart(2));
+}
+
+/// Another domain of the forest may know the name, and count its failures.
+#[test]
+fn a_name_that_leads_to_no_account_gets_the_budget_or_is_refused() {
+    for (user, refuses_unresolved_names, forwarded) in [("limited", false, 1..=3), ("refused", true, 0..=0)] {
+        let setup = Setup { refuses_unresolved_names, ..Setup::under(Policy::for_good(5)) };
+        let Some(stage) = stage(Kind::Samba, user, setup) else { return };
+        for guess in 0..10 {
+            let name = ["somebody@child.example.test", "SOMEBODY@child.example.test"][guess % 2];
+            assert_eq!(stage.connect(OWNER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);
+        }
+        let reached = stage.tap.take().len();
+        assert!(forwarded.contains(&reached), "{user}: {reached}");
+        let unprotected = stage.proxies.member(0).metric("bindproxy_unprotected_attempts_total", &[]);
+        assert!(unprotected >= reached as f64, "{user}: {unprotected}");
+        assert_eq!(stage.login(OWNER.after(1), FIRST_PASSWORD), 0);
+    }
+}

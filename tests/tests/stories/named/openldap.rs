@@ -1,0 +1,125 @@
+//! Ways of slapd in which a refusal or a counter does not mean what it seems to.
+
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixListener;
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use bindproxy_tests::free_ipa::time_after;
+use bindproxy_tests::request::Change;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+use parking_lot::Mutex;
+
+use super::{OWNER, stage};
+use crate::directory::{READER_PASSWORD, openldap};
+use crate::proxies::Proxies;
+use crate::setup::{Kind, Policy, Rights, Setup};
+use crate::stage::{FIRST_PASSWORD, Stage};
+
+/// No password is right twice, so the proxy never knows the owner's.
+#[test]
+fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
+    // With its first two codes, from RFC 4226 appendix D.
+    const SECRET: &str = "12345678901234567890";
+    let entries = format!(
+        "dn: ou=codes,{SUFFIX}\nobjectClass: organizationalUnit\nobjectClass: oathHOTPParams\nou: codes\n\
+         oathOTPLength: 6\noathHOTPLookAhead: 2\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
+    );
+    let Some(slapd) = openldap::start(Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
+    let stage = Stage::set(&slapd, "codes", Setup::under(Policy::for_good(5)));
+    let parameters = format!("ou=codes,{SUFFIX}");
+    let token: [(Change, &str, &[&[u8]]); 5] = [
+        (Change::Add, "objectClass", &[b"oathHOTPUser", b"oathHOTPToken"]),
+        (Change::Add, "oathHOTPToken", &[stage.dn().as_bytes()]),
+        (Change::Add, "oathHOTPParams", &[parameters.as_bytes()]),
+        (Change::Add, "oathSecret", &[SECRET.as_bytes()]),
+        (Change::Add, "oathHOTPCounter", &[b"-1"]),
+    ];
+    slapd.modify(stage.dn(), &token);
+    for (round, code) in ["755224", "287082"].into_iter().enumerate() {
+        (0..3).for_each(|error| assert_eq!(stage.login(OWNER, &format!("{FIRST_PASSWORD}0000{round}{error}")), 49));
+        assert!(stage.counter().failures > 0, "otherwise this test shows nothing");
+        assert_eq!(stage.try_twice(OWNER, &format!("{FIRST_PASSWORD}{code}")), 0, "round {round}");
+    }
+}
+
+/// The consumer hands each failure to the provider, and shows it only after its next refresh.
+#[test]
+fn guesses_at_a_consumer_that_lags_do_not_lock() {
+    let Some(provider) = openldap::start(Settings { provides_sync: true, ..Settings::default() }) else { return };
+    let dn = provider.add_user("lagging", "initial");
+    provider.modify(&dn, &[(Change::Replace, "userPassword", &[FIRST_PASSWORD.as_bytes()])]);
+    let settings = Settings { follows: Some(provider.endpoint()), forwards_failures: true, ..Settings::default() };
+    let Some(consumer) = Slapd::start(&settings) else { return };
+    let reader = Slapd::dn(&Rights::Full.reader());
+    wait::until_true("the consumer to have the accounts", PATIENCE, || {
+        login(&consumer.endpoint(), &reader, READER_PASSWORD) == 0
+            && login(&consumer.endpoint(), &dn, FIRST_PASSWORD) == 0
+    });
+    let setup = Setup { reserve: Some(1), ..Setup::under(Policy::for_good(3)) };
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[consumer.endpoint()], &reader);
+    let (watch, mut guesses) = (Stopwatch::start(), 0);
+    while guesses < 10 || consumer.failures(&dn) == 0 {
+        guesses += 1;
+        assert_eq!(login(&proxies.member(0).endpoint(), &dn, &format!("guess-{guesses}")), 49);
+        assert!(watch.elapsed() < PATIENCE * 3, "no failure comes back to the consumer");
+        sleep(Duration::from_millis(50));
+    }
+    let failures = provider.failures(&dn);
+    assert!((1..=2).contains(&failures), "{failures} failures after {guesses} guesses");
+}
+
+/// Answers as saslauthd does: four strings, each after its length, of which the second is the password.
+fn check_passwords(listener: &UnixListener, right: &Mutex<&str>) {
+    for mut client in listener.incoming().flatten() {
+        let [_, password, _, _] = [(); 4].map(|()| {
+            let mut length = [0; 2];
+            client.read_exact(&mut length).unwrap();
+            let mut field = vec![0; u16::from_be_bytes(length).into()];
+            client.read_exact(&mut field).unwrap();
+            field
+        });
+        client.write_all(if password == right.lock().as_bytes() { b"\0\x02OK" } else { b"\0\x02NO" }).unwrap();
+    }
+}
+
+/// With `{SASL}` no attribute shows a change.
+#[test]
+fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
+    static RIGHT: Mutex<&str> = Mutex::new("old");
+    let files = Scratch::new("saslauthd");
+    let listener = UnixListener::bind(files.join("mux")).unwrap();
+    thread::spawn(move || check_passwords(&listener, &RIGHT));
+    let Some(slapd) = openldap::start(Settings { saslauthd: Some(files.join("mux")), ..Settings::default() }) else {
+        return;
+    };
+    let stage = Stage::set(&slapd, "passed-on", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(10)) });
+    slapd.modify(stage.dn(), &[(Change::Replace, "userPassword", &[b"{SASL}passed-on"])]);
+    slapd.modify(stage.dn(), &[(Change::Delete, "pwdChangedTime", &[])]);
+    assert_eq!(["old", "new"].map(|password| stage.login(OWNER, password)), [0, 49]);
+    *RIGHT.lock() = "new";
+    wait::until_true("the new password to be accepted", PATIENCE, || stage.login(OWNER, "new") == 0);
+}
+
+/// slapd refuses every password then, as it refuses a wrong one, and counts none.
+fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, seconds: i64) {
+    let Some(stage) = stage(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
+    let slapd = openldap::shared().unwrap();
+    slapd.modify(stage.dn(), &[(Change::Add, attribute, &[time_after(seconds).as_bytes()])]);
+    assert_eq!([(); 2].map(|()| stage.login(OWNER, FIRST_PASSWORD)), [49, 49]);
+    slapd.modify(stage.dn(), &[(Change::Replace, attribute, &[time_after(-seconds).as_bytes()])]);
+    wait::until_true("the owner to be let in", PATIENCE, || stage.login(OWNER, FIRST_PASSWORD) == 0);
+}
+
+#[test]
+fn a_login_before_the_start_of_an_account_teaches_nothing() {
+    the_right_password_is_not_remembered_as_wrong("starts-later", "pwdStartTime", 3_600);
+}
+
+#[test]
+fn a_login_after_the_end_of_an_account_teaches_nothing() {
+    the_right_password_is_not_remembered_as_wrong("has-ended", "pwdEndTime", -3_600);
+}

@@ -1,0 +1,189 @@
+//! What has happened to an account, as the clients, the tap and the directory saw it.
+
+use crate::directory::Counter;
+use crate::setup::{Kind, Policy, Rights, Setup};
+use crate::stage::Place;
+use crate::tap::{Forwarded, Span};
+
+/// Seconds after which a proxy must have seen a change at the directory: `checkSeconds` or `firstTTLSeconds`, the two
+/// seconds in which a change is fresh, and the fraction that the directory cuts from its times.
+pub(super) const SEEN: f64 = 3.5;
+/// Seconds beyond a time of the policy: the directory and the proxy may each round up.
+pub(super) const ROUNDING: f64 = 2.1;
+/// A proxy waits half a second for the state of an account, and may then go on without it.
+pub(crate) const SLOW: f64 = 0.45;
+
+/// A login at a proxy.
+#[derive(Clone, Debug)]
+pub(crate) struct Login {
+    pub(crate) password: String,
+    pub(crate) source: u8,
+    pub(crate) code: u32,
+    pub(crate) span: Span,
+}
+
+impl Login {
+    pub(super) fn was_slow(&self) -> bool {
+        self.span.ended - self.span.began > SLOW
+    }
+}
+
+/// A login that a proxy forwarded and the directory refused.
+#[derive(Clone, Debug)]
+pub(super) struct Failure {
+    pub(super) name: String,
+    pub(super) password: String,
+    pub(super) span: Span,
+    /// Active Directory does not count the two passwords before the present one.
+    pub(super) counts: bool,
+    pub(super) was_locked: bool,
+    pub(super) was_slow: bool,
+    /// The last good password is sent without waiting, so it can fail under a new name in the same moment.
+    pub(super) has_raced: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Event {
+    Change(Place),
+    Unlock,
+    Flush,
+    Restart,
+}
+
+pub(crate) struct History {
+    pub(super) kind: Kind,
+    pub(super) default: Policy,
+    pub(super) setup: Setup,
+    /// The last one is right.
+    pub(crate) passwords: Vec<String>,
+    pub(super) logins: Vec<Login>,
+    pub(super) successes: Vec<Forwarded>,
+    pub(super) failures: Vec<Failure>,
+    pub(super) events: Vec<(Event, Span)>,
+    pub(super) readings: Vec<(Counter, Span)>,
+    /// When the last lock was set at the latest, until the counter is cleared after it.
+    pub(super) locked: Option<f64>,
+    /// When the counter was found cleared after the last lock.
+    pub(super) cleared: Option<f64>,
+}
+
+impl History {
+    pub(crate) fn new(kind: Kind, default: Policy, setup: Setup, passwords: Vec<String>) -> Self {
+        let (logins, successes, failures, events, readings) = Default::default();
+        Self {
+            kind,
+            default,
+            setup,
+            passwords,
+            logins,
+            successes,
+            failures,
+            events,
+            readings,
+            locked: None,
+            cleared: None,
+        }
+    }
+
+    pub(crate) fn right_password(&self) -> &str {
+        self.passwords.last().unwrap()
+    }
+
+    pub(crate) fn note(&mut self, event: Event, span: Span) {
+        self.events.push((event, span));
+    }
+
+    pub(crate) fn note_lock(&mut self, at: f64) {
+        self.locked = Some(at);
+    }
+
+    pub(crate) fn note_reading(&mut self, counter: Counter, span: Span) {
+        if self.locked.is_some() && counter == (Counter { failures: 0, has_locked: false }) {
+            (self.locked, self.cleared) = (None, Some(span.ended));
+        }
+        self.readings.push((counter, span));
+    }
+
+    /// Whether a login has reached the directory since the last start of a proxy.
+    pub(crate) fn was_met(&self) -> bool {
+        let started = self.last(|event| event == Event::Restart);
+        let failures = self.failures.iter().map(|failure| failure.span);
+        failures.chain(self.successes.iter().map(|success| success.span)).any(|span| span.began > started)
+    }
+
+    /// Whether so many further failures may lock the account.
+    pub(crate) fn is_close_to_lock(&self, further: usize) -> bool {
+        let failures = self.readings.last().map_or(0, |(counter, _)| counter.failures);
+        failures + further as u32 >= self.setup.policy.threshold
+    }
+
+    /// `logins` are those of the clients that may have caused it.
+    pub(super) fn note_forwarded(&mut self, forwarded: Forwarded, logins: &[Login]) {
+        if forwarded.code == 0 {
+            return self.successes.push(forwarded);
+        }
+        let Forwarded { name, password, code: _, span } = forwarded;
+        let is_recent = self.passwords.iter().rev().skip(1).take(2).any(|former| *former == password);
+        let counts = !(self.kind.is_active_directory() && is_recent);
+        let was_slow = logins.iter().any(|login| login.password == password && login.was_slow());
+        let began = logins.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
+        let has_raced = self.successes.iter().any(|success| success.password == password)
+            && self.failures.last().is_some_and(|last| last.password == password && last.span.began > began);
+        // After a lock's end, one failure can set the next.
+        self.locked = self.locked.map(|_| span.ended);
+        self.failures.push(Failure {
+            name,
+            password,
+            span,
+            counts,
+            was_locked: self.locked.is_some(),
+            was_slow,
+            has_raced,
+        });
+    }
+
+    /// Returns when the last event of this kind ended, or a time before the story.
+    pub(super) fn last(&self, is_meant: impl Fn(Event) -> bool) -> f64 {
+        self.events.iter().rfind(|(event, _)| is_meant(*event)).map_or(f64::MIN, |(_, span)| span.ended)
+    }
+
+    pub(super) fn changed(&self) -> f64 {
+        self.last(|event| matches!(event, Event::Change(_)))
+    }
+
+    /// Returns when the proxies last lost all that they knew.
+    pub(super) fn forgot(&self) -> f64 {
+        self.last(|event| event == Event::Restart && self.setup.forgets())
+    }
+
+    pub(super) fn last_failure(&self) -> f64 {
+        let forwarded = self.failures.last().map_or(f64::MIN, |failure| failure.span.ended);
+        forwarded.max(self.locked.unwrap_or(f64::MIN))
+    }
+
+    /// Seconds that a member may need to hear what another has learned.
+    pub(super) fn hearing(&self) -> f64 {
+        if self.setup.members == 1 { 0.0 } else { 1.5 }
+    }
+
+    /// Whether the proxies can tie a failure to the account and see when its password changes.
+    pub(super) fn shows_state(&self) -> bool {
+        let mut changes = self.events.iter().rev().filter(|(event, _)| matches!(event, Event::Change(_)));
+        // Only Active Directory shows a second change within the same second.
+        let is_unseen = changes.next().zip(changes.next()).is_some_and(|((_, last), (_, before))| {
+            last.began < before.ended + 1.0 && !self.kind.is_active_directory()
+        });
+        matches!(self.setup.rights, Rights::Full | Rights::NoPolicy) && !is_unseen
+    }
+
+    pub(super) fn knows_policy(&self) -> bool {
+        let Setup { rights, is_own_policy, is_policy_written, .. } = self.setup;
+        is_policy_written
+            || match rights {
+                Rights::Full | Rights::NoChange => true,
+                Rights::NoPolicy => self.kind.is_active_directory() && !is_own_policy,
+                // One permission of FreeIPA shows the counter and which policy holds.
+                Rights::NoCounter => self.kind != Kind::FreeIpa,
+            }
+    }
+}

@@ -1,0 +1,39 @@
+//! Promise C: one old password costs one failed bind. And it never costs more than without `directory`.
+
+use super::history::{Event, Failure, History, ROUNDING, SEEN};
+use crate::setup::{HOUR, Rights};
+
+/// Judges the newest failure.
+pub(super) fn judge(history: &History) -> Result<(), String> {
+    let (newest, before) = history.failures.split_last().unwrap();
+    let reason_to_ask = history.last(|event| event != Event::Restart || history.setup.forgets());
+    let since = reason_to_ask.max(history.cleared.unwrap_or(f64::MIN));
+    let is_repeated = |failure: &&Failure| failure.password == newest.password && failure.span.began > since;
+    let earlier: Vec<&Failure> = before.iter().filter(is_repeated).filter(|failure| !failure.was_locked).collect();
+    let Some(previous) = earlier.last().filter(|_| !newest.was_locked && !newest.has_raced) else { return Ok(()) };
+
+    let settled = history.last(|event| matches!(event, Event::Change(_) | Event::Unlock)) + SEEN;
+    let was_certain = previous.span.began > settled
+        || newest.span.began > settled && still_shows_former_password(history, previous, newest);
+    if history.shows_state() && was_certain && [previous, newest].iter().all(|one| one.counts && !one.was_slow) {
+        return Err(format!("C: {} has failed twice, at {:.2} s and now", newest.password, previous.span.began));
+    }
+    // Without `directory`, a failure holds for its spelling: briefly the first time, and then for `ttlSeconds`.
+    let same_name = earlier.iter().filter(|failure| failure.name == newest.name && failure.span.began > settled);
+    if !history.setup.has_short_ttls && same_name.count() >= 2 {
+        return Err(format!(
+            "worse than without `directory`: {} has failed three times under one name",
+            newest.password
+        ));
+    }
+    Ok(())
+}
+
+/// A password that was right before the change needs no second try once the change has settled, as long as its failure is in the counter.
+fn still_shows_former_password(history: &History, previous: &Failure, newest: &Failure) -> bool {
+    let known_since = history.last(|event| event == Event::Flush).max(history.forgot());
+    let mut logins = history.successes.iter().filter(|success| success.span.began > known_since);
+    let was_last_good = logins.next_back().is_some_and(|success| success.password == previous.password);
+    let window = history.setup.policy.window_seconds.unwrap_or(HOUR) as f64;
+    was_last_good && history.setup.rights == Rights::Full && newest.span.ended + ROUNDING < window
+}

@@ -1,0 +1,153 @@
+//! Promise B: the owner is refused only while guesses have used up the budget, and no longer than a lock would last.
+//! And a password that was wrong once is never refused for longer than without `directory`.
+
+use super::history::{Event, Failure, History, Login, ROUNDING, SEEN};
+use crate::setup::{Kind, Policy, Rights, SHORT_MAX_TTL_SECONDS};
+use crate::stage::Place;
+
+/// Seconds between two tries that make them a person's.
+const PAUSE: f64 = 1.1;
+
+/// Judges a login with the right password that did not reach the directory.
+pub(super) fn judge(history: &History, login: &Login) -> Result<(), String> {
+    let now = login.span.began;
+    let gave_up_waiting = login.code != 49 && login.was_slow();
+    if gave_up_waiting || lock_end(history).is_some_and(|end| now < end) || may_be_remembered(history, login) {
+        return Ok(());
+    }
+    let Some(reserve) = history.setup.reserve else {
+        return Err("B: the owner is refused, and there is no soft lockout".to_owned());
+    };
+    if is_known_as_right(history, login) {
+        return Err("B: the owner is refused with a password that has logged in".to_owned());
+    }
+    match attempt_for(history, login, assumed_policy(history), reserve) {
+        Some(attempt) => Err(format!("B: the owner is refused, although {attempt}")),
+        None => Ok(()),
+    }
+}
+
+/// Proxies that cannot read which policy holds go by the strictest that they see.
+fn assumed_policy(history: &History) -> Policy {
+    let (policy, default) = (history.setup.policy, history.default);
+    let longer = |one: Option<u64>, other: Option<u64>| one.zip(other).map(|(one, other)| one.max(other));
+    match history.setup.rights {
+        // They see those of all other stories.
+        Rights::NoCounter if history.kind == Kind::FreeIpa => Policy::for_good(2),
+        Rights::NoPolicy if history.kind.is_active_directory() => Policy {
+            threshold: policy.threshold.min(default.threshold),
+            window_seconds: longer(policy.window_seconds, default.window_seconds),
+            lock_seconds: longer(policy.lock_seconds, default.lock_seconds),
+        },
+        _ => policy,
+    }
+}
+
+/// Returns when the proxies must have seen the end of the last lock.
+fn lock_end(history: &History) -> Option<f64> {
+    let lasts = history.setup.policy.lock_seconds.map_or(f64::INFINITY, |seconds| seconds as f64);
+    history.locked.map(|since| since + lasts + ROUNDING).or(history.cleared.map(|cleared| cleared + SEEN))
+}
+
+fn failure_of<'h>(history: &'h History, login: &Login) -> Option<&'h Failure> {
+    history.failures.iter().rfind(|failure| failure.password == login.password)
+}
+
+/// The password has failed, because it came too early or the account was locked.
+fn may_be_remembered(history: &History, login: &Login) -> bool {
+    let Some(failure) = failure_of(history, login) else { return false };
+    let (now, failed) = (login.span.began, failure.span.ended);
+    let is_tied = !failure.was_slow
+        && if failure.was_locked { history.setup.rights == Rights::Full } else { history.shows_state() };
+    let ends_it = |event| match event {
+        Event::Change(Place::Proxy) | Event::Flush => is_tied,
+        Event::Restart => history.setup.forgets(),
+        Event::Change(Place::Elsewhere) | Event::Unlock => false,
+    };
+    if (failed..now - history.hearing()).contains(&history.last(ends_it)) {
+        return false;
+    }
+    if is_tied && !login.was_slow() {
+        return now < history.changed().max(failed) + SEEN;
+    }
+    let policy = assumed_policy(history);
+    let failures = most_failures(history, now, policy);
+    let has_expired = history.setup.has_short_ttls && now > failed + SHORT_MAX_TTL_SECONDS as f64 + ROUNDING;
+    !has_expired || failures > 0 && failures + 3 > policy.threshold
+}
+
+fn is_known_as_right(history: &History, login: &Login) -> bool {
+    let heard = login.span.began - history.hearing();
+    let is_heard = |at: f64| at > history.forgot() && at < heard;
+    history.last(|event| event == Event::Restart) < heard
+        && history.successes.iter().any(|success| success.password == login.password && is_heard(success.span.ended))
+}
+
+/// Says which attempt the budget has for this login, if it is certain to have one.
+fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -> Option<String> {
+    let now = login.span.began;
+    let limit = policy.threshold - reserve.min(policy.threshold - 2).max(1);
+    let failures = most_failures(history, now, policy);
+    let counting = format!("at most {failures} failures count, and the limit is {limit}");
+    if failures == 0 || failures + 1 < limit {
+        return Some(counting);
+    }
+    // A reserve that had to shrink is not open to every new source.
+    let claim = claim(history, login, policy.threshold == limit + reserve)?;
+    if failures < limit {
+        return Some(format!("{counting}, and {claim}"));
+    }
+    let failed = history.last_failure();
+    // Elsewhere the failures outlive the lock, and one more sets the next.
+    if history.locked.is_some()
+        && history.setup.rights == Rights::Full
+        && matches!(history.kind, Kind::OpenLdap | Kind::FreeIpa)
+    {
+        return Some(format!("the lock is over, and {claim}"));
+    }
+    let since_failure = |at: f64, seen: f64| at > failed.max(history.forgot()) && at + seen < now;
+    let reason = if since_failure(history.last(|event| event == Event::Flush), history.hearing()) {
+        "it was flushed"
+    } else if history.shows_state() && since_failure(history.changed() - 1.0, SEEN + 1.0) {
+        "the password was changed"
+    } else if policy.lock_seconds.is_some_and(|seconds| failed + seconds as f64 + ROUNDING < now) {
+        "a lock would have ended"
+    } else {
+        return None;
+    };
+    (failures + 1 < policy.threshold).then(|| format!("{counting}, {reason}, and {claim}"))
+}
+
+/// Says why the login is entitled to an attempt that is kept for the owner.
+fn claim(history: &History, login: &Login, by_source: bool) -> Option<&'static str> {
+    let mut tries = history.logins.iter().filter(|earlier| earlier.password == login.password);
+    // A password that has failed, or that came before the last change, looks like a device's.
+    if failure_of(history, login).is_some() || tries.clone().any(|one| one.span.began < history.changed()) {
+        return None;
+    }
+    let last_of_source = history.logins.iter().rfind(|earlier| earlier.source == login.source);
+    if by_source && last_of_source.is_none_or(|last| last.code == 0 && last.password == login.password) {
+        return Some("her source has not been failing");
+    }
+    let last = tries.next_back().filter(|last| last.code == 49)?;
+    let is_remembered = last.span.began > history.last(|event| matches!(event, Event::Restart | Event::Flush));
+    (is_remembered && last.span.ended + PAUSE < login.span.began).then_some("she tries again after a pause")
+}
+
+/// Returns the most failures that a proxy can have reason to count.
+fn most_failures(history: &History, now: f64, policy: Policy) -> u32 {
+    if policy.window_seconds.is_some_and(|seconds| history.last_failure() + seconds as f64 + ROUNDING < now) {
+        return 0;
+    }
+    let logins = history.successes.iter().map(|success| success.span.began);
+    let login = logins.filter(|began| began + history.hearing() < now).fold(f64::MIN, f64::max);
+    let recently = login.max(now - SEEN);
+    // Each reading may have been true until the next.
+    let older = history.readings.iter().rposition(|(_, span)| span.ended < now - SEEN).unwrap_or(0);
+    let readings = history.readings[older..].iter().filter(|(_, span)| span.began > login);
+    let shown = readings.map(|(counter, _)| counter.failures).max().unwrap_or(0);
+    let forwarded = history.failures.iter().filter(|failure| failure.span.ended > login);
+    let unshown = forwarded.clone().filter(|failure| failure.span.ended > recently && !failure.counts);
+    let own_count = if history.setup.rights == Rights::NoCounter { forwarded.count() } else { 0 };
+    (shown + unshown.count() as u32).max(own_count as u32)
+}

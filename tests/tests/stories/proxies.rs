@@ -1,0 +1,111 @@
+//! The proxies of one story: a single one, or the members of a cluster on the loopback network.
+
+use bindproxy_tests::certificates::Authority;
+use bindproxy_tests::lab::credentials::new_hash_key;
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ports, scrape};
+use serde_json::json;
+
+use crate::directory::READER_PASSWORD;
+use crate::setup::{HOUR, Kind, SHORT_MAX_TTL_SECONDS, Setup};
+
+const CLUSTER: &str = "stories/corp";
+
+pub(crate) struct Proxies {
+    pub(crate) members: Vec<Proxy>,
+    configurations: Vec<Configuration>,
+    _files: Scratch,
+}
+
+impl Proxies {
+    pub(crate) fn start(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str) -> Self {
+        let files = Scratch::new("story");
+        let shared = configuration(setup, kind, servers, reader, &files);
+        let configurations = if setup.members == 1 { vec![shared] } else { members(&shared, setup.members, &files) };
+        let proxies =
+            Self { members: configurations.iter().map(Configuration::start).collect(), configurations, _files: files };
+        proxies.wait_until_whole();
+        proxies
+    }
+
+    /// Counts round, so that a story need not know how many there are.
+    pub(crate) fn member(&self, number: usize) -> &Proxy {
+        &self.members[number % self.members.len()]
+    }
+
+    pub(crate) fn restart(&mut self, number: usize) {
+        let number = number % self.members.len();
+        self.members[number].terminate();
+        self.members[number].wait(PATIENCE * 3);
+        self.members[number] = self.configurations[number].start();
+        self.wait_until_whole();
+    }
+
+    pub(crate) fn flush(&self, member: usize, name: &str) {
+        let answer = scrape::ask(self.member(member).admin_address(), "POST", "/api/v1/flush", &json!({"name": name}));
+        assert_eq!(answer.as_ref().map(|(status, _)| *status), Some(200), "{answer:?}");
+    }
+
+    /// Whether every member says so.
+    pub(crate) fn say_safe(&self) -> bool {
+        self.members.iter().all(|member| member.metric("bindproxy_lockout_safe", &[]) == 1.0)
+    }
+
+    fn wait_until_whole(&self) {
+        let others = self.members.len() as f64 - 1.0;
+        for member in self.members.iter().filter(|_| others > 0.0) {
+            let is_whole = || member.metric("bindproxy_cluster_peers", &[("state", "alive")]) == others;
+            wait::until_true("the members to know each other", PATIENCE * 3, is_whole);
+        }
+    }
+}
+
+fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, files: &Scratch) -> Configuration {
+    let mut cache = format!("firstTTLSeconds: 1, keyFile: {}", files.write("key", new_hash_key()).display());
+    if setup.has_short_ttls {
+        cache += &format!(", ttlSeconds: 2, maxTTLSeconds: {SHORT_MAX_TTL_SECONDS}");
+    }
+    if setup.has_state_file {
+        cache += &format!(", stateFile: {}", files.join("state").display());
+    }
+    let password = files.write("reader.password", READER_PASSWORD);
+    let upstream = |all: Configuration, (number, server)| all.upstream(&format!("server-{number}"), server, "");
+    let patient = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
+    let mut configuration = (servers.iter().enumerate().fold(Configuration::default(), upstream))
+        .section("cache", &cache)
+        .section("upstreamPolicy", &format!("strategy: {}, {patient}", setup.strategy))
+        .section("directory", &format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: 1", password.display()));
+    if let Some(reserve) = setup.reserve {
+        let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };
+        configuration = configuration.section("softLockout", &format!("reserve: {reserve}{unresolved}"));
+    }
+    if setup.is_policy_written {
+        let window = setup.policy.window_seconds.unwrap_or(if kind == Kind::OpenLdap { 0 } else { HOUR });
+        let (failures, lock) = (setup.policy.threshold, setup.policy.lock_seconds.unwrap_or(0));
+        let fields = format!("maxFailures: {failures}, windowSeconds: {window}, lockoutSeconds: {lock}");
+        configuration = configuration.section("lockoutPolicy", &fields);
+    }
+    configuration
+}
+
+/// They are strict, because otherwise an owner that is late on a busy machine costs an attempt.
+fn members(shared: &Configuration, count: usize, files: &Scratch) -> Vec<Configuration> {
+    let authority = Authority::new(&files.join("authority"));
+    let addresses: Vec<String> = ports::free_addresses(count).iter().map(ToString::to_string).collect();
+    let member = |(number, address): (usize, &String)| {
+        let name = format!("member-{number}");
+        let identity = authority.member(&name, CLUSTER);
+        let fields = format!(
+            "name: {CLUSTER}, nodeName: {name}, address: {address:?}, discovery: {{static: {addresses:?}}}, \
+             certificateFile: {}, keyFile: {}, caFile: {}, coordination: Strict",
+            identity.certificate_file.display(),
+            identity.key_file.display(),
+            authority.ca_file.display()
+        );
+        shared.clone().section("cluster", &fields)
+    };
+    addresses.iter().enumerate().map(member).collect()
+}

@@ -1,0 +1,103 @@
+//! Stories from seeds, many side by side. The tests play the same ones every time; `make stories` plays others.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use bindproxy_tests::wait::Stopwatch;
+use parking_lot::Mutex;
+
+use crate::directory::{self, Directory};
+use crate::play::play;
+use crate::setup::Kind;
+use crate::story::{ROUND, Story};
+
+#[test]
+fn openldap() {
+    promises_hold(Kind::OpenLdap, "openldap", 0..72);
+}
+
+#[test]
+fn directory_server_389() {
+    promises_hold(Kind::DirectoryServer389, "directory_server_389", 72..104);
+}
+
+#[test]
+fn free_ipa() {
+    promises_hold(Kind::FreeIpa, "free_ipa", 4_872_000..4_872_032);
+}
+
+#[test]
+fn samba() {
+    promises_hold(Kind::Samba, "samba", 4_896_000..4_896_012);
+}
+
+#[test]
+fn three_controllers() {
+    promises_hold(Kind::ThreeControllers, "three_controllers", 4_920_000..4_920_012);
+}
+
+fn asked(variable: &str) -> Option<u64> {
+    let name = format!("BINDPROXY_STORIES_{variable}");
+    let text = std::env::var(&name).ok().filter(|text| !text.is_empty())?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))
+}
+
+fn promises_hold(kind: Kind, test: &str, usual: Range<u64>) {
+    let Some(directory) = directory::of(kind) else { return };
+    let time = asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60));
+    let seeds = match (asked("SEED"), time) {
+        (first, Some(_)) => first.unwrap_or(0)..u64::MAX,
+        (Some(seed), None) => seed..seed + 1,
+        (None, None) => usual,
+    };
+    let (watch, mut next, mut logins, mut broken) = (Stopwatch::start(), seeds.start, 0, 0);
+    while next < seeds.end && time.is_none_or(|time| watch.elapsed() < time) {
+        let round = next..seeds.end.min((next / ROUND + 1) * ROUND);
+        next = round.end;
+        for (seed, outcome) in play_round(directory, round) {
+            match outcome {
+                Ok(sent) => logins += sent,
+                Err(report) => {
+                    println!("{test}, seed {seed}: {report}\nreplay: make stories DIRECTORY={test} SEED={seed}\n");
+                    broken += 1;
+                }
+            }
+        }
+        let (stories, seconds) = (next - seeds.start, watch.elapsed().as_secs());
+        println!(
+            "{test}: {stories} stories from seed {} on, {logins} logins, {broken} broken, {seconds} s",
+            seeds.start
+        );
+    }
+    assert_eq!(broken, 0, "stories with a broken promise");
+}
+
+fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64, Result<usize, String>)> {
+    let draw = move |seed| Story::draw(seed, directory.rights());
+    directory.set_default(&mut directory.admin(), draw(seeds.start).default);
+    let (next, outcomes) = (AtomicU64::new(seeds.start), Mutex::new(Vec::new()));
+    let player = || {
+        while let Some(seed) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| seeds.contains(seed)) {
+            // Active Directory takes 20 characters.
+            let user = format!("s{seed:x}");
+            let outcome = thread::spawn(move || play(directory, &user, &draw(seed))).join();
+            outcomes.lock().push((seed, outcome.unwrap_or_else(|_| Err("the story could not be played".to_owned()))));
+        }
+    };
+    // With more, the five directories together can starve on two cores. Samba serves one client after the other.
+    let at_once = match directory.kind() {
+        Kind::OpenLdap => 12,
+        Kind::DirectoryServer389 | Kind::FreeIpa => 8,
+        Kind::Samba | Kind::ThreeControllers => 4,
+    };
+    thread::scope(|scope| {
+        for _ in 0..asked("AT_ONCE").unwrap_or(at_once) {
+            scope.spawn(player);
+            // Setting the stage is the only busy part of a story.
+            thread::sleep(Duration::from_millis(150));
+        }
+    });
+    outcomes.into_inner()
+}

@@ -1,0 +1,97 @@
+//! What a story takes place in: the account's policy, the reader's rights, and the proxies' configuration.
+
+/// Longer than any story.
+pub(crate) const HOUR: u64 = 3_600;
+/// `maxTTLSeconds` with [`Setup::has_short_ttls`].
+pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    OpenLdap,
+    DirectoryServer389,
+    FreeIpa,
+    Samba,
+    ThreeControllers,
+}
+
+impl Kind {
+    pub(crate) fn is_active_directory(self) -> bool {
+        matches!(self, Self::Samba | Self::ThreeControllers)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Policy {
+    pub(crate) threshold: u32,
+    /// `None`: failures never age. Only OpenLDAP can say that; the others get an hour.
+    pub(crate) window_seconds: Option<u64>,
+    /// `None`: until an administrator unlocks.
+    pub(crate) lock_seconds: Option<u64>,
+}
+
+impl Policy {
+    pub(crate) fn for_good(threshold: u32) -> Self {
+        Self { threshold, window_seconds: None, lock_seconds: None }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rights {
+    Full,
+    /// On Active Directory this hides only an account's own policy.
+    NoPolicy,
+    NoCounter,
+    /// The time of the password's change is hidden.
+    NoChange,
+}
+
+impl Rights {
+    pub(crate) const ALL: [Self; 4] = [Self::Full, Self::NoPolicy, Self::NoCounter, Self::NoChange];
+
+    /// Returns the login of the account that has them.
+    pub(crate) fn reader(self) -> String {
+        format!("reader-{self:?}").to_lowercase()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Setup {
+    /// The policy that holds for the account.
+    pub(crate) policy: Policy,
+    /// Whether that is a policy of its own, and not the directory's default.
+    pub(crate) is_own_policy: bool,
+    /// Whether `lockoutPolicy` repeats it.
+    pub(crate) is_policy_written: bool,
+    pub(crate) rights: Rights,
+    /// `None`: without `softLockout`.
+    pub(crate) reserve: Option<u32>,
+    pub(crate) refuses_unresolved_names: bool,
+    pub(crate) members: usize,
+    pub(crate) has_state_file: bool,
+    pub(crate) has_short_ttls: bool,
+    pub(crate) strategy: &'static str,
+}
+
+impl Setup {
+    /// One proxy with a reserve of 2 or what the threshold leaves. It does not depend on the directory's default policy,
+    /// which the seeded stories change.
+    pub(crate) fn under(policy: Policy) -> Self {
+        Self {
+            policy,
+            is_own_policy: true,
+            is_policy_written: true,
+            rights: Rights::Full,
+            reserve: Some(2.min(policy.threshold - 1)),
+            refuses_unresolved_names: false,
+            members: 1,
+            has_state_file: false,
+            has_short_ttls: false,
+            strategy: "RoundRobin",
+        }
+    }
+
+    /// Whether a restart of a proxy loses what it has learned.
+    pub(crate) fn forgets(&self) -> bool {
+        self.members == 1 && !self.has_state_file
+    }
+}

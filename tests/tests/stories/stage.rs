@@ -1,0 +1,123 @@
+//! One account with proxies of its own, and what people do to it.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_tests::front::Front;
+use bindproxy_tests::ldap::{Connection, Frame};
+use bindproxy_tests::request;
+use parking_lot::Mutex;
+
+use crate::directory::{Counter, Directory};
+use crate::proxies::Proxies;
+use crate::setup::Setup;
+use crate::tap::Tap;
+
+pub(crate) const FIRST_PASSWORD: &str = "right-0";
+/// After this time a change is no longer fresh, and the proxies have seen it.
+pub(crate) const SETTLED: Duration = Duration::from_millis(3_600);
+
+/// How a client comes. Names and members count round.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Way {
+    pub(crate) name: usize,
+    pub(crate) source: u8,
+    pub(crate) member: usize,
+}
+
+impl Way {
+    /// Returns the way with the name and the member that come so many places later.
+    pub(crate) fn after(self, places: usize) -> Self {
+        Self { name: self.name + places, member: self.member + places, ..self }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    Proxy,
+    Elsewhere,
+}
+
+pub(crate) struct Stage<'d> {
+    pub(crate) directory: &'d dyn Directory,
+    pub(crate) setup: Setup,
+    pub(crate) names: Vec<String>,
+    pub(crate) proxies: Proxies,
+    pub(crate) tap: Arc<Tap>,
+    user: String,
+    admin: Mutex<Connection>,
+    _taps: Vec<Front>,
+}
+
+impl<'d> Stage<'d> {
+    /// The account has [`FIRST_PASSWORD`] since [`SETTLED`] ago, and no proxy has seen it.
+    pub(crate) fn set(directory: &'d dyn Directory, user: &str, setup: Setup) -> Self {
+        let mut admin = directory.admin();
+        directory.add_user(&mut admin, user, "initial", setup.is_own_policy.then_some(setup.policy));
+        let names = directory.names(&mut admin, user);
+        // Some directories show the time of a change only after the first one.
+        assert_eq!(admin.ask(&directory.new_password(&names[0], None, FIRST_PASSWORD)).code(), 0);
+        let tap = Arc::new(Tap::new(directory.administrator().0));
+        let taps: Vec<_> = directory.servers().into_iter().map(|server| Front::before(server, tap.clone())).collect();
+        let servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
+        let proxies = Proxies::start(&setup, directory.kind(), &servers, &directory.dn(&setup.rights.reader()));
+        std::thread::sleep(SETTLED.saturating_sub(Duration::from_secs_f64(tap.now())));
+        Self { directory, setup, names, proxies, tap, user: user.to_owned(), admin: Mutex::new(admin), _taps: taps }
+    }
+
+    pub(crate) fn dn(&self) -> &str {
+        &self.names[0]
+    }
+
+    pub(crate) fn name(&self, way: Way) -> &str {
+        &self.names[way.name % self.names.len()]
+    }
+
+    pub(crate) fn connect(&self, way: Way) -> Connection {
+        let connection =
+            self.proxies.member(way.member).endpoint().connect_from(Ipv4Addr::new(127, 0, 1, 1 + way.source));
+        // Longer than the proxies wait for a busy directory.
+        connection.set_patience(Duration::from_secs(150));
+        connection
+    }
+
+    pub(crate) fn bind(&self, way: Way, password: &str) -> Frame {
+        self.connect(way).ask(&request::bind(self.name(way), password))
+    }
+
+    pub(crate) fn login(&self, way: Way, password: &str) -> u32 {
+        self.bind(way, password).code()
+    }
+
+    pub(crate) fn counter(&self) -> Counter {
+        self.directory.counter(&mut self.admin.lock(), self.dn(), self.setup.policy)
+    }
+
+    /// An administrator sets a password. Returns the result code.
+    pub(crate) fn reset(&self, place: Place, password: &str) -> u32 {
+        let reset = self.directory.new_password(self.dn(), None, password);
+        if place == Place::Elsewhere {
+            return self.admin.lock().ask(&reset).code();
+        }
+        let (mut help_desk, (name, secret)) =
+            (self.connect(Way { source: 200, ..Way::default() }), self.directory.administrator());
+        match help_desk.bind(name, secret) {
+            0 => help_desk.ask(&reset).code(),
+            refused => refused,
+        }
+    }
+
+    pub(crate) fn unlock(&self) {
+        self.directory.unlock(&mut self.admin.lock(), self.dn());
+    }
+}
+
+/// A long run must not fill the directory with policies.
+impl Drop for Stage<'_> {
+    fn drop(&mut self) {
+        for dn in self.directory.entries(&self.user).iter().filter(|_| !std::thread::panicking()) {
+            self.admin.lock().ask(&request::delete(dn));
+        }
+    }
+}

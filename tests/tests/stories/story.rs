@@ -1,0 +1,135 @@
+//! Draws a story from a seed. It says what people do, and nothing about what must come of it.
+
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use crate::setup::{HOUR, Policy, Rights, Setup};
+use crate::stage::{Place, Way};
+
+/// So many seeds in a row have the same default policy, so their stories can take place in one directory at once.
+pub(crate) const ROUND: u64 = 24;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// The owner logs in. If she is refused, she tries again after a pause.
+    Login(Way),
+    TypingError(Way),
+    /// The owner tries the password that the next change will set.
+    TooEarly(Way),
+    /// A device sends the password of `age` changes ago, or one that was never right, under one name after the other.
+    StaleDevice {
+        way: Way,
+        age: usize,
+        times: usize,
+        at_once: bool,
+    },
+    Guesses {
+        way: Way,
+        count: usize,
+        sources: u8,
+        at_once: bool,
+    },
+    /// The owner logs in and changes her password.
+    Change(Place, Way),
+    Reset(Place),
+    /// Guesses that do not pass the proxies.
+    LockElsewhere,
+    Unlock,
+    Flush(Way),
+    Restart {
+        member: usize,
+    },
+    Wait {
+        milliseconds: u64,
+    },
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Story {
+    pub(crate) default: Policy,
+    pub(crate) setup: Setup,
+    pub(crate) steps: Vec<Step>,
+}
+
+impl Story {
+    pub(crate) fn draw(seed: u64, rights: &[Rights]) -> Self {
+        let default = policy(&mut ChaCha8Rng::seed_from_u64(!(seed / ROUND)));
+        let random = &mut ChaCha8Rng::seed_from_u64(seed);
+        let setup = setup(random, default, rights);
+        let mut steps = Vec::new();
+        if random.random_bool(0.5) {
+            steps.push(Step::Login(way(random)));
+        }
+        for _ in 0..random.random_range(3..=6) {
+            steps.extend(episode(random, &setup));
+        }
+        steps.push(Step::Login(way(random)));
+        Self { default, setup, steps }
+    }
+}
+
+fn policy(random: &mut ChaCha8Rng) -> Policy {
+    Policy {
+        threshold: *[2, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9, 10].choose(random).unwrap(),
+        window_seconds: *[None, Some(HOUR), Some(2), Some(5)].choose(random).unwrap(),
+        lock_seconds: *[None, Some(HOUR), Some(2), Some(3)].choose(random).unwrap(),
+    }
+}
+
+fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
+    let own = random.random_bool(0.5).then(|| policy(random));
+    let policy = own.unwrap_or(default);
+    let is_policy_written = random.random_bool(0.2);
+    // A written policy that leaves nothing beside the reserve is refused.
+    let most = if is_policy_written { policy.threshold - 1 } else { 3 };
+    let members = *[1, 1, 1, 1, 1, 1, 2, 3].choose(random).unwrap();
+    Setup {
+        policy,
+        is_own_policy: own.is_some(),
+        is_policy_written,
+        rights: if random.random_bool(0.6) { Rights::Full } else { *rights.choose(random).unwrap() },
+        reserve: random.random_bool(0.85).then(|| random.random_range(1..=3).min(most)),
+        refuses_unresolved_names: false,
+        members,
+        has_state_file: members == 1 && random.random_bool(0.3),
+        has_short_ttls: random.random_bool(0.3),
+        strategy: ["Priority", "RoundRobin", "Affinity"].choose(random).unwrap(),
+    }
+}
+
+/// With few sources, the owner often shares hers with devices and guessers.
+fn way(random: &mut ChaCha8Rng) -> Way {
+    Way { name: random.random_range(0..8), source: random.random_range(0..3), member: random.random_range(0..3) }
+}
+
+/// Returns a few steps that belong together.
+fn episode(random: &mut ChaCha8Rng, setup: &Setup) -> Vec<Step> {
+    let place = *[Place::Proxy, Place::Elsewhere].choose(random).unwrap();
+    let new_password = if random.random_bool(0.5) { Step::Change(place, way(random)) } else { Step::Reset(place) };
+    let login = Step::Login(way(random));
+    let at_once = random.random_bool(0.3);
+    let age = *[1, 1, 1, 2, 3, 4].choose(random).unwrap();
+    let stale = Step::StaleDevice { way: way(random), age, times: random.random_range(2..=5), at_once };
+    let count = if random.random_bool(0.7) { setup.policy.threshold as usize + 1 } else { random.random_range(1..=3) };
+    let guesses = Step::Guesses { way: way(random), count, sources: *[1, 1, 4].choose(random).unwrap(), at_once };
+    // Without the soft lockout nothing is promised against guessing.
+    let guesses = if setup.reserve.is_some() { guesses } else { stale };
+    let wait = Step::Wait { milliseconds: *[0, 1_200, 3_700, 3_700].choose(random).unwrap() };
+    match random.random_range(0..16) {
+        0 => vec![login],
+        1 => vec![Step::TypingError(way(random)), login],
+        2 | 3 => vec![guesses],
+        4 | 5 => vec![guesses, login],
+        6 => vec![guesses, Step::Wait { milliseconds: 5_200 }, login],
+        7 => vec![guesses, Step::Flush(way(random)), guesses, login],
+        8 => vec![stale],
+        9 => vec![new_password, wait, stale, stale],
+        10 => vec![stale, wait, stale],
+        11 => vec![new_password, wait, login],
+        12 => vec![Step::TooEarly(way(random)), new_password, wait, login],
+        13 => vec![Step::LockElsewhere, login, *[Step::Unlock, Step::Reset(place), wait].choose(random).unwrap(), wait],
+        14 => vec![*[Step::Unlock, Step::Flush(way(random)), new_password].choose(random).unwrap()],
+        _ => vec![Step::Restart { member: random.random_range(0..3) }],
+    }
+}

@@ -1,0 +1,64 @@
+//! Stands before each server of the directory, and notes the logins that reach it.
+
+use std::io;
+
+use bindproxy_tests::front::{Request, Script, Server};
+use bindproxy_tests::wait::Stopwatch;
+use parking_lot::Mutex;
+
+use crate::directory::READER_PASSWORD;
+
+/// Something happened between these two moments, in seconds since the story began.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Span {
+    pub(crate) began: f64,
+    pub(crate) ended: f64,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Forwarded {
+    pub(crate) name: String,
+    pub(crate) password: String,
+    pub(crate) code: u32,
+    pub(crate) span: Span,
+}
+
+pub(crate) struct Tap {
+    watch: Stopwatch,
+    administrator: &'static str,
+    logins: Mutex<Vec<Forwarded>>,
+}
+
+impl Tap {
+    pub(crate) fn new(administrator: &'static str) -> Self {
+        Self { watch: Stopwatch::start(), administrator, logins: Mutex::default() }
+    }
+
+    pub(crate) fn timed<T>(&self, work: impl FnOnce() -> T) -> (T, Span) {
+        let (began, result) = (self.now(), work());
+        (result, Span { began, ended: self.now() })
+    }
+
+    pub(crate) fn now(&self) -> f64 {
+        self.watch.elapsed().as_secs_f64()
+    }
+
+    /// Returns the logins since the last call, except those of the reading account and the administrator.
+    pub(crate) fn take(&self) -> Vec<Forwarded> {
+        std::mem::take(&mut self.logins.lock())
+    }
+}
+
+impl Script for Tap {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        let (answers, span) = self.timed(|| server.pass(request));
+        let answers = answers?;
+        if let Some((name, password)) = request.login()
+            && name != self.administrator
+            && password != READER_PASSWORD
+        {
+            self.logins.lock().push(Forwarded { name, password, code: answers.result().code(), span });
+        }
+        Ok(answers.octets())
+    }
+}
