@@ -168,8 +168,8 @@ fn extend_schema(server: &DirectoryServer389) {
         ("krbPwdPolicyReference", DN),
     ];
     let policy: Vec<_> = POLICY_ATTRIBUTES.split(" || ").map(|name| (name, NUMBER)).collect();
-    let classes: [(&str, &str, &[(&str, &str)]); 4] = [
-        ("krbPrincipalAux", "AUXILIARY", &principal),
+    let classes = [
+        ("krbPrincipalAux", "AUXILIARY", &principal[..]),
         ("krbPwdPolicy", "AUXILIARY", &policy),
         ("ipaGuiConfig", "AUXILIARY", &[("ipaConfigString", TEXT)]),
         ("krbRealmContainer", "STRUCTURAL MUST cn", &[("krbSubTrees", DN)]),
