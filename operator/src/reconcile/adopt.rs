@@ -8,7 +8,7 @@ use kube::{Client, Resource};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::apply::{ApplyError, write_error};
+use super::apply_error::{ApplyError, write_error};
 use crate::crd::BindProxy;
 use crate::identity::{FIELD_MANAGER, Identity};
 

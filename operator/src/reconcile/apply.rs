@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::adopt::adopt;
+use super::apply_error::{ApplyError, write_error};
 use super::build::Objects;
 use super::revisions::Earlier;
 use super::{quantity, refusal};
@@ -28,35 +29,6 @@ use crate::owned::Ours;
 /// The hash of the last applied object. It is the only sign of a removed field, because the existing object still
 /// contains everything that is wanted.
 const APPLIED_HASH: &str = "bindproxy.io/applied-hash";
-
-/// The object is unchanged.
-#[derive(Debug, thiserror::Error)]
-pub enum ApplyError {
-    #[error("cannot {verb} {kind} {name}")]
-    Write {
-        kind: String,
-        name: String,
-        verb: &'static str,
-        #[source]
-        source: Box<kube::Error>,
-    },
-    #[error("{kind} {name} exists and was not created by the operator")]
-    Foreign { kind: String, name: String },
-    #[error("the BindProxy is being deleted, so it adopts nothing")]
-    OwnerGone,
-    #[error("cannot serialize {0}")]
-    Serialize(String, #[source] serde_json::Error),
-}
-
-impl ApplyError {
-    /// Returns the answer of the API server, if that is the cause.
-    pub fn answer(&self) -> Option<&kube::Error> {
-        match self {
-            Self::Write { kind: _, name: _, verb: _, source } => Some(source),
-            Self::Foreign { kind: _, name: _ } | Self::OwnerGone | Self::Serialize(_, _) => None,
-        }
-    }
-}
 
 #[derive(Default)]
 pub struct Applied {
@@ -292,10 +264,6 @@ impl Applier<'_> {
 fn mounts(set: &StatefulSet, secret: &str) -> bool {
     let volumes = set.spec.iter().flat_map(|set| &set.template.spec).flat_map(|pod| &pod.volumes).flatten();
     volumes.flat_map(|volume| &volume.secret).any(|source| source.secret_name.as_deref() == Some(secret))
-}
-
-pub(super) fn write_error(kind: &str, name: &str, verb: &'static str, source: kube::Error) -> ApplyError {
-    ApplyError::Write { kind: kind.to_owned(), name: name.to_owned(), verb, source: Box::new(source) }
 }
 
 /// An object to apply, as JSON with its own hash.

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 pub(crate) mod adopt;
 pub(crate) mod apply;
+pub(crate) mod apply_error;
 pub mod build;
 pub mod dereference;
 pub(crate) mod events;
@@ -34,7 +35,8 @@ pub mod status;
 pub mod validate;
 pub mod validated;
 
-use apply::{Applied, Applier, ApplyError};
+use apply::{Applied, Applier};
+use apply_error::ApplyError;
 use build::BuildError;
 use build::cluster_secret::ClusterMaterialError;
 use dereference::DereferenceError;

@@ -2,7 +2,7 @@
 
 use kube::core::Status;
 
-use super::apply::ApplyError;
+use super::apply_error::ApplyError;
 use super::dereference::DereferenceError;
 use super::outcome::{Refusal, RefusalReason};
 

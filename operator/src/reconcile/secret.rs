@@ -6,7 +6,7 @@
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::api::{Api, PostParams};
 
-use super::apply::{ApplyError, write_error};
+use super::apply_error::{ApplyError, write_error};
 use super::build::cluster_secret::{ClusterMaterial, cluster_secret};
 use super::observation::{Observation, PodTrouble};
 use super::{Context, ReconcileError, refusal};

@@ -190,7 +190,7 @@ fn a_server_without_a_common_cipher_suite_is_told_what_to_offer() {
     let port = windows.local_addr().unwrap().port();
     std::thread::spawn(move || {
         for mut connection in windows.incoming().flatten() {
-            let _ = connection.read(&mut [0; 5]);
+            let _ = connection.read_exact(&mut [0; 5]);
             let _ = socket2::SockRef::from(&connection).set_linger(Some(Duration::ZERO));
         }
     });

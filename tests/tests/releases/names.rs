@@ -74,5 +74,9 @@ fn reasons_of_conditions() {
     let now = ConditionType::ALL.into_iter().flat_map(|condition| {
         reasons(condition).into_iter().map(move |reason| format!("{} {reason}", condition.as_str()))
     });
-    assert_kept("docs/troubleshooting.md", |page| found("([A-Za-z]+)=[A-Za-z]+/([A-Za-z]+)", page), &now.collect());
+    assert_kept(
+        "docs/troubleshooting.md",
+        |page| found("([A-Za-z]+)=(?:True|False|Unknown)/([A-Za-z]+)", page),
+        &now.collect(),
+    );
 }

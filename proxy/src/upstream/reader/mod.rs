@@ -11,7 +11,7 @@ mod witnesses;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -133,6 +133,8 @@ struct Login {
     id: ReaderId,
     account: DirectoryLogin,
     refused: Mutex<Option<Barred>>,
+    /// Its own, because it outlives a reader.
+    clock: Clock,
     /// Set after the first login.
     is_proven: AtomicBool,
     /// One login at a time, so that a wrong password costs the account one failure.
@@ -143,7 +145,7 @@ struct Login {
 #[derive(Clone, Copy)]
 struct Barred {
     refusal: Refusal,
-    at: Instant,
+    at: Tick,
     /// The time until the next attempt. `None`: there is none.
     pause: Option<Duration>,
 }
@@ -168,7 +170,7 @@ pub(super) struct Answer {
 
 impl Login {
     fn bar(&self, refusal: Refusal, pause: Option<Duration>) -> ReadError {
-        *self.refused.lock() = Some(Barred { refusal, at: Instant::now(), pause });
+        *self.refused.lock() = Some(Barred { refusal, at: self.clock.now(), pause });
         ReadError::CredentialsRefused(refusal)
     }
 }
@@ -187,6 +189,7 @@ impl Reader {
                     id: ReaderId(NEXT.fetch_add(1, Ordering::Relaxed)),
                     account: account.clone(),
                     refused: Mutex::new(None),
+                    clock: Clock::start(),
                     is_proven: AtomicBool::new(false),
                     turn: Semaphore::new(1),
                 })
@@ -421,7 +424,9 @@ impl Reader {
         }
         let _turn = self.take(&login.turn, deadline).await?;
         let barred = *login.refused.lock();
-        if let Some(barred) = barred.filter(|barred| barred.pause.is_none_or(|pause| barred.at.elapsed() < pause)) {
+        if let Some(barred) =
+            barred.filter(|barred| barred.pause.is_none_or(|pause| login.clock.now().since(barred.at) < pause))
+        {
             return Err(ReadError::CredentialsRefused(barred.refusal));
         }
         let report = self.ask_for_first_login(login, deadline).await?;
