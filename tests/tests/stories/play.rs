@@ -4,6 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::spray;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::directory::Directory;
@@ -15,6 +16,7 @@ use crate::story::{Step, Story};
 
 /// A person's, between two tries.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1_300);
+const SPRAYED: &str = "sprayed-guess";
 
 /// Returns the number of logins, or the promise that was broken and what happened before.
 pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story) -> Result<usize, String> {
@@ -66,6 +68,14 @@ impl Play {
                 };
                 self.send_all((0..count).map(guess).collect(), at_once)?;
             }
+            Step::Spray(way) => {
+                self.stage.spray(way, SPRAYED);
+                self.send(&[(way, SPRAYED.to_owned())])?;
+                if self.history.has_slipped_through(SPRAYED) {
+                    return Err("a sprayed password reaches the directory".to_owned());
+                }
+            }
+            Step::SprayHits(way) => self.spray_hits(way)?,
             Step::Change(place, way) => self.change(place, way)?,
             Step::Reset(place) => {
                 let new = self.next_password();
@@ -94,6 +104,18 @@ impl Play {
             }
         }
         Ok(None)
+    }
+
+    fn spray_hits(&mut self, way: Way) -> Result<(), String> {
+        let Some(_) = self.owner(way)? else { return Ok(()) };
+        let password = self.history.right_password().to_owned();
+        self.stage.spray(way, &password);
+        let (code, _) = self.send(&[(way, password)])?.remove(0);
+        let hits = spray::hits(&spray::report(self.stage.proxies.member(way.member)));
+        if code == 0 && hits == [self.stage.name(way).to_owned()].into() {
+            return Ok(());
+        }
+        Err(format!("the password of the last login is sprayed and answered {code}; the hits are {hits:?}"))
     }
 
     fn next_password(&self) -> String {

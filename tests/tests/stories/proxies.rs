@@ -10,7 +10,7 @@ use bindproxy_tests::{ports, scrape};
 use serde_json::json;
 
 use crate::directory::READER_PASSWORD;
-use crate::setup::{HOUR, Kind, SHORT_MAX_TTL_SECONDS, Setup};
+use crate::setup::{HOUR, Kind, SHORT_MAX_TTL_SECONDS, SPRAYED_NAMES, Setup};
 
 const CLUSTER: &str = "stories/corp";
 
@@ -81,6 +81,9 @@ fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, 
     if let Some(reserve) = setup.reserve {
         let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };
         configuration = configuration.section("softLockout", &format!("reserve: {reserve}{unresolved}"));
+    }
+    if setup.refuses_sprays {
+        configuration = configuration.section("spraying", &format!("mode: Refuse, names: {SPRAYED_NAMES}"));
     }
     if setup.is_policy_written {
         let window = setup.policy.window_seconds.unwrap_or(if kind == Kind::OpenLdap { 0 } else { HOUR });

@@ -4,6 +4,7 @@
 pub(crate) const HOUR: u64 = 3_600;
 /// `maxTTLSeconds` with [`Setup::has_short_ttls`].
 pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
+pub(crate) const SPRAYED_NAMES: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -66,6 +67,8 @@ pub(crate) struct Setup {
     /// `None`: without `softLockout`.
     pub(crate) reserve: Option<u32>,
     pub(crate) refuses_unresolved_names: bool,
+    /// `spraying` with `Refuse` and [`SPRAYED_NAMES`].
+    pub(crate) refuses_sprays: bool,
     pub(crate) members: usize,
     pub(crate) has_state_file: bool,
     pub(crate) has_short_ttls: bool,
@@ -83,6 +86,7 @@ impl Setup {
             rights: Rights::Full,
             reserve: Some(2.min(policy.threshold - 1)),
             refuses_unresolved_names: false,
+            refuses_sprays: false,
             members: 1,
             has_state_file: false,
             has_short_ttls: false,

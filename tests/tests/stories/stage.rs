@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
 use crate::proxies::Proxies;
-use crate::setup::Setup;
+use crate::setup::{SPRAYED_NAMES, Setup};
 use crate::tap::Tap;
 
 pub(crate) const FIRST_PASSWORD: &str = "right-0";
@@ -88,6 +88,16 @@ impl<'d> Stage<'d> {
 
     pub(crate) fn login(&self, way: Way, password: &str) -> u32 {
         self.bind(way, password).code()
+    }
+
+    /// Tries a password for names that are not the account's. The tap forgets them.
+    pub(crate) fn spray(&self, way: Way, password: &str) {
+        let mut stranger = self.connect(Way { source: 100, ..way });
+        for number in 0..SPRAYED_NAMES {
+            let name = self.directory.dn(&format!("{}-{password}-{number}", self.user));
+            assert_eq!(stranger.bind(&name, password), 49, "{name}");
+        }
+        self.tap.take();
     }
 
     pub(crate) fn counter(&self) -> Counter {

@@ -30,6 +30,11 @@ pub(crate) enum Step {
         sources: u8,
         at_once: bool,
     },
+    /// A guess fails for other names, and is then tried for the account.
+    Spray(Way),
+    /// The owner logs in, her password fails for other names, and she logs in again. It is refused under her other names
+    /// from then on, so no step may follow.
+    SprayHits(Way),
     /// The owner logs in and changes her password.
     Change(Place, Way),
     Reset(Place),
@@ -56,7 +61,7 @@ impl Story {
     pub(crate) fn draw(seed: u64, rights: &[Rights]) -> Self {
         let default = policy(&mut ChaCha8Rng::seed_from_u64(!(seed / ROUND)));
         let random = &mut ChaCha8Rng::seed_from_u64(seed);
-        let setup = setup(random, default, rights);
+        let mut setup = setup(random, default, rights);
         let mut steps = Vec::new();
         if random.random_bool(0.5) {
             steps.push(Step::Login(way(random)));
@@ -65,6 +70,11 @@ impl Story {
             steps.extend(episode(random, &setup));
         }
         steps.push(Step::Login(way(random)));
+        setup.refuses_sprays = setup.reserve.is_some() && random.random_bool(0.3);
+        if setup.refuses_sprays {
+            steps.insert(random.random_range(0..steps.len()), Step::Spray(way(random)));
+            steps.push(Step::SprayHits(way(random)));
+        }
         Self { default, setup, steps }
     }
 }
@@ -91,6 +101,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
         rights: if random.random_bool(0.6) { Rights::Full } else { *rights.choose(random).unwrap() },
         reserve: random.random_bool(0.85).then(|| random.random_range(1..=3).min(most)),
         refuses_unresolved_names: false,
+        refuses_sprays: false,
         members,
         has_state_file: members == 1 && random.random_bool(0.3),
         has_short_ttls: random.random_bool(0.3),

@@ -111,6 +111,12 @@ impl History {
         failures.chain(self.successes.iter().map(|success| success.span)).any(|span| span.began > started)
     }
 
+    /// Whether a password has reached the directory and failed, although no flush or new password let it pass.
+    pub(crate) fn has_slipped_through(&self, password: &str) -> bool {
+        let is_pardoned = self.events.iter().any(|(event, _)| matches!(event, Event::Flush | Event::Change(_)));
+        !is_pardoned && self.failures.iter().any(|failure| failure.password == password)
+    }
+
     /// Whether so many further failures may lock the account.
     pub(crate) fn is_close_to_lock(&self, further: usize) -> bool {
         let failures = self.readings.last().map_or(0, |(counter, _)| counter.failures);
