@@ -294,6 +294,7 @@ impl<'a, W> Admit<'a, W> {
             _ if is_void => return None,
             Holds::UntilChange => state.credential,
             Holds::Settling if has_settled => state.credential,
+            Holds::Settling if decide::is_settling(state) => decide::for_ttl(state.credential),
             Holds::Settling | Holds::ForTtl
                 if now < wrong.until || decide::is_retry_too_risky(state, now.since(at)) =>
             {
@@ -301,7 +302,7 @@ impl<'a, W> Admit<'a, W> {
             }
             Holds::Settling | Holds::ForTtl | Holds::NotAtAll => return None,
         };
-        let is_live = now < wrong.until;
+        let is_live = now < wrong.until || (wrong.holds == Holds::Settling && decide::is_settling(state));
         let failure = decide::Remembered {
             credential: mark,
             expired: !is_live,
