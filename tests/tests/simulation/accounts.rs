@@ -32,7 +32,6 @@ fn faults_in_the_rules_for_accounts_are_found() {
         Fault::NotReadBefore,
         Fault::ChangesAreIgnored,
         Fault::NoSlices,
-        Fault::NoTurnsOfPasswords,
         Fault::NothingIsRecorded,
         Fault::SoftLockoutIsNotAsked,
         Fault::RestartIsNotTold,

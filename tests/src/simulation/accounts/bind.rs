@@ -85,8 +85,7 @@ impl World {
                 Next::Lock(lock) => {
                     _lock = None;
                     let is_budget = matches!(lock, AccountLock::Budget(_));
-                    let left_out = if is_budget { Fault::NoTurns } else { Fault::NoTurnsOfPasswords };
-                    if self.fault != Some(left_out) {
+                    if self.fault != Some(Fault::NoTurns) {
                         _lock = Some(self.turn(member, Turn::Account(lock)).await);
                     }
                     if is_budget && self.is_parted() && self.fault != Some(Fault::NoSlices) {

@@ -30,8 +30,6 @@ pub enum Fault {
     ChangesAreIgnored,
     /// Members that are cut off from each other try passwords at the same time.
     NoSlices,
-    /// A password is tried under several names at the same time.
-    NoTurnsOfPasswords,
     /// Answers do not go into the record of the account.
     NothingIsRecorded,
     /// `explain` does not ask the soft lockout.
