@@ -37,8 +37,8 @@ fn explain_agrees_with_the_directory() {
     assert_eq!(agrees(false), 0);
     let answer = directory.admin().ask(&(WAYS.password_resets)(&dn, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
-    let said = reading.explain(&dn);
-    assert!(said["account"]["passwordChanged"].is_string(), "{said}");
+    // 389 DS writes the time of a change after it has answered.
+    wait::until_true("the change to show", PATIENCE, || reading.explain(&dn)["account"]["passwordChanged"].is_string());
 
     let (status, output) = check(&reading.proxy);
     assert_eq!(status, Some(0), "{output}");
