@@ -26,6 +26,7 @@ const WAYS: Ways = Ways {
     locked: (19, ""),
     counts_former_password: true,
     reads_slowly: true,
+    shows_policy: false,
     let_read: accounts::let_read,
     password_changes: |dn, old, new| {
         vec![request::password_modify(None, Some(old), new), request::replace_password(dn, new)]

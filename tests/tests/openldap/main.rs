@@ -56,6 +56,7 @@ const WAYS: Ways = Ways {
     locked: (49, ""),
     counts_former_password: true,
     reads_slowly: false,
+    shows_policy: true,
     // Everybody may read everything.
     let_read: |_| {},
     password_changes: |dn, old, new| {

@@ -27,6 +27,7 @@ const WAYS: Ways = Ways {
     locked: (49, "data 775"),
     counts_former_password: false,
     reads_slowly: true,
+    shows_policy: true,
     // Every account may read the others.
     let_read: |_| {},
     password_changes: |dn, old, new| {
