@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::accounts::{Accounts, Found, Read};
 use crate::account::decide::{self, Refused, Retention, WasRight};
-use crate::account::{AccountState, Kind, StateMark};
+use crate::account::{AccountState, Kind, Lock, StateMark};
 use crate::bind::record::{Holder, Holds, Presented, Record, What, Wrong};
 use crate::bind::sprays::Tried;
 use crate::bind::{BindCache, Class, Credential, Effect, PasswordTags, Source, Verdict};
@@ -14,6 +14,7 @@ use crate::codec::code;
 use crate::metrics::Unprotected;
 
 const A_TICK: Duration = Duration::from_millis(1);
+const LATE_COUNT: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(120)];
 
 /// A bind that may be sent, with what was known before.
 #[derive(Debug)]
@@ -58,6 +59,17 @@ impl Forwarded {
     pub fn needs_read(&self, verdict: &Verdict) -> bool {
         let is_readable = if self.before.is_some() { self.before().is_some() } else { self.was_last_good };
         self.reads_accounts && verdict.code() == code::INVALID_CREDENTIALS && is_readable
+    }
+
+    /// Returns the pause before the account is read once more, after so many `reads`: the soft lockout waits a moment for a
+    /// plugin that counts after the answer. Until it has seen the failure, it cannot tell an unlock from a late count.
+    #[must_use]
+    pub fn pause_for_count(&self, after: Option<&Read>, reads: usize) -> Option<Duration> {
+        let (before, after) = (self.before()?, after?.state()?);
+        let counts_late = matches!(after.directory, Kind::DirectoryServer389 | Kind::FreeIpa);
+        let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
+        let pause = LATE_COUNT.get(reads.checked_sub(1)?).copied();
+        pause.filter(|_| self.spent.is_some() && counts_late && is_missing)
     }
 
     /// Returns true if a success changes no record, so that [`Answered::password`] is not needed for it.

@@ -13,7 +13,7 @@ use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::codec::code;
 use crate::gate::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
 use crate::gate::forwarded::{Answered, Forwarded};
-use crate::gate::{Attempt, WaitError};
+use crate::gate::{Attempt, Read, WaitError};
 use crate::logging::LoggedName;
 use crate::metrics::{BindDecision, Would};
 use crate::stats::Failed;
@@ -127,7 +127,7 @@ impl Session {
         let (gate, verdict) = (&worker.shared.gate, answer.verdict.take());
         let is_refused = verdict.as_ref().is_some_and(|verdict| verdict.code() == code::INVALID_CREDENTIALS);
         let needs_read = verdict.as_ref().is_some_and(|verdict: &Verdict| forwarded.needs_read(verdict));
-        let after = if needs_read { Box::pin(self.read_account(bind)).await.ok() } else { None };
+        let after = if needs_read { Box::pin(self.read_after(bind, &forwarded)).await } else { None };
         let has_locked = forwarded.has_locked(after.as_ref());
         let is_usual_login = forwarded.is_usual() && verdict.as_ref().is_some_and(|it| it.code() == code::SUCCESS);
         let password = if is_usual_login { Password::AsSent(&[]) } else { Password::of(bind) };
@@ -172,6 +172,15 @@ impl Session {
 
     fn login_of<'a>(&'a self, bind: &'a Bind, key: NameKey, account: Option<AccountId>) -> Login<'a> {
         Login { name: bind.name(), key, account, source: self.source, listener: &self.listener.name }
+    }
+
+    async fn read_after(&mut self, bind: &Bind, forwarded: &Forwarded) -> Option<Read> {
+        let (mut after, mut reads) = (self.read_account(bind).await.ok(), 1);
+        while let Some(pause) = forwarded.pause_for_count(after.as_ref(), reads) {
+            tokio::time::sleep(pause).await;
+            (after, reads) = (self.read_account(bind).await.ok(), reads + 1);
+        }
+        after
     }
 
     fn protection(&self) -> Protection {

@@ -24,7 +24,7 @@ const REPLICATION: Duration = Duration::from_secs(60);
 /// ... from the provider of an OpenLDAP consumer, which does not count by itself, ...
 const REFRESH: Duration = Duration::from_secs(300);
 /// ... and from a plugin that counts after the answer.
-const LATE_WRITE: Duration = Duration::from_secs(5);
+const LATE_WRITE: Duration = Duration::from_secs(2);
 
 /// The budget of one account at one moment.
 #[derive(Clone, Copy, Debug)]
