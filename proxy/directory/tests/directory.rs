@@ -439,7 +439,7 @@ async fn ldaps_and_starttls() {
     let signer = Signer::new("an authority");
     let mut roots = rustls::RootCertStore::empty();
     roots.add(signer.0.der().clone()).unwrap();
-    let provider = std::sync::Arc::new(rustls::crypto::ring::default_provider());
+    let provider = std::sync::Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let client_config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -1,4 +1,4 @@
-//! Names the signatures and keys that `ring` cannot verify.
+//! Names the signatures and keys that the provider cannot verify.
 
 use std::io;
 

@@ -1,6 +1,6 @@
 //! TLS on both sides: reads certificates and keys, and builds the rustls configurations.
 //!
-//! The cryptography provider (`ring`) is always named. The process-wide default of rustls would depend on what else is
+//! The cryptography provider (`aws-lc-rs`) is always named. The process-wide default of rustls would depend on what else is
 //! linked in.
 
 mod algorithms;
@@ -42,7 +42,7 @@ pub use validity::{Validity, validity};
 /// changes nothing about which suites are offered or accepted.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = rustls::crypto::aws_lc_rs::default_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)
 }

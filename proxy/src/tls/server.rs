@@ -39,7 +39,7 @@ pub fn server_config(identity: Identity, clients: ClientAuthentication) -> Resul
         .map_err(|error| setup(&error))?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.0)));
-    config.ticketer = rustls::crypto::ring::Ticketer::new().map_err(|error| setup(&error))?;
+    config.ticketer = rustls::crypto::aws_lc_rs::Ticketer::new().map_err(|error| setup(&error))?;
     // See `super::provider` for the order.
     config.ignore_client_order = true;
     config.session_storage = Arc::new(NoServerSessionStorage {});

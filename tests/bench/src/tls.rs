@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ClientConfig, Resumption};
-use rustls::crypto::ring;
+use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{NoServerSessionStorage, ServerConfig};
@@ -49,14 +49,14 @@ impl ServerCertVerifier for AnyServer {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ring::default_provider().signature_verification_algorithms.supported_schemes()
+        aws_lc_rs::default_provider().signature_verification_algorithms.supported_schemes()
     }
 }
 
 /// A client that offers X25519 first, so that every server does the same key exchange.
 pub fn connector() -> Result<TlsConnector> {
-    let mut provider = ring::default_provider();
-    provider.kx_groups = vec![ring::kx_group::X25519, ring::kx_group::SECP256R1];
+    let mut provider = aws_lc_rs::default_provider();
+    provider.kx_groups = vec![aws_lc_rs::kx_group::X25519, aws_lc_rs::kx_group::SECP256R1];
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(DEFAULT_VERSIONS)?
         .dangerous()
@@ -72,7 +72,7 @@ pub fn acceptor(certificate: &Path, key: &Path) -> Result<TlsAcceptor> {
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .with_context(|| certificate.display().to_string())?;
     let key = PrivateKeyDer::from_pem_file(key).with_context(|| key.display().to_string())?;
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_protocol_versions(DEFAULT_VERSIONS)?
         .with_no_client_auth()
         .with_single_cert(chain, key)?;

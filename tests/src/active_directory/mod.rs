@@ -177,7 +177,7 @@ fn tls(authority: &Authority) -> Arc<ServerConfig> {
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(read(&authority.ca_file));
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
         .allow_unauthenticated()
         .build()

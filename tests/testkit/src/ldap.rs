@@ -140,7 +140,7 @@ impl Endpoint {
         for certificate in CertificateDer::pem_file_iter(ca_file).expect("read the authority's file") {
             roots.add(certificate.expect("PEM")).expect("a usable authority");
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect("the provider has the default versions")

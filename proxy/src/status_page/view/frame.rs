@@ -11,7 +11,7 @@ const STYLE: &str = include_str!("../style.css");
 
 /// Returns the policy under which a browser shows the pages: this style sheet, and nothing from anywhere else.
 pub(in crate::status_page) fn content_security_policy() -> String {
-    let hash = STANDARD.encode(ring::digest::digest(&ring::digest::SHA256, STYLE.as_bytes()));
+    let hash = STANDARD.encode(aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, STYLE.as_bytes()));
     format!(
         "default-src 'none'; style-src 'sha256-{hash}'; img-src 'self'; form-action 'self'; base-uri 'none'; \
          frame-ancestors 'none'"

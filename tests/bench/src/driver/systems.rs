@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bindproxy_testkit::certificates::Identity;
 use bindproxy_testkit::ports::{free_address, free_addresses};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 use super::running::Running;
 use super::yard::Yard;
