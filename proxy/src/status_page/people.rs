@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use super::cookie::Role;
 use crate::account::people::{People as Names, Person};
-use crate::admin::answers::inquirer::Inquirer;
+use crate::admin::answers::directory_lookup::DirectoryLookup;
 use crate::codec::search::{Filter, FilterError, Search};
 use crate::config::StatusPageLogin;
 use crate::upstream::connection::connect::Dialer;
@@ -33,7 +33,7 @@ pub(super) struct People {
 impl People {
     /// Returns the person with this login, mail address, name or bind name, or `None` if there is none or more than one.
     pub(super) async fn named(&self, name: &str) -> Result<Option<Person>, PeopleError> {
-        let found = self.inquirer().exactly(&[name.to_owned()]).await.map_err(PeopleError::Directory)?;
+        let found = self.directory_lookup().exactly(&[name.to_owned()]).await.map_err(PeopleError::Directory)?;
         let mut people: Vec<Person> = found.people.into_iter().map(|(_, person)| person).collect();
         // A login wins over a full name, which people may choose themselves.
         if people.len() > 1 {
@@ -49,7 +49,7 @@ impl People {
             let Some(filter) = filter else { continue };
             let search = Search { filter: Filter::parse(filter)?, ..Search::of_entry(dn, &["1.1"]) };
             let searches = |_: &Names, _: &_| vec![search.clone()];
-            let (_, found) = self.inquirer().ask(searches).await.map_err(PeopleError::Directory)?;
+            let (_, found) = self.directory_lookup().ask(searches).await.map_err(PeopleError::Directory)?;
             if !found.entries.is_empty() {
                 return Ok(Some(role));
             }
@@ -57,8 +57,8 @@ impl People {
         Ok(None)
     }
 
-    fn inquirer(&self) -> Inquirer {
+    fn directory_lookup(&self) -> DirectoryLookup {
         let targets = self.settings.load().targets.clone();
-        Inquirer { dialer: self.dialer.clone(), targets, limit: LIMIT }
+        DirectoryLookup { dialer: self.dialer.clone(), targets, limit: LIMIT }
     }
 }

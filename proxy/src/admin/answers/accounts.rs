@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::inquirer::Inquirer;
+use super::directory_lookup::DirectoryLookup;
 use crate::account::people::{People, Person, bind_names};
 use crate::account::{AccountId, AccountState, read};
 use crate::admin::api::{AccountReport, DirectoryReport};
@@ -20,14 +20,14 @@ pub(super) struct Asked {
 
 /// Asks every upstream, because each server may count failures by itself. Returns nothing if `directory` is not
 /// configured.
-pub(super) async fn ask(inquirer: &Inquirer, name: &str) -> Vec<Asked> {
-    let Some(reader) = &inquirer.targets.reader else { return Vec::new() };
+pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
+    let Some(reader) = &lookup.targets.reader else { return Vec::new() };
     let permits = Permits::new(u32::MAX);
     let mut asked = Vec::new();
-    for target in inquirer.targets.iter() {
+    for target in lookup.targets.iter() {
         let Some(permit) = permits.try_take() else { continue };
-        let (dialer, target, reader, name) = (inquirer.dialer.clone(), target.clone(), reader.clone(), name.to_owned());
-        let (upstream, limit) = (target.name.to_string(), inquirer.limit);
+        let (dialer, target, reader, name) = (lookup.dialer.clone(), target.clone(), reader.clone(), name.to_owned());
+        let (upstream, limit) = (target.name.to_string(), lookup.limit);
         let asking =
             async move { unpooled_reads::account(&dialer, &target, permit, &reader, name.as_bytes(), limit).await };
         asked.push((upstream, tokio::spawn(asking)));
@@ -87,14 +87,14 @@ pub(super) struct LockedEntry {
 }
 
 /// Returns the accounts that the first directory that answers has locked.
-pub(super) async fn locked(inquirer: &Inquirer) -> Result<Locked, String> {
-    let (upstream, Found { directory, now, entries, truncated }) = inquirer.ask(People::locked).await?;
+pub(super) async fn locked(lookup: &DirectoryLookup) -> Result<Locked, String> {
+    let (upstream, Found { directory, now, entries, truncated }) = lookup.ask(People::locked).await?;
     if let Err(cause) = directory.readable
         && entries.is_empty()
     {
         return Err(format!("{cause}; `bindproxy check --connect` says which right is missing"));
     }
-    let accounts = inquirer.with_persons(entries).into_iter().filter_map(|(entry, person)| {
+    let accounts = lookup.with_persons(entries).into_iter().filter_map(|(entry, person)| {
         let state = read::state(&entry, &directory, now).ok().filter(|state| state.lock.is_in_force())?;
         Some(LockedEntry { person, names: bind_names(&entry, &directory), state })
     });

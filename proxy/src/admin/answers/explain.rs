@@ -7,7 +7,7 @@ use super::pasted::Pasted;
 use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
-use super::{Answers, Api, explained};
+use super::{Answers, Api, merge_explain};
 use crate::account::{AccountId, AccountState};
 use crate::admin::api::{AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
 use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
@@ -28,13 +28,13 @@ impl Api {
     async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
         let Subject { names, person, fit: _, was_searched } = subject;
         let first = names.first().map_or("", String::as_str);
-        let asked = accounts::ask(&self.inquirer(), first).await;
+        let asked = accounts::ask(&self.directory_lookup(), first).await;
         let sought = [self.sought(&names, accounts::id(&asked))];
         let keys = &sought[0].keys;
         let cached = self.cached(NameQuery::Keys(keys));
         let query = Query::Explain { keys: keys.iter().map(|key| Hex(key.0)).collect() };
         let (Answers { views, missing }, mut records, spray_refusal) = tokio::join!(
-            self.ask_all(&query, explained::View::of(cached.as_ref())),
+            self.ask_all(&query, merge_explain::View::of(cached.as_ref())),
             self.records(&sought),
             self.spray_refusal(keys)
         );
@@ -44,10 +44,10 @@ impl Api {
         let last_login = cached.and_then(|cached| cached.last_good);
         let protection = |state: &AccountState, server: &str| self.protection(state, server);
         let (account, directories) = accounts::evidence(&asked, protection, was_searched);
-        if account == Account::Missing && devices.is_empty() && missing.is_empty() && !explained::is_known(&views) {
+        if account == Account::Missing && devices.is_empty() && missing.is_empty() && !merge_explain::is_known(&views) {
             return Err(Unresolved::Nobody);
         }
-        let merged = explained::merged(first, keys.first().map_or(0, NameKey::short), &views, missing);
+        let merged = merge_explain::merged(first, keys.first().map_or(0, NameKey::short), &views, missing);
         let failures = Failures { devices, remembered: remembered(&merged), last_login, record };
         let name = person.as_ref().map_or(first, |person| person.name());
         let is_latest = |refusal| last_login.is_none_or(|login| refusal < login);
@@ -80,19 +80,19 @@ impl Api {
             Some(cached) => Query::Explain { keys: vec![Hex(cached.name.0)] },
             None => Query::ExplainShort { short: hash.clone() },
         };
-        let Answers { views, missing } = self.ask_all(&query, explained::View::of(cached.as_ref())).await;
-        if devices.is_empty() && !explained::is_known(&views) {
+        let Answers { views, missing } = self.ask_all(&query, merge_explain::View::of(cached.as_ref())).await;
+        if devices.is_empty() && !merge_explain::is_known(&views) {
             return Err(Unresolved::UnknownShortHash { missing });
         }
         self.describe(&mut devices).await;
         let name = devices.first().map_or(&hash, |device| &device.name).clone();
-        let merged = explained::merged(&hash, short.0, &views, missing);
+        let merged = merge_explain::merged(&hash, short.0, &views, missing);
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, record: found.record };
         Ok(concluded(merged, &name, &Account::Hidden, failures, false))
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
-        let Locked { accounts: found, upstream, truncated } = match accounts::locked(&self.inquirer()).await {
+        let Locked { accounts: found, upstream, truncated } = match accounts::locked(&self.directory_lookup()).await {
             Ok(found) => found,
             Err(problem) => return LockedAccounts { error: Some(problem), ..LockedAccounts::default() },
         };
@@ -100,7 +100,7 @@ impl Api {
             found.iter().map(|entry| self.sought(&entry.names, Some(entry.state.account))).collect();
         let records = self.records(&sought).await;
         let others: Vec<String> =
-            self.inquirer().targets.iter().skip(1).map(|target| target.name.to_string()).collect();
+            self.directory_lookup().targets.iter().skip(1).map(|target| target.name.to_string()).collect();
         let mut accounts = Vec::with_capacity(found.len());
         for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
         {
@@ -161,7 +161,7 @@ fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
 fn concluded(merged: Explanation, who: &str, account: &Account, failures: Failures, is_sprayed: bool) -> Explanation {
     let diagnosis = Diagnosis::of(account, &failures);
     let next = match diagnosis.finding() {
-        Finding::HeldBack => explained::HELD_BACK.to_owned(),
+        Finding::HeldBack => merge_explain::HELD_BACK.to_owned(),
         _ if is_sprayed => "a sprayed password is answered as if it were wrong".to_owned(),
         _ => merged.next,
     };

@@ -25,24 +25,24 @@ use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
 mod accounts;
+pub(crate) mod directory_lookup;
 mod explain;
-mod explained;
 mod flush;
-pub(crate) mod inquirer;
-mod offending;
+mod merge_explain;
+mod merge_offenders;
+mod merge_report;
 mod owners;
 mod pasted;
 mod query;
 mod records;
 mod report;
-mod reporting;
 mod sources;
 mod sprays;
 mod subject;
 mod upstreams;
 
+use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
-use inquirer::Inquirer;
 use owners::Owners;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
 
@@ -105,8 +105,8 @@ impl Api {
         !others.any(|other| other.state == MemberState::Alive && other.name < self.node_name)
     }
 
-    fn inquirer(&self) -> Inquirer {
-        Inquirer {
+    fn directory_lookup(&self) -> DirectoryLookup {
+        DirectoryLookup {
             dialer: self.shared.dialer.clone(),
             targets: self.settings.load().targets.clone(),
             limit: LOOK_LIMIT,
@@ -114,16 +114,16 @@ impl Api {
     }
 
     async fn offenders_of_all(&self, limit: usize) -> Offenders {
-        let own = offending_view(&self.shared, offending::MAX_PAIRS);
-        let query = Query::Offenders { limit: offending::MAX_PAIRS, wanted: None };
+        let own = offenders_view(&self.shared, merge_offenders::MAX_PAIRS);
+        let query = Query::Offenders { limit: merge_offenders::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
-        offending::merged(&views, missing, |name| self.shared.gate.cache.name_key(name), limit)
+        merge_offenders::merged(&views, missing, |name| self.shared.gate.cache.name_key(name), limit)
     }
 
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
         let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
-        self.owners.fill_in(devices, &self.inquirer(), key_of, self.shared.clock.now()).await;
+        self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {
             sources::describe(device, &settings.config.sources);
@@ -179,7 +179,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
     let now = shared.gate.time.now();
     let explained = |query| {
         let known = shared.gate.cache.explain(query, now);
-        query::encoded(&explained::View::of(known.as_ref()).bounded())
+        query::encoded(&merge_explain::View::of(known.as_ref()).bounded())
     };
     Ok(match query {
         Query::Explain { keys } => {
@@ -191,9 +191,9 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             query::encoded(&records::view(shared, &wanted).bounded())
         }
         Query::Offenders { limit, wanted: None } => {
-            query::encoded(&offending_view(shared, limit.min(offending::MAX_PAIRS)).bounded())
+            query::encoded(&offenders_view(shared, limit.min(merge_offenders::MAX_PAIRS)).bounded())
         }
-        Query::Report { first } => query::encoded(&reporting::View::of(&shared.gate, first).bounded()),
+        Query::Report { first } => query::encoded(&merge_report::View::of(&shared.gate, first).bounded()),
         Query::Sprays => sprays::reply(sprays::view(shared)),
         Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {
@@ -204,8 +204,8 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
     })
 }
 
-fn offending_view(shared: &Shared, limit: usize) -> offending::View {
-    offending::View::of(&offenders::merge(&shared.gate.offenders(), limit), shared.gate.time.now())
+fn offenders_view(shared: &Shared, limit: usize) -> merge_offenders::View {
+    merge_offenders::View::of(&offenders::merge(&shared.gate.offenders(), limit), shared.gate.time.now())
 }
 
 /// An account of Active Directory has several names, and each name has two keys while the hashing key is rotated.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::inquirer::Inquirer;
+use super::directory_lookup::DirectoryLookup;
 use crate::admin::api::{Offender, Person};
 use crate::bind::NameKey;
 use crate::clock::Tick;
@@ -26,13 +26,13 @@ impl Owners {
     pub(super) async fn fill_in(
         &self,
         devices: &mut [Offender],
-        inquirer: &Inquirer,
+        lookup: &DirectoryLookup,
         key_of: impl Fn(&[u8]) -> NameKey,
         now: Tick,
     ) {
         let unknown = self.unknown(devices, &key_of, now);
         if !unknown.is_empty() {
-            let owners = inquirer.owners(&unknown).await.unwrap_or_default();
+            let owners = lookup.owners(&unknown).await.unwrap_or_default();
             let mut known = self.0.lock();
             known.extend(unknown.iter().map(|name| (key_of(name.as_bytes()), (now, None))));
             for (names, person) in owners {

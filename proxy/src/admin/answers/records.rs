@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::offending::{self, Complete, MAX_PAIRS, View};
+use super::merge_offenders::{self, Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
@@ -52,7 +52,7 @@ impl Api {
         let Answers { views, missing } =
             self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
         let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
-        let devices = offending::merged(&views, Vec::new(), key_of, usize::MAX).offenders;
+        let devices = merge_offenders::merged(&views, Vec::new(), key_of, usize::MAX).offenders;
         Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
     }
 }

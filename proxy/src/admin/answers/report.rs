@@ -1,7 +1,7 @@
 //! Answers `report`, for the whole cluster.
 
-use super::reporting::{Sums, View};
-use super::{Answers, Api, Query, offending};
+use super::merge_report::{Sums, View};
+use super::{Answers, Api, Query, merge_offenders};
 use crate::account::Lockout;
 use crate::admin::api::Report;
 use crate::admin::report::ShadowReport;
@@ -21,7 +21,7 @@ impl Api {
         let policy = lockout.and_then(Lockout::policy);
         let sums = Sums::of(views.into_iter().map(|(_, view)| view), policy.as_ref());
 
-        let mut devices = self.offenders_of_all(offending::MAX_PAIRS).await;
+        let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS).await;
         devices.offenders.retain(|device| now.saturating_sub(device.last_seen_seconds_ago) >= begin);
         devices.missing.extend(missing);
         devices.missing.sort_unstable();

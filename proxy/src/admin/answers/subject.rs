@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::Api;
-use super::inquirer::{Inquirer, Matches};
+use super::directory_lookup::{DirectoryLookup, Matches};
 use super::pasted::{Pasted, folded};
 use super::query::Wanted;
 use crate::account::people::{bind_names, login_of};
@@ -42,8 +42,8 @@ impl Api {
     /// # Errors
     /// [`Unresolved::Several`].
     pub(super) async fn subject(&self, who: &Pasted) -> Result<Subject, Unresolved> {
-        let inquirer = self.inquirer();
-        let exact = exactly(&inquirer, who).await.inspect_err(|problem| {
+        let lookup = self.directory_lookup();
+        let exact = exactly(&lookup, who).await.inspect_err(|problem| {
             tracing::debug!(%problem, "cannot ask a directory for people");
         });
         let was_searched = exact.as_ref().is_ok_and(|found| found.directory.readable.is_ok());
@@ -58,7 +58,7 @@ impl Api {
             return named(literal, Fit::Exact);
         }
         let words = who.words();
-        let partial = if is_up && !words.is_empty() { inquirer.with_parts(&words).await.ok() } else { None };
+        let partial = if is_up && !words.is_empty() { lookup.with_parts(&words).await.ok() } else { None };
         if let Some(found) = partial.filter(|found| !found.people.is_empty() && !is_cached) {
             return self.one_of(found, who, Fit::Partial);
         }
@@ -124,12 +124,12 @@ impl Api {
     }
 }
 
-async fn exactly(inquirer: &Inquirer, who: &Pasted) -> Result<Matches, String> {
-    let (found, rewritten) = (inquirer.exactly(&who.spellings()).await?, who.rewritten());
+async fn exactly(lookup: &DirectoryLookup, who: &Pasted) -> Result<Matches, String> {
+    let (found, rewritten) = (lookup.exactly(&who.spellings()).await?, who.rewritten());
     if !found.people.is_empty() || rewritten.is_empty() {
         return Ok(found);
     }
-    let mut found = inquirer.exactly(&rewritten).await?;
+    let mut found = lookup.exactly(&rewritten).await?;
     // `Alice Moreau (Admin)` is not the account `admin`.
     let is_printed_so = |person: &Person| folded(&format!("{} ({})", person.name(), person.login)) == folded(&who.name);
     found.people.retain(|(_, person)| !who.name.ends_with(')') || is_printed_so(person));

@@ -12,7 +12,7 @@ use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 
-pub(crate) struct Inquirer {
+pub(crate) struct DirectoryLookup {
     pub(crate) dialer: Arc<Dialer>,
     pub(crate) targets: Arc<Targets>,
     pub(crate) limit: Duration,
@@ -25,7 +25,7 @@ pub(crate) struct Matches {
     pub(crate) truncated: bool,
 }
 
-impl Inquirer {
+impl DirectoryLookup {
     /// Returns the first upstream that answers, and its answer. `searches` may be called for several directories.
     ///
     /// # Errors
