@@ -8,11 +8,11 @@ pub mod allowed;
 pub mod client;
 pub mod difference;
 pub mod directory;
+pub mod fixture;
 pub mod leftovers;
 pub mod outcome;
 pub mod script;
 pub mod searches;
-pub mod stage;
 pub mod step;
 pub mod wire;
 pub mod work;
@@ -20,8 +20,8 @@ pub mod work;
 use std::time::Duration;
 
 pub use self::directory::Server;
+use self::fixture::{Failure, Fixture, Tally};
 use self::script::{Script, Sharing};
-use self::stage::{Failure, Stage, Tally};
 use crate::wait::Stopwatch;
 
 /// How long a script that fails is made shorter.
@@ -59,16 +59,16 @@ pub fn is_asked_for() -> bool {
 pub fn compare(server: Server<'_>) {
     let wishes = Wishes::from_environment();
     let kind = server.directory().kind();
-    let mut stage = Stage::set(server);
+    let mut fixture = Fixture::set(server);
     let watch = Stopwatch::start();
     let (mut tally, mut steps) = (Tally::default(), 0);
     for (scripts, seed) in (1..).zip(wishes.seed.unwrap_or(1)..) {
         // Shown when the test fails, and all that is known when a server does not survive a script.
         println!("seed {seed}");
         let script = Script::draw(kind, seed, wishes.sharing);
-        if let Err(failure) = stage.play(&script, &mut tally) {
+        if let Err(failure) = fixture.play(&script, &mut tally) {
             println!("{}", failure.difference);
-            let (shortest, Failure { difference, .. }) = shorten(&mut stage, &script, failure);
+            let (shortest, Failure { difference, .. }) = shorten(&mut fixture, &script, failure);
             panic!(
                 "{kind:?} and the proxy in front of it differ in {difference}\nafter these steps {shortest}\
                  replay: make differential DIRECTORY={} SEED={seed} SHARING={}",
@@ -90,12 +90,12 @@ pub fn compare(server: Server<'_>) {
     watch.report(&format!("{steps} steps compared, {tally:#?}"));
     if !is_asked_for() {
         assert!(tally.cached_searches > 0.0, "the search cache was not compared");
-        assert!(tally.leftovers_gone > 0 || !stage.has_log(), "no search was found in the directory's log");
+        assert!(tally.leftovers_gone > 0 || !fixture.has_log(), "no search was found in the directory's log");
     }
 }
 
 /// Leaves out the steps that are not needed for a difference.
-fn shorten(stage: &mut Stage<'_>, script: &Script, mut failure: Failure) -> (Script, Failure) {
+fn shorten(fixture: &mut Fixture<'_>, script: &Script, mut failure: Failure) -> (Script, Failure) {
     let mut shortest = script.clone();
     shortest.rounds.truncate(failure.round + 1);
     let watch = Stopwatch::start();
@@ -105,7 +105,7 @@ fn shorten(stage: &mut Stage<'_>, script: &Script, mut failure: Failure) -> (Scr
         let mut start = 0;
         while start < shortest.steps() && watch.elapsed() < SHORTENING {
             let mut shorter = shortest.without(&(start..start + size));
-            match stage.play(&shorter, &mut Tally::default()) {
+            match fixture.play(&shorter, &mut Tally::default()) {
                 Ok(()) => start += size,
                 Err(still) => {
                     shorter.rounds.truncate(still.round + 1);

@@ -7,7 +7,7 @@ use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::two_directories::TwoDirectories;
 
-use crate::stage::SOON;
+use crate::fixture::SOON;
 
 const MEMBERS: usize = 3;
 

@@ -7,7 +7,7 @@ use bindproxy_tests::lab::plan::Discovery;
 use bindproxy_tests::lab::{Lab, PEERS};
 use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 /// A vanished member is dropped after 60 s.
 const DROPPED: Duration = SOON.saturating_add(Duration::from_secs(60));

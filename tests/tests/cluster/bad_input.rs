@@ -11,7 +11,7 @@ use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::lab::{Lab, PEERS};
 use bindproxy_tests::{request, wait};
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 /// A pod without a cluster is a proxy all the same.
 fn serves_alone(pod: &Pod, uid: &str) {

@@ -6,7 +6,7 @@ use bindproxy_tests::lab::device::{begin_login, login};
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{PATIENT, SOON, dn, scripted_directory};
+use crate::fixture::{PATIENT, SOON, dn, scripted_directory};
 
 fn wait_until_one_of_three_is_given_up(lab: &Lab) {
     for pod in lab.running() {

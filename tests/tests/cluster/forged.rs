@@ -13,7 +13,7 @@ use bindproxy_tests::lab::plan::Discovery;
 use bindproxy_tests::ldap::Frame;
 use bindproxy_tests::wait;
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 /// Where the first impostor waits; the others on the ports after it.
 const FIRST_PORT: u16 = 7950;

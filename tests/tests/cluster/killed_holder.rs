@@ -6,7 +6,7 @@ use bindproxy_tests::lab::device::begin_login;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::wait;
 
-use crate::stage::{PATIENT, SOON, dn, scripted_directory};
+use crate::fixture::{PATIENT, SOON, dn, scripted_directory};
 
 /// Enough that every pod owns some of them.
 const NAMES: usize = 12;

@@ -8,7 +8,7 @@ use bindproxy_tests::lab::{Lab, PEERS};
 use bindproxy_tests::process;
 use bindproxy_tests::wait::PATIENCE;
 
-use crate::stage::plan;
+use crate::fixture::plan;
 
 fn reaches(lab: &Lab, from: usize, to: usize) -> bool {
     is_answered(lab, from, lab.network().address(to), PATIENCE)

@@ -10,7 +10,7 @@ use bindproxy_tests::scrape;
 use bindproxy_tests::wait;
 use serde_json::Value;
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 const NAME: &str = "ldap.lab.test";
 /// Checks, the test's own questions, and clients that log in until the answer of the name server has aged.

@@ -6,7 +6,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 const LASTS: Duration = Duration::from_secs(15);
 

@@ -3,7 +3,7 @@
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::storm;
 
-use crate::stage::{SOON, slapd, strict_plan};
+use crate::fixture::{SOON, slapd, strict_plan};
 
 /// Who is dialled dials back, so leases are asked for in both directions.
 #[test]

@@ -5,7 +5,7 @@ use bindproxy_tests::lab::device::{login, storm};
 use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{PATIENT, SOON, plan, slapd};
+use crate::fixture::{PATIENT, SOON, plan, slapd};
 
 const LEFT: [usize; 2] = [0, 1];
 const RIGHT: [usize; 3] = [2, 3, 4];

@@ -8,7 +8,7 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD};
 use bindproxy_tests::wait::Stopwatch;
 
-use crate::stage::{HELD, plan, slapd};
+use crate::fixture::{HELD, plan, slapd};
 
 const ROUNDS: usize = 100;
 

@@ -6,7 +6,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait;
 use rustix::process::Signal;
 
-use crate::stage::{SOON, slapd, strict_plan};
+use crate::fixture::{SOON, slapd, strict_plan};
 
 fn surveys(pod: &Pod, result: &str) -> usize {
     pod.log().matches(result).count()

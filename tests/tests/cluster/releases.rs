@@ -6,7 +6,7 @@ use bindproxy_tests::releases;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{plan, slapd};
+use crate::fixture::{plan, slapd};
 
 /// The records of the first release are shorter than all later ones.
 #[test]

@@ -14,7 +14,7 @@ use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, Stopwatch};
 use parking_lot::RwLock;
 
-use crate::stage::{SOON, plan, slapd};
+use crate::fixture::{SOON, plan, slapd};
 
 const DEVICES: usize = 20;
 /// A device's pause between two attempts.

@@ -9,7 +9,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::lab::device::login;
 
-use crate::stage::{SOON, plan, slapd, strict_plan};
+use crate::fixture::{SOON, plan, slapd, strict_plan};
 
 const NAMES: usize = 10;
 

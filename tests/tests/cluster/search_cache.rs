@@ -10,7 +10,7 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{request, wait};
 
-use crate::stage::{HELD, SOON, own_slapd, plan, slapd};
+use crate::fixture::{HELD, SOON, own_slapd, plan, slapd};
 
 /// A search that has waited this long for an equal one goes to the directory itself.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);

@@ -10,8 +10,8 @@ use bindproxy_tests::lab::device::login;
 use bindproxy_tests::lab::impostor::Impostor;
 use bindproxy_tests::{request, scrape, wait};
 
+use crate::fixture::{SOON, plan, slapd};
 use crate::forged::lab_with_a_listener;
-use crate::stage::{SOON, plan, slapd};
 
 const STALE: &str = "stale-Pa55word-that-must-not-be-seen";
 const RIGHT: &str = "right-Pa55word-that-must-not-be-seen";

@@ -7,7 +7,7 @@ use bindproxy_tests::lab::device::login;
 use bindproxy_tests::request;
 use bindproxy_tests::wait;
 
-use crate::stage::{SOON, slapd, strict_plan};
+use crate::fixture::{SOON, slapd, strict_plan};
 
 #[test]
 fn a_failure_that_one_pod_saw_is_answered_by_all() {

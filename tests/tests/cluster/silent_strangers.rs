@@ -14,7 +14,7 @@ use bindproxy_tests::socket;
 use bindproxy_tests::wait;
 use socket2::{Domain, Socket, Type};
 
-use crate::stage::{SOON, slapd, strict_plan};
+use crate::fixture::{SOON, slapd, strict_plan};
 
 const STRANGERS: usize = 300;
 /// Few enough strangers come from each that the bound for one address alone does not keep them out.

@@ -8,7 +8,7 @@ use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::spray::{GUESSED, GUESSES, Site, dn, hits, through};
 use bindproxy_tests::wait;
 
-use crate::stage::SOON;
+use crate::fixture::SOON;
 
 #[test]
 fn three_members_withstand_a_spray_and_forget_it_together() {

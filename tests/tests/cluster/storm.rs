@@ -11,7 +11,7 @@ use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::wait;
 
-use crate::stage::{PATIENT, SOON, own_slapd, plan, slapd, strict_plan};
+use crate::fixture::{PATIENT, SOON, own_slapd, plan, slapd, strict_plan};
 
 /// With leases the directory is asked once, wherever the device is let in.
 #[test]

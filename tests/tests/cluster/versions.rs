@@ -6,7 +6,7 @@ use std::thread;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::request;
 
-use crate::stage::{plan, slapd};
+use crate::fixture::{plan, slapd};
 
 /// slapd answers `protocolError` to version 2. Each round has a user of its own, because a password that was
 /// right a moment ago is tried without asking the owner.

@@ -14,13 +14,13 @@ mod unfinished_paging;
 use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD};
 use bindproxy_tests::request;
-use every_directory::Ways;
+use every_directory::Quirks;
 
 fn directory() -> Option<&'static DirectoryServer389> {
     DirectoryServer389::shared()
 }
 
-const WAYS: Ways = Ways {
+const QUIRKS: Quirks = Quirks {
     administrator: (MANAGER, MANAGER_PASSWORD),
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (19, ""),

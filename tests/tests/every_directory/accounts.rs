@@ -5,13 +5,13 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 #[test]
 fn explain_agrees_with_the_directory() {
     let Some((directory, _)) = setting() else { return };
     let reader = directory.add_user("reader", "reader-password");
-    (WAYS.let_read)(&reader);
+    (QUIRKS.let_read)(&reader);
     let reading = Reading::start(directory, &reader, "reader-password");
     let dn = directory.add_user("observed", "right");
     let agrees = |locked: bool| {
@@ -35,7 +35,7 @@ fn explain_agrees_with_the_directory() {
     agrees(true);
     directory.unlock(&dn);
     assert_eq!(agrees(false), 0);
-    let answer = directory.admin().ask(&(WAYS.password_resets)(&dn, "new")[0]);
+    let answer = directory.admin().ask(&(QUIRKS.password_resets)(&dn, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
     // 389 DS writes the time of a change after it has answered.
     wait::until_true("the change to show", PATIENCE, || reading.explain(&dn)["account"]["passwordChanged"].is_string());
@@ -53,7 +53,7 @@ fn explain_agrees_with_the_directory() {
 fn a_wrong_password_of_the_reading_account_is_tried_once() {
     let Some((directory, _)) = setting() else { return };
     let reader = directory.add_user("forgetful-reader", "right");
-    (WAYS.let_read)(&reader);
+    (QUIRKS.let_read)(&reader);
     let reading = Reading::start(directory, &reader, "wrong");
     for _ in 0..5 {
         let said = reading.explain(&reader);
@@ -76,7 +76,7 @@ fn a_reading_account_that_was_locked_is_tried_again_and_a_wrong_password_only_on
     let Some((directory, _)) = setting() else { return };
     let readers = [("unlocked-reader", "right"), ("unlocked-wrong-reader", "wrong")].map(|(user, password)| {
         let dn = directory.add_user(user, "right");
-        (WAYS.let_read)(&dn);
+        (QUIRKS.let_read)(&dn);
         directory.lock(&dn);
         let reading = Reading::start(directory, &dn, password);
         let error = reading.explain(&dn)["error"].to_string();

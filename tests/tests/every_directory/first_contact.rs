@@ -8,7 +8,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::{process, saved};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// A configuration that reads a directory over LDAPS, with the files `ca` and `password`.
 pub(crate) struct Contact {
@@ -52,9 +52,9 @@ fn reader(name: &str, password: &str) -> Option<(String, Contact)> {
     let dn = directory.add_user(name, password);
     // The reading account's own entry proves nothing, and 389 DS shows its tracking only after a change.
     let other = directory.add_user(&format!("{name}-2"), "old");
-    let answer = directory.admin().ask(&(WAYS.password_resets)(&other, "new")[0]);
+    let answer = directory.admin().ask(&(QUIRKS.password_resets)(&other, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
-    (WAYS.let_read)(&dn);
+    (QUIRKS.let_read)(&dn);
     let contact = Contact::new(&directory.ldaps(), &dn, password);
     Some((dn, contact))
 }
@@ -86,7 +86,7 @@ fn a_refusal_of_the_reading_account_is_put_into_words() {
     let (Some((directory, _)), Some((dn, contact))) = (setting(), reader("locked-reader", "right")) else { return };
     directory.lock(&dn);
     contact.is_refused(": the account is locked; unlock it");
-    let (passes, output) = Contact::new(&directory.ldaps(), WAYS.nobody, "right").check("");
+    let (passes, output) = Contact::new(&directory.ldaps(), QUIRKS.nobody, "right").check("");
     assert!(!passes && output.contains("correct directory.bindDN"), "{output}");
 }
 

@@ -1,5 +1,5 @@
 //! The suites that every directory must pass. The test program of each directory includes this folder, and says with
-//! `directory()` which server it is and with `WAYS` what it does in its own way.
+//! `directory()` which server it is and with `QUIRKS` what it does in its own way.
 
 use std::sync::OnceLock;
 
@@ -23,7 +23,7 @@ pub(crate) mod transparent;
 pub(crate) mod until_changed;
 
 /// What a directory does in its own way.
-pub(crate) struct Ways {
+pub(crate) struct Quirks {
     /// Name and password of the administrator.
     pub(crate) administrator: (&'static str, &'static str),
     /// The DN of a user who does not exist.

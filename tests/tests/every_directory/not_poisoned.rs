@@ -5,7 +5,7 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::stale_device::{cached, login, never_from_the_cache};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// A state of an account in which the right password does not log in.
 pub(crate) struct State<'a> {
@@ -39,7 +39,7 @@ pub(crate) fn ends_at_once(state: &State<'_>) {
 #[test]
 fn locked_and_unlocked() {
     let Some((directory, proxy)) = setting() else { return };
-    let (code, text) = WAYS.locked;
+    let (code, text) = QUIRKS.locked;
     let dn = directory.add_user("locked", "right");
     directory.lock(&dn);
     let direct = directory.endpoint().connect().ask(&request::bind(&dn, "right"));
@@ -54,7 +54,7 @@ fn locked_and_unlocked() {
 #[test]
 fn unknown_name() {
     let Some((directory, proxy)) = setting() else { return };
-    cached(directory, &proxy.endpoint(), WAYS.nobody, "guess");
+    cached(directory, &proxy.endpoint(), QUIRKS.nobody, "guess");
 }
 
 #[test]

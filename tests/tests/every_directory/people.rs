@@ -9,13 +9,13 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 #[test]
 fn one_sentence_says_why_somebody_cannot_log_in() {
     let Some((directory, _)) = setting() else { return };
     let reader = directory.add_user("people-reader", "reader-password");
-    (WAYS.let_read)(&reader);
+    (QUIRKS.let_read)(&reader);
     let sources = [("sources", "[{cidr: 127.0.0.0/8, name: Mail server, hint: 'grep {login} mail.log'}]")];
     let reading = Reading::with(directory, &reader, "reader-password", &sources);
     let run = |arguments: &[&str]| {
@@ -60,7 +60,7 @@ fn one_sentence_says_why_somebody_cannot_log_in() {
     let (status, text) = run(&["explain", "moreau"]);
     assert_eq!(status, Some(1));
     assert!(["phone", "guessed", "elsewhere"].iter().all(|user| text.contains(&format!("moreau-{user}"))), "{text}");
-    for nobody in ["moreau*", WAYS.nobody] {
+    for nobody in ["moreau*", QUIRKS.nobody] {
         let (status, text) = run(&["explain", nobody]);
         assert_eq!(status, Some(1));
         assert!(text.contains("no account has this name"), "{text}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
 
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// Longer than the default of `checkSeconds`, and than a change of a password counts as fresh.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
@@ -44,7 +44,7 @@ impl Settled {
         let directory = crate::directory()?;
         Some(SHARED.get_or_init(|| {
             let reader = directory.add_user("settled-reader", READER_PASSWORD);
-            (WAYS.let_read)(&reader);
+            (QUIRKS.let_read)(&reader);
             // OpenLDAP shows that changes can be read only if there was one. Not the reader's: who must change a reset
             // password may read nothing.
             reset(directory, &directory.add_user("changed-once", "former"), "present");
@@ -70,6 +70,6 @@ pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirec
 }
 
 pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {
-    let answer = directory.admin().ask(&(WAYS.password_resets)(dn, password)[0]);
+    let answer = directory.admin().ask(&(QUIRKS.password_resets)(dn, password)[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
 }

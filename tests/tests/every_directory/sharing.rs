@@ -7,11 +7,11 @@ use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::{process, request};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// Adds an entry with `count` entries below it, and returns its DN.
 fn add_branch(directory: &dyn TestDirectory, name: &str, count: usize) -> String {
-    let suffix = WAYS.nobody.splitn(3, ',').last().unwrap();
+    let suffix = QUIRKS.nobody.splitn(3, ',').last().unwrap();
     let mut admin = directory.admin();
     let mut add = |name: &str, parent: &str| {
         let dn = format!("ou={name},{parent}");
@@ -30,7 +30,7 @@ fn the_administrator_and_anonymous_clients_search_as_they_do_directly() {
     let Some((directory, _)) = setting() else { return };
     let dn = directory.add_user("looked-up", "right");
     let proxy = eager_proxy(&directory.endpoint(), 1);
-    let (administrator, password) = WAYS.administrator;
+    let (administrator, password) = QUIRKS.administrator;
     let mut administrators = crowd::sharing(&proxy, administrator, password, 3);
     let mut strangers = [(); 3].map(|()| proxy.endpoint().connect());
     let answers = |client: &mut bindproxy_tests::ldap::Connection| -> Vec<Vec<u8>> {
@@ -48,7 +48,7 @@ fn twelve_paged_searches_at_once_are_complete() {
     let Some((directory, _)) = setting() else { return };
     let base = add_branch(directory, "paged", 303);
     let proxy = eager_proxy(&directory.endpoint(), 2);
-    let (dn, password) = WAYS.administrator;
+    let (dn, password) = QUIRKS.administrator;
     let _others = crowd::sharing(&proxy, dn, password, 3);
     thread::scope(|scope| {
         for _ in 0..12 {
@@ -70,7 +70,7 @@ fn a_cookie_belongs_to_its_client_and_others_page_after_it() {
     let Some((directory, _)) = setting() else { return };
     let base = add_branch(directory, "cookies", 5);
     let proxy = eager_proxy(&directory.endpoint(), 1);
-    let (dn, password) = WAYS.administrator;
+    let (dn, password) = QUIRKS.administrator;
     let mut clients = crowd::sharing(&proxy, dn, password, 12);
     let mut first = clients.remove(0);
     let (_, cookie) = crowd::page(&mut first, &base, b"");

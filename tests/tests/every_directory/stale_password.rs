@@ -6,7 +6,7 @@ use bindproxy_tests::stale_device::{hammer_expecting, login, one_stale_password_
 use bindproxy_tests::test_directory::TestDirectory;
 
 use super::{endpoints, setting};
-use crate::WAYS;
+use crate::QUIRKS;
 
 const OLD: &str = "old-password";
 const NEW: &str = "new-password";
@@ -43,7 +43,7 @@ pub(crate) fn too_early(directory: &dyn TestDirectory, front: &Endpoint, user: &
 }
 
 fn change_at_the_server(directory: &dyn TestDirectory, dn: &str) {
-    let answer = directory.admin().ask(&(WAYS.password_resets)(dn, NEW)[0]);
+    let answer = directory.admin().ask(&(QUIRKS.password_resets)(dn, NEW)[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
 }
 
@@ -53,7 +53,7 @@ fn is_changed(directory: &dyn TestDirectory, front: &Endpoint, dn: &str) {
     let before = directory.binds(dn);
     hammer_expecting(49, front, dn, OLD);
     assert_eq!(directory.binds(dn) - before, 1);
-    directory.assert_failures(dn, usize::from(WAYS.counts_former_password));
+    directory.assert_failures(dn, usize::from(QUIRKS.counts_former_password));
     assert_eq!(login(front, dn, NEW), 0);
 }
 
@@ -82,14 +82,14 @@ fn changed_through_the_proxy() {
     let Some((directory, _)) = setting() else { return };
     let proxy = Configuration::in_front_of(&directory.ldaps()).start();
     let front = proxy.ldaps();
-    let own = (WAYS.password_changes)("", OLD, NEW).len();
-    for way in 0..own + (WAYS.password_resets)("", NEW).len() {
+    let own = (QUIRKS.password_changes)("", OLD, NEW).len();
+    for way in 0..own + (QUIRKS.password_resets)("", NEW).len() {
         let dn = too_early(directory, &front, &format!("changed-{way}"));
-        let (name, password) = if way < own { (dn.as_str(), OLD) } else { WAYS.administrator };
+        let (name, password) = if way < own { (dn.as_str(), OLD) } else { QUIRKS.administrator };
         let mut connection = front.connect();
         assert_eq!(connection.bind(name, password), 0);
-        let mut requests = (WAYS.password_changes)(&dn, OLD, NEW);
-        requests.extend((WAYS.password_resets)(&dn, NEW));
+        let mut requests = (QUIRKS.password_changes)(&dn, OLD, NEW);
+        requests.extend((QUIRKS.password_resets)(&dn, NEW));
         let answer = connection.ask(&requests[way]);
         assert_eq!(answer.code(), 0, "{way}: {answer:?}");
         is_changed(directory, &front, &dn);

@@ -4,7 +4,7 @@ use bindproxy_tests::conversation::{Scene, at_once, compare, in_turn};
 use bindproxy_tests::request::{self, Change, PASSWORD_POLICY, Scope};
 
 use super::setting;
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// One bind with these controls on a fresh connection, and who one is then.
 pub(crate) fn bind_scene(name: &str, operation: Vec<u8>, controls: Vec<Vec<u8>>) -> Scene<'_> {
@@ -35,7 +35,7 @@ fn binds() {
         bind_scene("no password", request::bind(&empty, ""), vec![]),
         bind_scene("no name", request::bind("", "secret"), vec![]),
         bind_scene("no DN", request::bind("alice", "secret"), vec![]),
-        bind_scene("unknown user", request::bind(WAYS.nobody, "secret"), vec![]),
+        bind_scene("unknown user", request::bind(QUIRKS.nobody, "secret"), vec![]),
         bind_scene("version 2", request::bind_version(2, &right, "right"), vec![]),
         bind_scene("version 4", request::bind_version(4, &right, "right"), vec![]),
         bind_scene("unknown control", request::bind(&right, "right"), unknown(false)),
@@ -49,7 +49,7 @@ fn binds() {
 fn everything_else() {
     let Some((directory, proxy)) = setting() else { return };
     let dn = directory.add_user("t-subject", "right");
-    let (name, password) = WAYS.administrator;
+    let (name, password) = QUIRKS.administrator;
     let all = || request::present("objectClass");
     let scenes = [
         in_turn(
@@ -57,7 +57,7 @@ fn everything_else() {
             vec![
                 request::bind(name, password),
                 request::search(&dn, Scope::Base, &all(), &["cn"], 0),
-                request::search(WAYS.nobody, Scope::Base, &all(), &[], 0),
+                request::search(QUIRKS.nobody, Scope::Base, &all(), &[], 0),
                 request::modify(&dn, &[(Change::Replace, "description", &[b"one"])]),
                 request::compare(&dn, "description", "one"),
                 request::compare(&dn, "description", "two"),

@@ -11,18 +11,18 @@ use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::Stopwatch;
 
 use super::settled::{self, SETTLED, account, reset};
-use crate::WAYS;
+use crate::QUIRKS;
 
 /// A bind goes on without the state of its account after half a second, unless the soft lockout needs that state. So a
 /// slow directory gets a soft lockout, with a limit that no test should reach.
 fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
     let waiting = [("softLockout", ""), ("lockoutPolicy", "maxFailures: 100, windowSeconds: 0, lockoutSeconds: 0")];
-    settled::start(&[sections, if WAYS.reads_slowly { &waiting } else { &[] }].concat())
+    settled::start(&[sections, if QUIRKS.reads_slowly { &waiting } else { &[] }].concat())
 }
 
 /// Takes the soft lockout of [`start`] out of the way where it goes by the directory's own threshold of 3.
 fn clear_budget(directory: &dyn TestDirectory, dn: &str) {
-    if WAYS.reads_slowly && WAYS.shows_policy {
+    if QUIRKS.reads_slowly && QUIRKS.shows_policy {
         directory.unlock(dn);
     }
 }
@@ -44,7 +44,7 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
         assert_eq!(login(&front, dn, "right"), 49);
     }
     assert_eq!(directory.binds(dn), 3, "the old password is asked about once");
-    directory.assert_failures(dn, usize::from(WAYS.counts_former_password));
+    directory.assert_failures(dn, usize::from(QUIRKS.counts_former_password));
 }
 
 /// The accounts are read on the connection that carries the bind. The client must never act as the reading account.

@@ -3,12 +3,12 @@
 use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::request::{self, Scope};
 
-use crate::stage::{ALICE, PATIENT, stage, stage_with};
+use crate::fixture::{ALICE, PATIENT, fixture, fixture_with};
 
 /// The directory answers the search after all, and the client has reused its message ID for a bind.
 #[test]
 fn are_no_answer_to_a_bind_with_the_same_message_id() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let search_done = vec![0x65, 7, 10, 1, 0, 4, 0, 4, 0];
     let refused = vec![0x61, 7, 10, 1, 49, 4, 0, 4, 0];
     directory.script(|script| {
@@ -28,7 +28,7 @@ fn are_no_answer_to_a_bind_with_the_same_message_id() {
 fn cannot_reach_a_bind_that_is_sent_on_a_fresh_connection() {
     // Nothing connects to the directory but for this client.
     let (directory, proxy) =
-        stage_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Never"));
+        fixture_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Never"));
     directory.script(|script| {
         script.times(1, Match::search(), Behaviour::Silence { evaluated: true });
     });

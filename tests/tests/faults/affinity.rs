@@ -9,7 +9,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PEOPLE, assert_notice, directory, endpoint, received};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PEOPLE, assert_notice, directory, endpoint, received};
 
 fn configuration(directories: &[RunningDirectory; 2], max_connections: u32, connect_seconds: u32) -> Configuration {
     let policy = format!(
@@ -22,7 +22,7 @@ fn configuration(directories: &[RunningDirectory; 2], max_connections: u32, conn
         .section("upstreamPolicy", &policy)
 }
 
-fn stage(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
+fn fixture(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
     let directories = [directory(), directory()];
     let proxy = configuration(&directories, max_connections, 60).start();
     (directories, proxy)
@@ -30,7 +30,7 @@ fn stage(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
 
 #[test]
 fn a_bind_waits_for_its_own_server() {
-    let (directories, proxy) = stage(1);
+    let (directories, proxy) = fixture(1);
     let front = proxy.endpoint();
     let home = |name: &str| directories.iter().position(|directory| directory.binds(name) > 0).expect("a bind");
     assert_eq!(login(&front, ALICE, ALICE_PASSWORD), 0);
@@ -58,7 +58,7 @@ fn a_bind_waits_for_its_own_server() {
 /// The client would come back to the same server, so room at the other one does not help it.
 #[test]
 fn a_client_without_a_connection_is_sent_to_bind_again_when_its_own_server_has_room() {
-    let (_directories, proxy) = stage(4);
+    let (_directories, proxy) = fixture(4);
     let bound = || {
         let mut connection = proxy.endpoint().connect();
         assert_eq!(connection.bind(ALICE, ALICE_PASSWORD), 0);

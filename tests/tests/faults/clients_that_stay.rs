@@ -12,8 +12,8 @@ use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, PEOPLE, assert_notice, received, stage_with, two,
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, PEOPLE, assert_notice, fixture_with, received, two,
 };
 
 /// 48 connections for clients that stay, 16 for binds. Without sharing, the clients of one account stand for those of
@@ -47,7 +47,7 @@ fn is_exhausted(proxy: &Proxy) -> bool {
 
 #[test]
 fn every_login_works_while_200_bound_clients_stay() {
-    let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
+    let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL));
     assert!(!is_exhausted(&proxy));
     let mut clients = bound(&proxy.endpoint(), 200);
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
@@ -76,7 +76,7 @@ fn every_login_works_while_200_bound_clients_stay() {
 /// A client that was refused an operation can still log in as somebody else, and is nobody after a failed bind.
 #[test]
 fn a_client_without_a_connection_binds_again() {
-    let (_directory, proxy) = stage_with(|c| {
+    let (_directory, proxy) = fixture_with(|c| {
         c.section("upstreamPolicy", "maxConnections: 4, sharing: {mode: Off}, healthCheck: {enabled: false}")
     });
     let stays = bound(&proxy.endpoint(), 3);
@@ -93,7 +93,7 @@ fn a_client_without_a_connection_binds_again() {
 
 #[test]
 fn every_search_of_300_anonymous_clients_works() {
-    let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
+    let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL));
     let mut clients: Vec<Connection> = (0..300).map(|_| proxy.endpoint().connect()).collect();
     for round in 0..3 {
         for client in &mut clients {
@@ -108,7 +108,7 @@ fn every_search_of_300_anonymous_clients_works() {
 /// The same at once: each waits for others, and none in vain.
 #[test]
 fn anonymous_clients_take_turns() {
-    let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL));
+    let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL));
     let mut clients: Vec<Connection> = (0..300).map(|_| proxy.endpoint().connect()).collect();
     thread::scope(|scope| {
         for some in clients.chunks_mut(20) {
@@ -189,7 +189,7 @@ mod slow {
 
     #[test]
     fn logins_work_while_others_leave_their_sasl_exchange_half_done() {
-        let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", SMALL).argument("--workers=1"));
+        let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", SMALL).argument("--workers=1"));
         half_done_logins(&proxy, &request::bind_sasl("X-TWO-STEP", None), 14, BOB, BOB_PASSWORD);
     }
 

@@ -6,13 +6,13 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, assert_notice, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, assert_notice, fixture_with};
 
 const OPEN_FILES: u32 = 256;
 
 #[test]
 fn a_crowd_at_the_limit_of_open_files() {
-    let (_directory, proxy) = stage_with(|c| {
+    let (_directory, proxy) = fixture_with(|c| {
         c.section("upstreamPolicy", "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1, failureThreshold: 1}")
             .open_files(OPEN_FILES)
     });

@@ -6,7 +6,7 @@ use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::wait::{self, PATIENCE};
 use rustix::process::Signal;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, assert_notice, received, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, assert_notice, fixture_with, received};
 
 fn patient(configuration: Configuration) -> Configuration {
     configuration.section("upstreamPolicy", PATIENT).section("drain", "timeoutSeconds: 60")
@@ -15,7 +15,7 @@ fn patient(configuration: Configuration) -> Configuration {
 #[test]
 fn finishes_what_is_in_flight() {
     for signal in [Signal::TERM, Signal::INT] {
-        let (directory, mut proxy) = stage_with(patient);
+        let (directory, mut proxy) = fixture_with(patient);
         let holds = [Match::bind().named(ALICE), Match::search().named(BOB)].map(|request| directory.hold(request));
         let mut anonymous = proxy.endpoint().connect();
         assert_eq!(anonymous.who_am_i(), "");
@@ -49,7 +49,7 @@ fn finishes_what_is_in_flight() {
 
 #[test]
 fn accepts_nobody_and_says_so() {
-    let (directory, mut proxy) = stage_with(patient);
+    let (directory, mut proxy) = fixture_with(patient);
     let hold = directory.hold(Match::bind());
     let mut binding = proxy.endpoint().connect();
     binding.send(&request::message(1, &request::bind(ALICE, "stale")));
@@ -68,8 +68,9 @@ fn accepts_nobody_and_says_so() {
 /// A directory that never answers does not keep the process alive.
 #[test]
 fn ends_at_its_deadline() {
-    let (directory, mut proxy) =
-        stage_with(|c| c.section("upstreamPolicy", "requestTimeoutSeconds: 60").section("drain", "timeoutSeconds: 1"));
+    let (directory, mut proxy) = fixture_with(|c| {
+        c.section("upstreamPolicy", "requestTimeoutSeconds: 60").section("drain", "timeoutSeconds: 1")
+    });
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Silence { evaluated: true });
     });
@@ -85,7 +86,7 @@ fn ends_at_its_deadline() {
 /// A second proxy can take the ports over at once.
 #[test]
 fn leaves_no_unix_socket_behind() {
-    let (_directory, mut proxy) = stage_with(|c| c.section("upstreamPolicy", PATIENT));
+    let (_directory, mut proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));
     let socket = proxy.unix();
     proxy.terminate();
     assert_eq!(proxy.wait(PATIENCE).code(), Some(0));

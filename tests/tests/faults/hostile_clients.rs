@@ -6,7 +6,7 @@ use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::request;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, assert_notice, stage, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, assert_notice, fixture, fixture_with};
 
 fn refused(front: &Endpoint, name: &str, octets: &[u8]) {
     let mut client = front.connect();
@@ -25,7 +25,7 @@ fn refused(front: &Endpoint, name: &str, octets: &[u8]) {
 
 #[test]
 fn malformed_messages() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut bystander = proxy.endpoint().connect();
     assert_eq!(bystander.bind(BOB, BOB_PASSWORD), 0);
     let bind = request::bind(ALICE, ALICE_PASSWORD);
@@ -57,7 +57,7 @@ fn malformed_messages() {
 
 #[test]
 fn a_message_over_the_limit() {
-    let (directory, proxy) = stage_with(|c| c.section("limits", "maxMessageBytes: 65536"));
+    let (directory, proxy) = fixture_with(|c| c.section("limits", "maxMessageBytes: 65536"));
     refused(&proxy.endpoint(), "a whole bind", &request::message(1, &request::bind(ALICE, vec![b'x'; 70_000])));
     refused(&proxy.endpoint(), "its first octets", &[0x30, 0x83, 1, 0, 0x10]);
     let within = request::bind(ALICE, vec![b'x'; 60_000]);
@@ -68,7 +68,7 @@ fn a_message_over_the_limit() {
 /// Something cut off in the middle is no message; nothing of it reaches the directory.
 #[test]
 fn messages_that_do_not_end() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let whole = request::message(1, &request::bind(ALICE, "stale"));
     for length in 1..whole.len() {
         let mut client = proxy.endpoint().connect();
@@ -83,7 +83,7 @@ fn messages_that_do_not_end() {
 /// One octet at a time is slow, and as good as any.
 #[test]
 fn one_octet_at_a_time() {
-    let (_directory, proxy) = stage();
+    let (_directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     let mut octets = request::message(1, &request::bind(ALICE, ALICE_PASSWORD));
     octets.extend(request::message(2, &request::extended(request::WHO_AM_I, None)));
@@ -97,7 +97,7 @@ fn one_octet_at_a_time() {
 /// A bind whose inside the proxy cannot read is the directory's to judge, and is never cached.
 #[test]
 fn binds_that_only_a_directory_may_judge() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let constructed = ber::constructed(0x60, &[&[2, 1, 3], &ber::element(0x24, &ber::octets(ALICE)), &[0x80, 1, b'x']]);
     let kerberos = ber::constructed(0x60, &[&[2, 1, 3], &ber::octets(ALICE), &[0x81, 1, b'x']]);
     let trailing = ber::constructed(0x60, &[&[2, 1, 3], &ber::octets(ALICE), &[0x80, 1, b'x'], &[5, 0]]);

@@ -5,14 +5,14 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, announce, assert_notice, stage, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, announce, assert_notice, fixture, fixture_with};
 
 const IDLE: [(&str, &str); 2] = [("upstream", "directory"), ("state", "idle")];
 const CLOSINGS: [Announcement; 2] = [Announcement::Close, Announcement::Notice(52)];
 
 /// Only clients connect to the directory, and one worker keeps all idle connections.
-fn quiet_stage() -> (RunningDirectory, Proxy) {
-    stage_with(|c| {
+fn quiet_fixture() -> (RunningDirectory, Proxy) {
+    fixture_with(|c| {
         c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Always").argument("--workers=1")
     })
 }
@@ -25,7 +25,7 @@ fn leave_an_idle_connection(proxy: &Proxy) {
 
 #[test]
 fn closed_while_idle() {
-    let (directory, proxy) = quiet_stage();
+    let (directory, proxy) = quiet_fixture();
     for announcement in CLOSINGS {
         leave_an_idle_connection(&proxy);
         directory.announce(announcement);
@@ -38,7 +38,7 @@ fn closed_while_idle() {
 /// The proxy sweeps its idle connections once a second, so most of these logins find the closed one still there.
 #[test]
 fn closed_just_before_a_bind_is_written() {
-    let (directory, proxy) = quiet_stage();
+    let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     for announcement in CLOSINGS.iter().cycle().take(10) {
         println!("{announcement:?}");
@@ -52,7 +52,7 @@ fn closed_just_before_a_bind_is_written() {
 /// A bind that crossed the close is 52 and is not repeated.
 #[test]
 fn closed_just_after_a_bind_is_written() {
-    let (directory, proxy) = quiet_stage();
+    let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Close { evaluated: false });
@@ -65,7 +65,7 @@ fn closed_just_after_a_bind_is_written() {
 
 #[test]
 fn notice_of_disconnection_reaches_a_bound_client() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for announcement in [Announcement::Notice(52), Announcement::Close, Announcement::Reset] {
         let mut bound = proxy.endpoint().connect();
         assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);

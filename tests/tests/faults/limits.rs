@@ -7,7 +7,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, directory, in_front_of, stage, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, directory, fixture, fixture_with, in_front_of};
 
 /// Whether a fresh connection is served, rather than closed.
 fn served(front: &Endpoint) -> Option<Connection> {
@@ -24,7 +24,7 @@ fn limited(directory: &RunningDirectory, limits: &str) -> Configuration {
 
 #[test]
 fn connections_in_all() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "maxConnections: 3"));
+    let (_directory, proxy) = fixture_with(|c| c.section("limits", "maxConnections: 3"));
     let mut held: Vec<Connection> = (0..3).map(|_| served(&proxy.endpoint()).expect("within the limit")).collect();
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(served(&front).is_none(), "a fourth connection is served");
@@ -37,7 +37,7 @@ fn connections_in_all() {
 
 #[test]
 fn connections_of_one_client() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "maxConnectionsPerClient: 2"));
+    let (_directory, proxy) = fixture_with(|c| c.section("limits", "maxConnectionsPerClient: 2"));
     let held: Vec<Connection> = (0..2).map(|_| served(&proxy.endpoint()).expect("within the limit")).collect();
     assert!(served(&proxy.endpoint()).is_none(), "a third connection of one address is served");
     drop(held);
@@ -69,7 +69,7 @@ fn a_handshake_that_does_not_come() {
 /// No TLS where TLS is due.
 #[test]
 fn a_handshake_that_is_none() {
-    let (_directory, proxy) = stage_with(|c| c);
+    let (_directory, proxy) = fixture_with(|c| c);
     let mut connection = Endpoint::tcp(proxy.ldaps().socket_address()).connect();
     connection.send(&bindproxy_tests::request::message(1, &bindproxy_tests::request::bind("", "")));
     // A TLS alert may precede the end; an LDAP message must not.
@@ -81,7 +81,7 @@ fn a_handshake_that_is_none() {
 
 #[test]
 fn an_idle_client() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let watch = Stopwatch::start();
     let clients = [proxy.endpoint(), proxy.ldaps(), proxy.unix()].map(|front| {
         let [silent, mut bound] = [front.connect(), front.connect()];
@@ -101,7 +101,7 @@ fn an_idle_client() {
 
 #[test]
 fn an_old_connection() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
     proxy.reconfigure(&limited(&directory, "maxConnectionAgeSeconds: 1"));
@@ -116,7 +116,7 @@ fn an_old_connection() {
 /// answered.
 #[test]
 fn many_requests_in_one_write() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "maxPipelinedRequests: 4"));
+    let (_directory, proxy) = fixture_with(|c| c.section("limits", "maxPipelinedRequests: 4"));
     let mut client = proxy.endpoint().connect();
     let who = bindproxy_tests::request::extended(bindproxy_tests::request::WHO_AM_I, None);
     let frames = bindproxy_tests::conversation::pipelined(&mut client, &vec![who; 500]);
@@ -126,7 +126,7 @@ fn many_requests_in_one_write() {
 
 #[test]
 fn client_certificates() {
-    let (_directory, proxy) = stage_with(|c| c.server_tls("clientCAFile: {ca}, clientCertificate: Required"));
+    let (_directory, proxy) = fixture_with(|c| c.server_tls("clientCAFile: {ca}, clientCertificate: Required"));
     assert!(served(&proxy.ldaps()).is_none(), "a client without a certificate is served");
     let identity = proxy.authority().client("client", "somebody");
     let mut with = Endpoint { identity: Some(identity), ..proxy.ldaps() };

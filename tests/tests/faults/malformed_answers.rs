@@ -7,7 +7,7 @@ use bindproxy_tests::conversation::pipelined;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, HASTY, endpoint, stage, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, HASTY, endpoint, fixture, fixture_with};
 
 fn search(dn: &str) -> Vec<u8> {
     request::search(dn, Scope::Base, &request::present("objectClass"), &["uid"], 0)
@@ -15,7 +15,7 @@ fn search(dn: &str) -> Vec<u8> {
 
 #[test]
 fn out_of_order() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::search().named(ALICE), Behaviour::AfterNext);
     });
@@ -30,7 +30,7 @@ fn out_of_order() {
 
 #[test]
 fn under_an_id_that_nobody_used() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::any(), Behaviour::WrongIdFirst(4711));
     });
@@ -47,7 +47,7 @@ fn under_an_id_that_nobody_used() {
 /// The second answer to one session's request must not become the first of another's.
 #[test]
 fn twice() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Twice);
     });
@@ -66,7 +66,7 @@ fn twice() {
 /// Active Directory writes every length with four octets more than it needs.
 #[test]
 fn with_long_lengths() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| script.long_lengths = true);
     let direct = endpoint(&directory).connect().ask(&request::bind(BOB, "wrong"));
     for _ in 0..3 {
@@ -85,7 +85,7 @@ fn with_long_lengths() {
 /// Garbage in the middle of a search ends it with 52 for whoever is anonymous.
 #[test]
 fn garbage_to_a_search() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Garbage(b"\x04junk".to_vec()));
     });
@@ -98,7 +98,7 @@ fn garbage_to_a_search() {
 /// A search has the directory's own limits, not `requestTimeoutSeconds`.
 #[test]
 fn a_slow_search_is_waited_for() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", HASTY));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
         script.when(Match::search().named(ALICE), Behaviour::Delay(Duration::from_millis(1800)));
     });

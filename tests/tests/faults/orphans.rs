@@ -8,7 +8,7 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, received, stage};
+use crate::fixture::{ALICE, ALICE_PASSWORD, fixture, received};
 
 /// How a client leaves its connection.
 type Leave = fn(Connection);
@@ -25,7 +25,7 @@ fn the_answer_is_learned_however_the_client_leaves() {
         }),
     ];
     for (name, leave) in ways {
-        let (directory, proxy) = stage();
+        let (directory, proxy) = fixture();
         for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
             let before = directory.binds(ALICE);
             let password = format!("stale {before}");
@@ -47,7 +47,7 @@ fn the_answer_is_learned_however_the_client_leaves() {
 /// RFC 4511 section 4.11: a bind cannot be abandoned.
 #[test]
 fn an_abandoned_bind_is_answered() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Delay(Duration::from_millis(200)));
     });

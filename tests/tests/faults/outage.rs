@@ -11,7 +11,9 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, block_on, endpoint, stage, stage_with, two};
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, block_on, endpoint, fixture, fixture_with, two,
+};
 
 fn fail(directory: &RunningDirectory) {
     block_on(directory.refuse_connections());
@@ -22,7 +24,7 @@ fn fail(directory: &RunningDirectory) {
 
 #[test]
 fn remembered_failures_are_answered_while_every_directory_is_down() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     fail(&directory);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
@@ -89,7 +91,7 @@ fn connections_that_end_at_once() {
 /// Faults of TLS towards the directory are found before the bind is written.
 #[test]
 fn tls_that_does_not_come_about_fails_over() {
-    let (plain, good) = (crate::stage::directory(), crate::stage::directory());
+    let (plain, good) = (crate::fixture::directory(), crate::fixture::directory());
     let scratch = Scratch::new("ca");
     let ca_file = bindproxy_tests::certificates::Authority::new(scratch.path()).ca_file;
     for security in [bindproxy_tests::ldap::Security::Ldaps, bindproxy_tests::ldap::Security::StartTls] {
@@ -128,7 +130,7 @@ fn nobody_listens_anywhere() {
 /// 52, then Notice of Disconnection, because nobody can bind again without the password.
 #[test]
 fn a_bound_client_is_told_when_its_connection_is_lost() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut bound = proxy.endpoint().connect();
     assert_eq!(bound.bind(ALICE, ALICE_PASSWORD), 0);
     directory.script(|script| {
@@ -145,13 +147,13 @@ fn a_bound_client_is_told_when_its_connection_is_lost() {
         (id, op::COMPARE_RESPONSE, 52),
         "{frames:?}"
     );
-    crate::stage::assert_notice(&frames[1], 52);
+    crate::fixture::assert_notice(&frames[1], 52);
 }
 
 /// An anonymous client notices nothing.
 #[test]
 fn an_anonymous_client_goes_on_with_another_connection() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", PATIENT));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.who_am_i(), "");
     block_on(directory.drop_connections());

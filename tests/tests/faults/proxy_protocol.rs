@@ -7,7 +7,7 @@ use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 
@@ -31,7 +31,7 @@ fn local_header() -> Vec<u8> {
 
 fn start(trusted: &str, limits: &str) -> (bindproxy_directory::RunningDirectory, Proxy, Endpoint) {
     let address: SocketAddr = ports::free_address();
-    let (directory, proxy) = stage_with(|c| {
+    let (directory, proxy) = fixture_with(|c| {
         c.listener(&format!(
             "name: lb, address: \"{address}\", proxyProtocol: {{mode: V2, trustedCIDRs: [\"{trusted}\"]}}"
         ))
@@ -117,7 +117,7 @@ fn that_is_none() {
 /// On a listener without PROXY protocol the header is what it looks like: no LDAP.
 #[test]
 fn where_none_is_expected() {
-    let (directory, proxy) = stage_with(|c| c);
+    let (directory, proxy) = fixture_with(|c| c);
     assert!(served(&proxy.endpoint(), &header(Ipv4Addr::new(192, 0, 2, 1))).is_none());
     assert_eq!(directory.binds(ALICE), 0);
 }

@@ -8,13 +8,13 @@ use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, in_front_of, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, fixture_with, in_front_of};
 
 const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
 #[test]
 fn waits_for_a_connection_that_comes_free() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
     thread::scope(|scope| {
@@ -31,7 +31,7 @@ fn waits_for_a_connection_that_comes_free() {
 
 #[test]
 fn busy_after_the_deadline_and_not_before() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
     proxy.reconfigure(&in_front_of(&directory, &ONE_CONNECTION.replace("60", "1")));
@@ -51,7 +51,7 @@ fn busy_after_the_deadline_and_not_before() {
 /// What is remembered needs no connection.
 #[test]
 fn remembered_failures_do_not_wait() {
-    let (_directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
+    let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     assert_eq!(login(&proxy.endpoint(), BOB, "stale"), 49);
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);

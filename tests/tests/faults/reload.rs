@@ -8,7 +8,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, directory, endpoint};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, directory, endpoint};
 
 const REFUSED: [(&str, &str); 1] = [("result", "error")];
 

@@ -5,14 +5,14 @@ use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::ports;
 use bindproxy_tests::request::{self, Scope};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
 const CONFIDENTIALITY_REQUIRED: u32 = 13;
 
 #[test]
 fn clear_text_is_refused_before_anything_else() {
     let address = ports::free_address();
-    let (directory, proxy) = stage_with(|c| {
+    let (directory, proxy) = fixture_with(|c| {
         c.listener(&format!("name: strict, address: \"{address}\", tls: StartTLS, requireTLS: true"))
             .section("upstreamPolicy", "healthCheck: {enabled: false}")
             .section("cache", "requestPasswordPolicy: Never")

@@ -9,14 +9,14 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::wait::{self, Stopwatch};
 
-use crate::stage::{ALICE, BOB, PATIENT, PEOPLE, stage_with};
+use crate::fixture::{ALICE, BOB, PATIENT, PEOPLE, fixture_with};
 
 const SILENCE: Behaviour = Behaviour::Silence { evaluated: false };
 
 /// The proxy makes no searches of its own. The first request of the kind `operation` meets `behaviour`.
-fn stage(operation: u8, behaviour: Behaviour) -> (RunningDirectory, Proxy) {
+fn fixture(operation: u8, behaviour: Behaviour) -> (RunningDirectory, Proxy) {
     let rules = format!("rules: [{{name: people, base: '{PEOPLE}'}}]");
-    let (directory, proxy) = stage_with(|c| {
+    let (directory, proxy) = fixture_with(|c| {
         c.section("upstreamPolicy", PATIENT)
             .section("cache", "requestPasswordPolicy: Always")
             .section("searchCache", &rules)
@@ -58,7 +58,7 @@ fn nothing_is_kept_while_the_directory_may_still_carry_out_a_write() {
         |writer| assert_eq!(writer.bind("", ""), 0),
     ];
     for end in endings {
-        let (directory, proxy) = stage(op::DELETE_REQUEST, SILENCE);
+        let (directory, proxy) = fixture(op::DELETE_REQUEST, SILENCE);
         let mut writer = waiting_for(&request::delete(BOB), &directory, &proxy);
         let mut reader = proxy.endpoint().connect();
         assert!(!is_hit(&mut reader, &directory) && is_hit(&mut reader, &directory));
@@ -71,7 +71,7 @@ fn nothing_is_kept_while_the_directory_may_still_carry_out_a_write() {
 
 #[test]
 fn a_write_whose_connection_is_lost_may_have_happened() {
-    let (directory, proxy) = stage(op::DELETE_REQUEST, Behaviour::Close { evaluated: false });
+    let (directory, proxy) = fixture(op::DELETE_REQUEST, Behaviour::Close { evaluated: false });
     let mut client = proxy.endpoint().connect();
     assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
     assert_eq!(client.ask(&request::delete(BOB)).code(), 52);
@@ -81,7 +81,7 @@ fn a_write_whose_connection_is_lost_may_have_happened() {
 #[test]
 fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
     for leaves in [true, false] {
-        let (directory, proxy) = stage(op::SEARCH_REQUEST, SILENCE);
+        let (directory, proxy) = fixture(op::SEARCH_REQUEST, SILENCE);
         let mut others: Vec<Connection> = (0..8).map(|_| proxy.endpoint().connect()).collect();
         let watch = Stopwatch::start();
         let first = waiting_for(&search(ALICE), &directory, &proxy);
@@ -101,7 +101,7 @@ fn equal_searches_get_their_answer_when_the_first_one_leaves_or_is_stuck() {
 
 #[test]
 fn a_late_answer_to_an_abandoned_search_is_not_kept_for_another() {
-    let (directory, proxy) = stage(op::SEARCH_REQUEST, SILENCE);
+    let (directory, proxy) = fixture(op::SEARCH_REQUEST, SILENCE);
     let [mut first, mut second] = [(); 2].map(|()| proxy.endpoint().connect());
     assert_eq!([first.bind(BOB, "bobpw"), second.bind(BOB, "bobpw")], [0, 0]);
     directory.script(|script| {
@@ -119,7 +119,7 @@ fn a_late_answer_to_an_abandoned_search_is_not_kept_for_another() {
 #[test]
 fn an_answer_in_pieces_is_kept_and_no_hit_lands_inside_another() {
     let trickle = || Behaviour::Trickle(Duration::from_millis(2));
-    let (directory, proxy) = stage(op::SEARCH_REQUEST, trickle());
+    let (directory, proxy) = fixture(op::SEARCH_REQUEST, trickle());
     let mut client = proxy.endpoint().connect();
     assert!(!is_hit(&mut client, &directory) && is_hit(&mut client, &directory));
     directory.script(|script| {

@@ -11,7 +11,7 @@ use bindproxy_tests::socket;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::PATIENCE;
 
-use crate::stage::{ALICE, stage, stage_with};
+use crate::fixture::{ALICE, fixture, fixture_with};
 
 /// Four octets of length and as many octets as that.
 const WRAPPED: &[u8] = b"\0\0\0\x05hello";
@@ -30,13 +30,13 @@ fn sealed(proxy: &Proxy) -> TcpStream {
 
 #[test]
 fn wrapped_octets_are_carried_until_nothing_comes_for_too_long() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "idleTimeoutSeconds: 2"));
+    let (_directory, proxy) = fixture_with(|c| c.section("limits", "idleTimeoutSeconds: 2"));
     idle::assert_closed_only_when_idle(|| sealed(&proxy), WRAPPED, Duration::from_secs(2));
 }
 
 #[test]
 fn a_wrapped_session_does_not_hold_up_a_shutdown() {
-    let (_directory, mut proxy) = stage_with(|c| c.section("drain", "timeoutSeconds: 60"));
+    let (_directory, mut proxy) = fixture_with(|c| c.section("drain", "timeoutSeconds: 60"));
     let mut client = sealed(&proxy);
     proxy.terminate();
     assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
@@ -46,7 +46,7 @@ fn a_wrapped_session_does_not_hold_up_a_shutdown() {
 /// `X-TWO-STEP` could have a security layer and agrees on none.
 #[test]
 fn a_session_without_a_layer_is_guarded_as_any_other() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.ask(&request::bind_sasl("X-TWO-STEP", None)).code(), 14);

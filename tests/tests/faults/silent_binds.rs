@@ -3,7 +3,7 @@
 use bindproxy_directory::Match;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, two};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, two};
 
 /// Several checks are answered during each bind.
 const POLICY: &str =

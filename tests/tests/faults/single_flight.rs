@@ -9,8 +9,8 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 
-use crate::stage::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with,
+use crate::fixture::{
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, received,
 };
 
 const CLIENTS: usize = 16;
@@ -31,7 +31,7 @@ fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<
 
 #[test]
 fn a_wrong_password() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
     assert_eq!(directory.binds(ALICE), 1);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
@@ -41,7 +41,7 @@ fn a_wrong_password() {
 /// Each client needs a bound connection of its own.
 #[test]
 fn the_right_password() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     assert_eq!(together(&directory, &proxy, ALICE_PASSWORD), [0; CLIENTS]);
     assert_eq!(directory.binds(ALICE), CLIENTS as u64);
 }
@@ -49,7 +49,7 @@ fn the_right_password() {
 /// The one that asks is lost: the waiters are let go one at a time, and the first answer serves the rest.
 #[test]
 fn a_fault_of_the_first_does_not_release_all_waiters() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Reset { evaluated: false });
     });
@@ -60,7 +60,7 @@ fn a_fault_of_the_first_does_not_release_all_waiters() {
 
 #[test]
 fn a_timeout_of_the_first_does_not_release_all_waiters() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", HASTY));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
     });
@@ -78,7 +78,7 @@ fn a_timeout_of_the_first_does_not_release_all_waiters() {
 /// "Busy" says nothing about the next attempt, so each who waits gets an answer of his own.
 #[test]
 fn an_answer_that_is_not_about_the_password_is_for_one_client() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         let busy = ScriptedResult::code(51);
         script.times(1, Match::bind(), Behaviour::Result(busy));
@@ -92,7 +92,7 @@ fn an_answer_that_is_not_about_the_password_is_for_one_client() {
 fn a_locked_account_answers_everybody() {
     let locked = [ScriptedResult::code(19), ScriptedResult::code(49).with_diagnostic("data 775, v1db1")];
     for locked in locked {
-        let (directory, proxy) = stage();
+        let (directory, proxy) = fixture();
         directory.script(|script| {
             script.when(Match::bind(), Behaviour::Result(locked.clone()));
         });
@@ -104,7 +104,7 @@ fn a_locked_account_answers_everybody() {
 /// Different passwords do not wait for each other.
 #[test]
 fn different_passwords_do_not_wait_for_each_other() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let hold = directory.hold(Match::bind().with_password("slow"));
     thread::scope(|scope| {
         let slow = scope.spawn(|| login(&proxy.endpoint(), ALICE, "slow"));
@@ -142,7 +142,7 @@ fn bind_again(directory: &RunningDirectory, proxy: &Proxy, clients: &mut [Connec
 /// The client may be between two pages, or in a view.
 #[test]
 fn a_bind_that_waits_keeps_a_connection_with_traces() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut clients = two_logged_in(&proxy);
     let before = directory.connections();
     assert_eq!(bind_again(&directory, &proxy, &mut clients), [0, 0]);
@@ -151,7 +151,7 @@ fn a_bind_that_waits_keeps_a_connection_with_traces() {
 
 #[test]
 fn a_bind_that_waited_with_its_connection_ends_the_login_if_it_fails() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut clients = two_logged_in(&proxy);
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Result(ScriptedResult::code(19)));

@@ -7,7 +7,7 @@ use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of};
 
 /// Silent before the proxy starts, because the proxy asks about the directory at once and remembers what it finds.
 fn silent_directory() -> RunningDirectory {

@@ -9,7 +9,7 @@ use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::Stopwatch;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, fixture_with};
 
 const ONE_CONNECTION: &str = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {enabled: false}";
 
@@ -28,7 +28,7 @@ fn to_the_end(client: &mut Connection) -> Frame {
 
 #[test]
 fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(5)));
     });
@@ -44,7 +44,7 @@ fn a_client_that_waits_for_the_connection_does_not_cut_it_off() {
 
 #[test]
 fn a_pipelined_bind_waits_for_its_end() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(1)));
     });
@@ -59,7 +59,7 @@ fn a_pipelined_bind_waits_for_its_end() {
 
 #[test]
 fn a_client_that_reads_late_finds_whole_messages_and_its_bind_answered() {
-    let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", "healthCheck: {enabled: false}"));
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", "healthCheck: {enabled: false}"));
     directory.script(|script| {
         let endless = Behaviour::Entries { count: u64::MAX, octets: 1_000, every: Duration::ZERO };
         script.when(Match::search().named(ALICE), endless);

@@ -3,7 +3,7 @@
 use bindproxy_directory::Match;
 use bindproxy_tests::request::{self, Scope};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, assert_notice, stage};
+use crate::fixture::{ALICE, ALICE_PASSWORD, assert_notice, fixture};
 
 fn start_tls() -> Vec<u8> {
     request::extended(request::START_TLS, None)
@@ -11,7 +11,7 @@ fn start_tls() -> Vec<u8> {
 
 #[test]
 fn not_twice() {
-    let (_directory, proxy) = stage();
+    let (_directory, proxy) = fixture();
     let mut client = proxy.start_tls().connect();
     assert_eq!(client.ask(&start_tls()).code(), 1);
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
@@ -21,7 +21,7 @@ fn not_twice() {
 
 #[test]
 fn not_while_something_is_outstanding() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let hold = directory.hold(Match::search().named(ALICE));
     let mut client = proxy.endpoint().connect();
     let mut burst = request::message(1, &request::search(ALICE, Scope::Base, &request::present("uid"), &["uid"], 0));
@@ -38,7 +38,7 @@ fn not_while_something_is_outstanding() {
 /// the middle could put them there.
 #[test]
 fn nothing_may_follow_the_request() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     let mut burst = request::message(1, &start_tls());
     burst.extend(request::message(2, &request::bind(ALICE, ALICE_PASSWORD)));
@@ -57,7 +57,7 @@ fn nothing_may_follow_the_request() {
 /// what must not happen is that another identity appears).
 #[test]
 fn after_a_bind() {
-    let (_directory, proxy) = stage();
+    let (_directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
     let answer = client.ask(&start_tls());

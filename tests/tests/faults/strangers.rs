@@ -7,7 +7,7 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PATIENT, PEOPLE, assert_notice, stage, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, PEOPLE, assert_notice, fixture, fixture_with};
 
 const CROWD: u64 = 200;
 /// 64 KiB of what the client sent, some of what it was sent, and what a session takes by itself.
@@ -15,7 +15,7 @@ const MOST_KIB: u64 = 96;
 
 #[test]
 fn are_told_what_is_too_long() {
-    let (_directory, proxy) = stage();
+    let (_directory, proxy) = fixture();
     assert_eq!(proxy.endpoint().connect().ask(&request::compare(ALICE, "uid", &"x".repeat(260_000))).op(), 0x6F);
     let compare = request::compare(ALICE, "uid", &"x".repeat(270_000));
     let told = |client: &mut Connection| {
@@ -37,7 +37,7 @@ fn are_told_what_is_too_long() {
 /// One octet now and then keeps a connection from being idle, but not for ever.
 #[test]
 fn must_finish_what_they_begin() {
-    let (_directory, proxy) = stage_with(|c| c.section("limits", "messageTimeoutSeconds: 1"));
+    let (_directory, proxy) = fixture_with(|c| c.section("limits", "messageTimeoutSeconds: 1"));
     for front in [proxy.endpoint(), proxy.ldaps()] {
         let mut client = front.connect();
         let message = request::message(1, &request::bind(ALICE, "x".repeat(200)));
@@ -58,7 +58,7 @@ fn must_finish_what_they_begin() {
 #[test]
 fn do_not_keep_the_room_for_large_requests() {
     let (_directory, proxy) =
-        stage_with(|c| c.section("limits", "messageTimeoutSeconds: 2").section("upstreamPolicy", PATIENT));
+        fixture_with(|c| c.section("limits", "messageTimeoutSeconds: 2").section("upstreamPolicy", PATIENT));
     let compare = request::compare(ALICE, "uid", &"x".repeat(250_000));
     let mut idlers: Vec<Connection> = (0..20).map(|_| proxy.endpoint().connect()).collect();
     idlers.iter_mut().for_each(|idler| idler.send(&request::message(1, &compare)[..100]));
@@ -72,7 +72,7 @@ fn do_not_keep_the_room_for_large_requests() {
 /// The proxy itself keeps the rest waiting while as many requests as allowed are outstanding.
 #[test]
 fn are_not_blamed_for_a_slow_directory() {
-    let (directory, proxy) = stage_with(|c| {
+    let (directory, proxy) = fixture_with(|c| {
         // Nothing connects to the directory but for this client.
         c.section("limits", "messageTimeoutSeconds: 1, maxPipelinedRequests: 1")
             .section("upstreamPolicy", PATIENT)
@@ -120,7 +120,7 @@ mod slow {
     #[test]
     fn hold_little() {
         for octets in [1_000_000, 250_000, 65_000] {
-            let (_directory, proxy) = stage();
+            let (_directory, proxy) = fixture();
             let message = unfinished(octets);
             let each = growth(&proxy, |client| {
                 // The proxy may have closed already.
@@ -135,7 +135,7 @@ mod slow {
     }
 
     fn unread_answers(sharing: &str, most_kib: u64) {
-        let (directory, proxy) = stage_with(|c| {
+        let (directory, proxy) = fixture_with(|c| {
             c.section("upstreamPolicy", &format!("{PATIENT}, sharing: {{{sharing}}}")).argument("--workers=1")
         });
         directory.script(|script| {

@@ -6,14 +6,14 @@ use bindproxy_tests::process;
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, ALICE_PASSWORD, stage_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
 /// Asserts that a device that keeps trying is refused from memory for so many seconds, one period after the other.
 ///
 /// The proxy starts a period at some time between the request and its answer, so each side of the check counts from the
 /// end that a slow machine cannot make wrong.
 fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
-    let (directory, proxy) = stage_with(|c| c.section("cache", cache));
+    let (directory, proxy) = fixture_with(|c| c.section("cache", cache));
     let attempt = || {
         let (before, sent) = (directory.binds(ALICE), Stopwatch::start());
         assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
@@ -48,7 +48,7 @@ fn stops_growing_at_its_ceiling() {
 
 #[test]
 fn a_refusal_can_be_delayed() {
-    let (_directory, proxy) = stage_with(|c| c.section("cache", "answerDelayMilliseconds: 400"));
+    let (_directory, proxy) = fixture_with(|c| c.section("cache", "answerDelayMilliseconds: 400"));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let watch = Stopwatch::start();
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
@@ -58,7 +58,7 @@ fn a_refusal_can_be_delayed() {
 
 #[test]
 fn only_refusals_from_memory_are_delayed() {
-    let (_directory, proxy) = stage_with(|c| c.section("cache", "answerDelayMilliseconds: 60000"));
+    let (_directory, proxy) = fixture_with(|c| c.section("cache", "answerDelayMilliseconds: 60000"));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
@@ -66,7 +66,7 @@ fn only_refusals_from_memory_are_delayed() {
 /// The help desk's way: who is it, why is she refused, and forget it.
 #[test]
 fn ends_by_command() {
-    let (directory, proxy) = stage_with(|c| c);
+    let (directory, proxy) = fixture_with(|c| c);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
     let command = |arguments: &[&str]| {
         let mut command = std::process::Command::new(bindproxy_tests::proxy::binary());

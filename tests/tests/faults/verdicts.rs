@@ -10,7 +10,7 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, PASSWORD_POLICY};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{ALICE, stage, stage_with};
+use crate::fixture::{ALICE, fixture, fixture_with};
 
 const ACTIVE_DIRECTORY: &str = "80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data ";
 
@@ -36,7 +36,7 @@ fn asked(directory: &RunningDirectory, proxy: &Proxy, password: &str, result: &S
 
 #[test]
 fn every_code_but_49_is_passed_on_and_forgotten() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for code in [1, 2, 3, 7, 8, 10, 11, 12, 13, 16, 19, 21, 32, 34, 36, 48, 50, 51, 52, 53, 54, 64, 80, 118, 4096] {
         let result = ScriptedResult::code(code).with_diagnostic("the directory's own words");
         let (asked, answers) = asked(&directory, &proxy, &format!("code {code}"), &result);
@@ -50,7 +50,7 @@ fn every_code_but_49_is_passed_on_and_forgotten() {
 
 #[test]
 fn active_directory_sub_codes() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for (sub_code, remembered) in [
         ("52e", true),
         ("525", true),
@@ -75,7 +75,7 @@ fn active_directory_sub_codes() {
 /// The user may have been created a moment ago, so "no such user" lives for `firstTTLSeconds` only.
 #[test]
 fn an_unknown_user_is_remembered_for_a_short_time() {
-    let (directory, proxy) = stage_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));
+    let (directory, proxy) = fixture_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));
     directory.script(|script| {
         script.when(Match::bind().named(ALICE), Behaviour::Result(active_directory("525")));
     });
@@ -89,7 +89,7 @@ fn an_unknown_user_is_remembered_for_a_short_time() {
 
 #[test]
 fn password_policy_errors() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for (error, remembered) in [(0, false), (1, false), (2, false)] {
         let result = ScriptedResult::code(49).with_control(policy_error(error));
         let (asked, answers) = asked(&directory, &proxy, &format!("policy {error}"), &result);
@@ -103,7 +103,7 @@ fn password_policy_errors() {
 /// A 49 that explains itself may mean anything.
 #[test]
 fn other_words_are_not_remembered_unless_a_rule_says_so() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for words in ["password expired!", "Account inactivated", "intruder lockout", "x"] {
         let result = ScriptedResult::code(49).with_diagnostic(words);
         assert_eq!(asked(&directory, &proxy, words, &result).0, 3, "{words}");
@@ -111,7 +111,7 @@ fn other_words_are_not_remembered_unless_a_rule_says_so() {
     let rules = "ttlSeconds: 600, verdicts: {rules: [{code: 49, diagnosticContains: \"NDS error: failed auth\", \
                  action: Cache}, {code: 53, diagnostic: \"go away\", action: Cache}, \
                  {code: 49, diagnostic: \"\", action: Ignore}]}";
-    let (directory, proxy) = stage_with(|c| c.section("cache", rules));
+    let (directory, proxy) = fixture_with(|c| c.section("cache", rules));
     let result = ScriptedResult::code(49).with_diagnostic("NDS error: failed authentication (-669)");
     let (times, answers) = asked(&directory, &proxy, "by rule", &result);
     assert_eq!(times, 1);
@@ -125,7 +125,7 @@ fn other_words_are_not_remembered_unless_a_rule_says_so() {
 /// The whole result is replayed: matchedDN, diagnostic message and controls as they came.
 #[test]
 fn a_replay_is_exact() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     let mut result = active_directory("52e");
     result.matched_dn = b"dc=example,dc=org".to_vec();
     result.controls.push(request::control("1.2.3.4", false, Some(b"whatever this is")));

@@ -6,7 +6,7 @@ use bindproxy_directory::{Behaviour, Match, Script};
 use bindproxy_tests::ldap::Security;
 use bindproxy_tests::stale_device::login;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, in_front_of, received, stage, stage_with, two};
+use crate::fixture::{ALICE, ALICE_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, received, two};
 
 fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
     let mut ways = Vec::new();
@@ -49,7 +49,7 @@ fn is_not_repeated_at_another_directory() {
 #[test]
 fn teaches_nothing() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
-        let (directory, proxy) = stage_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
+        let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
         directory.script(|script| {
             script.times(1, Match::bind().with_password("wrong"), behaviour.clone());
         });
@@ -67,7 +67,7 @@ fn teaches_nothing() {
 /// The client's connection outlives the fault, anonymous; the bind's late answer never reaches it.
 #[test]
 fn leaves_the_client_connected() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(matches!(front.security, Security::Clear | Security::Ldaps));
         let mut client = front.connect();
@@ -86,7 +86,7 @@ fn leaves_the_client_connected() {
 
 #[test]
 fn a_slow_answer_is_an_answer() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Trickle(Duration::from_millis(5)));
     });

@@ -40,7 +40,7 @@ use std::sync::OnceLock;
 
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
-use every_directory::Ways;
+use every_directory::Quirks;
 
 /// A directory that tells a lock by the password policy control (`ppolicy_use_lockout`) and knows LDAPv2, unlike
 /// [`Slapd::shared`].
@@ -50,7 +50,7 @@ fn directory() -> Option<&'static Slapd> {
     TELLING.get_or_init(|| Slapd::start(&settings)).as_ref()
 }
 
-const WAYS: Ways = Ways {
+const QUIRKS: Quirks = Quirks {
     administrator: (ADMIN, ADMIN_PASSWORD),
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (49, ""),

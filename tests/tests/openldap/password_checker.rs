@@ -19,7 +19,7 @@ cn: none
 pwdAttribute: userPassword
 ";
 
-fn stage(users: usize) -> Option<(Slapd, Proxy, Vec<String>)> {
+fn fixture(users: usize) -> Option<(Slapd, Proxy, Vec<String>)> {
     let slapd = Slapd::start(&Settings { entries: NO_LOCKOUT.to_owned(), ..Settings::default() })?;
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let policy = [("pwdPolicySubentry", "cn=none,ou=policies,dc=example,dc=org")];
@@ -42,7 +42,7 @@ fn distrusted(proxy: &Proxy) -> bool {
 /// A site of six people, and a service whose password slapd has itself.
 #[test]
 fn nobody_is_shut_out_after_an_outage() {
-    let Some((slapd, proxy, users)) = stage(6) else { return };
+    let Some((slapd, proxy, users)) = fixture(6) else { return };
     let front = proxy.endpoint();
     // Somebody tries another password before anybody can tell that something is wrong.
     for dn in &users {
@@ -73,7 +73,7 @@ fn nobody_is_shut_out_after_an_outage() {
 /// Many passwords are changed on one day, and everybody's old devices fail at once: the others log in.
 #[test]
 fn a_day_of_changed_passwords_is_no_outage() {
-    let Some((slapd, proxy, users)) = stage(30) else { return };
+    let Some((slapd, proxy, users)) = fixture(30) else { return };
     let front = proxy.endpoint();
     let (changed, others) = users.split_at(8);
     for dn in changed {

@@ -14,7 +14,7 @@ use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{ports, scrape, stale_device, wait};
 use rustix::process::Signal;
 
-use crate::stage::Relaying;
+use crate::fixture::Relaying;
 
 const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 

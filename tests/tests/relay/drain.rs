@@ -8,7 +8,7 @@ use bindproxy_tests::socket;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use rustix::process::Signal;
 
-use crate::stage::{Greeter, Guest, Relaying, one_relay, visit};
+use crate::fixture::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
 fn connected_clients_may_finish() {

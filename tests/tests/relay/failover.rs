@@ -7,7 +7,7 @@ use std::time::Duration;
 use bindproxy_tests::ports;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use crate::stage::{Greeter, Relaying, Silent, one_relay, read_all, visit};
+use crate::fixture::{Greeter, Relaying, Silent, one_relay, read_all, visit};
 
 const UP: &str = "bindproxy_relay_target_up";
 const CONNECTIONS: &str = "bindproxy_relay_connections_total";

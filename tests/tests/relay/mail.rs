@@ -13,7 +13,7 @@ use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{packages, ports, reaper, wait};
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::stage::{Relaying, Silent, one_relay};
+use crate::fixture::{Relaying, Silent, one_relay};
 
 const PROGRAMS: [&str; 3] = ["/usr/sbin/postfix", "/usr/sbin/smtp-sink", "/usr/sbin/smtp-source"];
 /// How many mails each step sends.

@@ -5,9 +5,9 @@
 mod balancer;
 mod drain;
 mod failover;
+mod fixture;
 mod mail;
 mod reload;
 mod ssh;
-mod stage;
 mod status;
 mod stream;

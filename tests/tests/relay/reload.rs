@@ -3,7 +3,7 @@
 use bindproxy_tests::ports;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stage::{Greeter, Guest, Relaying, one_relay, visit};
+use crate::fixture::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
 fn connected_clients_stay_on_a_target_that_is_gone() {

@@ -9,7 +9,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::PATIENCE;
 use bindproxy_tests::{packages, ports};
 
-use crate::stage::Relaying;
+use crate::fixture::Relaying;
 
 const PROGRAMS: [&str; 4] = ["/usr/sbin/sshd", "/usr/bin/ssh", "/usr/bin/ssh-keygen", "/usr/bin/openssl"];
 

@@ -3,7 +3,7 @@
 use bindproxy_tests::ports;
 use serde_json::{Value, json};
 
-use crate::stage::{Greeter, Guest, Relaying, one_relay, visit};
+use crate::fixture::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
 fn each_target_is_listed_with_its_state_and_connections() {

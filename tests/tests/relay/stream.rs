@@ -11,7 +11,7 @@ use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::ports;
 use bindproxy_tests::wait::PATIENCE;
 
-use crate::stage::{Greeter, Guest, Relaying, one_relay, read_all, visit};
+use crate::fixture::{Greeter, Guest, Relaying, one_relay, read_all, visit};
 
 #[test]
 fn octets_come_through_whole_at_the_pace_of_the_reader() {

@@ -15,13 +15,13 @@ mod transparent;
 use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, Samba, unicode_password};
-use every_directory::Ways;
+use every_directory::Quirks;
 
 fn directory() -> Option<&'static Samba> {
     Samba::shared()
 }
 
-const WAYS: Ways = Ways {
+const QUIRKS: Quirks = Quirks {
     administrator: (ADMINISTRATOR, ADMINISTRATOR_PASSWORD),
     nobody: "CN=nobody,CN=Users,DC=example,DC=test",
     locked: (49, "data 775"),

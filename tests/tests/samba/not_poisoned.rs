@@ -82,7 +82,7 @@ fn empty_password() {
 fn an_unknown_critical_control_has_an_odd_answer() {
     let Some((_, proxy)) = setting() else { return };
     let unknown = request::control("1.2.3.4.5", true, None);
-    let answer = proxy.endpoint().connect().ask_with(&request::bind(crate::WAYS.nobody, "x"), &[unknown]);
+    let answer = proxy.endpoint().connect().ask_with(&request::bind(crate::QUIRKS.nobody, "x"), &[unknown]);
     assert_eq!((answer.op(), answer.code()), (0x78, 12), "{answer:?}");
 }
 

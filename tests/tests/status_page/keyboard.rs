@@ -3,17 +3,18 @@
 use bindproxy_tests::browser::{Browser, ENTER, TAB};
 use bindproxy_tests::stale_device::login;
 
-use crate::{Desk, OLD_PASSWORD};
+use crate::{Fixture, OLD_PASSWORD};
 
 #[test]
 fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
-    let Some(desk) = Desk::open("keyboard") else { return };
+    let Some(fixture) = Fixture::open("keyboard") else { return };
     let Some(browser) = Browser::start() else { return };
     let long_name = format!("uid={}", "W".repeat(496));
-    (0..3).for_each(|_| assert_eq!(login(&desk.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
+    (0..3).for_each(|_| assert_eq!(login(&fixture.proxy.endpoint(), &long_name, OLD_PASSWORD), 49));
 
     // A link in a ticket leads to the answer by way of the login.
-    browser.open(&format!("data:text/html,<a autofocus href='{}'>ticket</a>", desk.url("/status?name=alice-keyboard")));
+    browser
+        .open(&format!("data:text/html,<a autofocus href='{}'>ticket</a>", fixture.url("/status?name=alice-keyboard")));
     browser.wait_for_autofocus();
     browser.press(&ENTER.to_string());
     browser.wait_for_title("Sign in");
@@ -21,7 +22,7 @@ fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
     browser.press(&format!("flusher-keyboard{TAB}right{ENTER}"));
     browser.wait_for_title("alice-keyboard can log in");
 
-    browser.open(&desk.url("/status"));
+    browser.open(&fixture.url("/status"));
     browser.wait_for_autofocus();
     // A part of the name, from which the button below must still lead to the account.
     browser.press(&format!(" lice-keyboard{ENTER}"));
@@ -43,18 +44,18 @@ fn sign_in_look_up_and_forget_with_the_keyboard_alone() {
     browser.tab_to("Forget them");
     browser.press(&ENTER.to_string());
     browser.wait_for_title("Forgotten");
-    assert_eq!(login(&desk.proxy.endpoint(), &desk.alice, OLD_PASSWORD), 49);
-    assert_eq!(desk.slapd.failures(&desk.alice), 2, "the directory decides again");
+    assert_eq!(login(&fixture.proxy.endpoint(), &fixture.alice, OLD_PASSWORD), 49);
+    assert_eq!(fixture.slapd.failures(&fixture.alice), 2, "the directory decides again");
 
     browser.tab_to("Sign out");
     browser.press(&ENTER.to_string());
     browser.wait_for_title("Sign in");
-    browser.open(&desk.url("/status/people"));
+    browser.open(&fixture.url("/status/people"));
     browser.wait_for_title("Sign in");
 
-    let own = desk.url("/");
+    let own = fixture.url("/");
     let requested = browser.requested();
-    assert!(requested.contains(&desk.url("/status")), "{requested:?}");
+    assert!(requested.contains(&fixture.url("/status")), "{requested:?}");
     let inside = |url: &String| url.starts_with(&own) || url.starts_with("chrome:") || url.starts_with("data:");
     assert!(requested.iter().all(inside), "{requested:?}");
 }

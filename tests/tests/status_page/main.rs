@@ -16,7 +16,7 @@ use bindproxy_tests::stale_device::login;
 /// The password that a device of alice still sends.
 const OLD_PASSWORD: &str = "Winter-2024-snow";
 
-struct Desk {
+struct Fixture {
     slapd: &'static Slapd,
     proxy: Proxy,
     address: SocketAddr,
@@ -24,7 +24,7 @@ struct Desk {
     alice: String,
 }
 
-impl Desk {
+impl Fixture {
     /// Opens a page for the help desk. `name` makes the people of one test different from those of others.
     fn open(name: &str) -> Option<Self> {
         Self::with(name, "login: {viewers: \"(title=help desk)\", flushers: \"(title=administrator)\"}")

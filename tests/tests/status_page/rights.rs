@@ -5,24 +5,26 @@ use std::process::Command;
 use bindproxy_tests::process;
 use bindproxy_tests::scratch::Scratch;
 
-use crate::{Desk, OLD_PASSWORD};
+use crate::{Fixture, OLD_PASSWORD};
 
 /// Somebody with a cookie jar.
 struct Visitor<'d> {
-    desk: &'d Desk,
+    fixture: &'d Fixture,
     files: Scratch,
 }
 
 impl<'d> Visitor<'d> {
-    fn new(desk: &'d Desk) -> Self {
-        Self { desk, files: Scratch::new("visitor") }
+    fn new(fixture: &'d Fixture) -> Self {
+        Self { fixture, files: Scratch::new("visitor") }
     }
 
     /// Status, head and body of an answer. `fields` are those of a form.
     fn ask(&self, path: &str, fields: &[(&str, &str)], headers: &[&str]) -> (u16, String) {
         let jar = self.files.join("cookies");
         let mut command = Command::new("curl");
-        command.args(["--silent", "--show-error", "--include", "--cacert"]).arg(&self.desk.proxy.authority().ca_file);
+        command
+            .args(["--silent", "--show-error", "--include", "--cacert"])
+            .arg(&self.fixture.proxy.authority().ca_file);
         command.arg("--cookie").arg(&jar).arg("--cookie-jar").arg(&jar);
         for (name, value) in fields {
             command.arg("--data-urlencode").arg(format!("{name}={value}"));
@@ -30,7 +32,7 @@ impl<'d> Visitor<'d> {
         for header in headers {
             command.args(["--header", header]);
         }
-        let answer = process::run(command.arg(self.desk.url(path)));
+        let answer = process::run(command.arg(self.fixture.url(path)));
         let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
         (status, answer)
     }
@@ -47,8 +49,8 @@ impl<'d> Visitor<'d> {
         self.ask("/status/login", &[("name", name), ("password", password), ("token", &token)], &[])
     }
 
-    fn signed_in(desk: &'d Desk, name: &str) -> Self {
-        let visitor = Self::new(desk);
+    fn signed_in(fixture: &'d Fixture, name: &str) -> Self {
+        let visitor = Self::new(fixture);
         let (status, answer) = visitor.sign_in(name, "right");
         assert_eq!(status, 303, "{answer}");
         for attribute in ["__Host-", "Secure", "HttpOnly", "SameSite=Strict"] {
@@ -60,16 +62,16 @@ impl<'d> Visitor<'d> {
 
 #[test]
 fn only_some_may_read_and_only_some_may_forget() {
-    let Some(desk) = Desk::open("rights") else { return };
+    let Some(fixture) = Fixture::open("rights") else { return };
     let alice = ("name", "alice-rights");
 
-    let (status, answer) = Visitor::new(&desk).ask("/status?name=alice-rights", &[], &[]);
+    let (status, answer) = Visitor::new(&fixture).ask("/status?name=alice-rights", &[], &[]);
     assert!(status == 303 && answer.contains("/status/login?next="), "{answer}");
     for path in ["/status/people", "/status/locked", "/status/safety", "/status/report.csv", "/status/forget"] {
-        assert_eq!(Visitor::new(&desk).ask(path, &[], &[]).0, 303, "{path}");
+        assert_eq!(Visitor::new(&fixture).ask(path, &[], &[]).0, 303, "{path}");
     }
 
-    let viewer = Visitor::signed_in(&desk, "viewer-rights");
+    let viewer = Visitor::signed_in(&fixture, "viewer-rights");
     let (status, answer) = viewer.ask("/status?name=alice-rights", &[], &[]);
     assert!(status == 200 && answer.contains("One device still sends an old password."), "{answer}");
     assert!(!answer.contains(OLD_PASSWORD), "{answer}");
@@ -78,12 +80,12 @@ fn only_some_may_read_and_only_some_may_forget() {
     assert!(answer.contains("content-security-policy: default-src 'none'; style-src 'sha256-"), "{answer}");
     assert!(answer.contains("cache-control: no-store"), "{answer}");
     let (status, answer) = viewer.ask("/status/report.csv?days=1", &[], &[]);
-    assert!(status == 200 && answer.contains("content-type: text/csv") && answer.contains(&desk.alice), "{answer}");
+    assert!(status == 200 && answer.contains("content-type: text/csv") && answer.contains(&fixture.alice), "{answer}");
     assert!(answer.contains("\u{feff}person,login,"), "Excel needs the byte order mark: {answer}");
     let token = viewer.token("/status");
     assert_eq!(viewer.ask("/status/forget", &[alice, ("token", &token)], &[]).0, 403);
 
-    let flusher = Visitor::signed_in(&desk, "flusher-rights");
+    let flusher = Visitor::signed_in(&fixture, "flusher-rights");
     let forget = |token: &str, headers: &[&str]| flusher.ask("/status/forget", &[alice, ("token", token)], headers).0;
     assert_eq!((forget("", &[]), forget(&token, &[])), (403, 403), "without a token, and with that of somebody else");
     let token = flusher.token("/status/forget?name=alice-rights");
@@ -93,24 +95,24 @@ fn only_some_may_read_and_only_some_may_forget() {
 
 #[test]
 fn a_wrong_password_costs_one_failure_and_strangers_cost_none() {
-    let Some(desk) = Desk::open("guesses") else { return };
+    let Some(fixture) = Fixture::open("guesses") else { return };
     let [viewer, stranger] = ["viewer-guesses", "stranger-guesses"].map(bindproxy_tests::slapd::Slapd::dn);
-    let visitor = Visitor::new(&desk);
+    let visitor = Visitor::new(&fixture);
     for _ in 0..4 {
         let (status, answer) = visitor.sign_in("viewer-guesses", "wrong");
         assert!(status == 403 && answer.contains("That did not work."), "{answer}");
     }
-    assert_eq!(desk.slapd.failures(&viewer), 1);
+    assert_eq!(fixture.slapd.failures(&viewer), 1);
     // An account that may not see the page is not tried, with whatever password.
     for password in ["right", "wrong", ""] {
         assert_eq!(visitor.sign_in("stranger-guesses", password).0, 403);
     }
-    assert_eq!((desk.slapd.binds(&stranger), desk.slapd.failures(&stranger)), (0, 0));
+    assert_eq!((fixture.slapd.binds(&stranger), fixture.slapd.failures(&stranger)), (0, 0));
     assert_eq!(visitor.sign_in("viewer-guesses", "").0, 403, "that would be an anonymous bind");
     assert_eq!(visitor.sign_in("viewer-guesses", "right").0, 303);
 
     // A group that somebody has left does not let them in any more.
-    desk.slapd.modify(&viewer, &[(bindproxy_tests::request::Change::Replace, "title", &[b"clerk"])]);
+    fixture.slapd.modify(&viewer, &[(bindproxy_tests::request::Change::Replace, "title", &[b"clerk"])]);
     assert_eq!(visitor.ask("/status", &[], &[]).0, 403);
     assert_eq!(visitor.ask("/status", &[], &[]).0, 303, "another account can sign in");
 }
@@ -118,8 +120,8 @@ fn a_wrong_password_costs_one_failure_and_strangers_cost_none() {
 #[test]
 fn a_reverse_proxy_names_people() {
     let fields = "proxyLogin: {userHeader: X-Forwarded-User, trustedCIDRs: [127.0.0.1/32]}";
-    let Some(desk) = Desk::with("forwarded", fields) else { return };
-    let visitor = Visitor::new(&desk);
+    let Some(fixture) = Fixture::with("forwarded", fields) else { return };
+    let visitor = Visitor::new(&fixture);
     let jonas = ["X-Forwarded-User: jonas"];
     assert_eq!(visitor.ask("/status", &[], &[]).0, 403);
     let (status, answer) = visitor.ask("/status?name=alice-forwarded", &[], &jonas);
@@ -127,14 +129,14 @@ fn a_reverse_proxy_names_people() {
     assert_eq!(visitor.ask("/status/forget", &[("name", "alice-forwarded")], &jonas).0, 403);
     // The same header from an address that is not the reverse proxy's.
     let fields = fields.replace("127.0.0.1", "127.0.0.2");
-    let Some(desk) = Desk::with("forged", &fields) else { return };
-    assert_eq!(Visitor::new(&desk).ask("/status", &[], &jonas).0, 403);
+    let Some(fixture) = Fixture::with("forged", &fields) else { return };
+    assert_eq!(Visitor::new(&fixture).ask("/status", &[], &jonas).0, 403);
 }
 
 #[test]
 fn without_a_login_only_this_host_may_use_the_page() {
-    let Some(desk) = Desk::with("local", "") else { return };
-    let visitor = Visitor::new(&desk);
+    let Some(fixture) = Fixture::with("local", "") else { return };
+    let visitor = Visitor::new(&fixture);
     assert_eq!(visitor.ask("/status?name=alice-local", &[], &[]).0, 200);
     assert_eq!(visitor.ask("/status", &[], &["Host: evil.example"]).0, 403, "DNS rebinding");
     let token = visitor.token("/status/forget?name=alice-local");

@@ -10,7 +10,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use serde_json::Value;
 
-use crate::stage::{ALICE, ALICE_PASSWORD, PEOPLE, directory, endpoint};
+use crate::fixture::{ALICE, ALICE_PASSWORD, PEOPLE, directory, endpoint};
 
 const EVERY_SECOND: &str = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
 

@@ -6,7 +6,7 @@ use bindproxy_directory::{Behaviour, Match};
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::wait::Stopwatch;
 
-use crate::stage::{PEOPLE, stage};
+use crate::fixture::{PEOPLE, fixture};
 
 const ENTRIES: u64 = 30_000;
 const OCTETS: usize = 2_000;
@@ -15,7 +15,7 @@ const GROWTH_LIMIT: u64 = 12 << 20;
 
 #[test]
 fn leaves_the_answer_with_the_directory() {
-    let (directory, proxy) = stage();
+    let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::search(), Behaviour::Entries { count: ENTRIES, octets: OCTETS, every: Duration::ZERO });
     });

@@ -7,7 +7,7 @@ use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ber, crowd};
 
-use super::stage::{self, PEOPLE_LISTED, as_directly, list};
+use super::fixture::{self, PEOPLE_LISTED, as_directly, list};
 
 const START_TRANSACTION: &str = "1.3.6.1.1.21.1";
 const IN_TRANSACTION: &str = "1.3.6.1.1.21.2";
@@ -20,7 +20,7 @@ const UNKNOWN: &str = "1.3.6.1.4.1.32473.1";
 /// Asserts the end and the number of entries of each answer to `requests`, which every connection sends twice.
 fn each_connection(requests: impl Fn(&Slapd, &mut Connection) -> Vec<Answer> + Sync, expected: &[(End, usize)]) {
     // slapd keeps half as many views as it has threads.
-    let settings = Settings { global: "threads 64\nauthz-policy to", ..stage::settings() };
+    let settings = Settings { global: "threads 64\nauthz-policy to", ..fixture::settings() };
     let Some(answers) = as_directly(&settings, "", |slapd, front| {
         let dn = slapd.add_user_with("application", "right", &[("authzTo", &represented())]);
         let mut pool = pool::logged_in(front, &dn, "right", 10);
@@ -53,7 +53,7 @@ fn describe(text: &str) -> Vec<u8> {
 
 #[test]
 fn a_sorted_search() {
-    each_connection(|_, connection| vec![stage::sorted(connection)], &[(SUCCESS, PEOPLE_LISTED)]);
+    each_connection(|_, connection| vec![fixture::sorted(connection)], &[(SUCCESS, PEOPLE_LISTED)]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ mod slow {
     use bindproxy_tests::request;
     use bindproxy_tests::slapd::{SUFFIX, Slapd};
 
-    use super::super::stage;
+    use super::super::fixture;
 
     const FORGETS_AFTER: Duration = Duration::from_secs(3);
 
@@ -22,7 +22,7 @@ mod slow {
         let behind = |forgotten| {
             let balancer = Balancer::start(slapd.endpoint().socket_address());
             balancer.forget_after(FORGETS_AFTER, forgotten);
-            let proxy = stage::proxy(&Endpoint::tcp(balancer.address()), "");
+            let proxy = fixture::proxy(&Endpoint::tcp(balancer.address()), "");
             let front = proxy.endpoint();
             let mut clients = [(); 4].map(|()| front.connect());
             // Leaves idle connections at the proxy.

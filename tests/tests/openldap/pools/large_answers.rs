@@ -9,7 +9,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::pool::{self, Answer, SUCCESS};
 use bindproxy_tests::slapd::{self, ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 
-use super::stage::{self, SAME_CREDENTIALS, list};
+use super::fixture::{self, SAME_CREDENTIALS, list};
 
 const POOL: usize = 12;
 const PHOTOS: usize = 1_000;
@@ -56,7 +56,7 @@ fn read(pool: &mut [Connection], place: usize, reader: Reader, count: usize) -> 
 fn photos_are_read_whole(policy: &str, open: fn(&Endpoint) -> Vec<Connection>) {
     let Some(slapd) = with_photos() else { return };
     let readers = [(0, Reader::Slow), (POOL - 1, Reader::Fast), (POOL - 2, Reader::Slow), (1, Reader::Fast)];
-    let proxy = stage::proxy(&slapd.endpoint(), policy);
+    let proxy = fixture::proxy(&slapd.endpoint(), policy);
     let client = |front: Endpoint| {
         let mut pool = open(&front);
         readers.iter().flat_map(|&(place, reader)| read(&mut pool, place, reader, PHOTOS)).collect()
@@ -100,7 +100,7 @@ mod slow {
         let Some(slapd) = Slapd::start(&settings) else { return };
         let client = |front: Endpoint| read(&mut logged_in(&front), 0, Reader::Slow, SMALL_ENTRIES);
         for policy in ["", SAME_CREDENTIALS] {
-            let proxy = stage::proxy(&slapd.endpoint(), policy);
+            let proxy = fixture::proxy(&slapd.endpoint(), policy);
             let answers = pool::assert_same(|| client(slapd.endpoint()), || client(proxy.endpoint()));
             assert_eq!((answers[0].end, answers[0].entries), (SUCCESS, SMALL_ENTRIES));
         }

@@ -5,7 +5,7 @@ use bindproxy_tests::pool::{self, SUCCESS};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 
-use super::stage::as_directly;
+use super::fixture::as_directly;
 
 fn is_written_and_read_again(write: &[u8], dn: &str, attribute: &str) {
     let answers = as_directly(&Settings::default(), "", |slapd, front| {
@@ -42,7 +42,7 @@ mod slow {
 
     use bindproxy_tests::ldap::Connection;
 
-    use super::super::stage;
+    use super::super::fixture;
     use super::*;
 
     const JUST_UNDER_16_MIB: usize = (16 << 20) - 200;
@@ -64,7 +64,7 @@ mod slow {
         let expected = send(crowd::log_in(&slapd.endpoint(), &dn, "right"));
         assert_eq!((expected.message_id(), expected.code()), (2, 32));
 
-        let proxy = stage::proxy(&slapd.endpoint(), "");
+        let proxy = fixture::proxy(&slapd.endpoint(), "");
         let idle = proxy.process().resident_bytes();
         let clients: Vec<_> = (0..CLIENTS).map(|_| crowd::log_in(&proxy.endpoint(), &dn, "right")).collect();
         let answers: Vec<_> = thread::scope(|scope| {

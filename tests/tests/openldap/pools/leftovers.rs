@@ -5,10 +5,10 @@ use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::pool::{self, Answer};
 use bindproxy_tests::request;
 
-use super::stage::{self, as_directly, assert_all_have, list};
+use super::fixture::{self, as_directly, assert_all_have, list};
 
 fn fourteen_clients(policy: &str, logs_in: bool, search: fn(&mut Connection) -> Answer, leave: fn(Connection)) {
-    let answers = as_directly(&stage::settings(), policy, |slapd, front| {
+    let answers = as_directly(&fixture::settings(), policy, |slapd, front| {
         let dn = slapd.add_user("application", "right");
         let client = |_| {
             let mut connection = front.connect();

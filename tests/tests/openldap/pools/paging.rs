@@ -2,11 +2,11 @@
 
 use bindproxy_tests::pool;
 
-use super::stage::{self, as_directly, assert_all_have, pages_in_turn, pool_of};
+use super::fixture::{self, as_directly, assert_all_have, pages_in_turn, pool_of};
 
 #[test]
 fn each_connection_reads_a_page_before_any_reads_the_next() {
-    let pages = as_directly(&stage::settings(), "", |slapd, front| {
+    let pages = as_directly(&fixture::settings(), "", |slapd, front| {
         let mut pool = pool_of(slapd, front, "application", 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()
     });
@@ -15,7 +15,7 @@ fn each_connection_reads_a_page_before_any_reads_the_next() {
 
 #[test]
 fn each_anonymous_connection_reads_a_page_before_any_reads_the_next() {
-    let pages = as_directly(&stage::settings(), "", |_, front| {
+    let pages = as_directly(&fixture::settings(), "", |_, front| {
         let mut pool = pool::anonymous(front, 10);
         [pages_in_turn(&mut pool, 4, 1), pages_in_turn(&mut pool, 4, 3)].concat()
     });
@@ -31,14 +31,17 @@ mod slow {
     /// A person looks at the first page for a while, and then other people open the list.
     #[test]
     fn a_pause_of_32_seconds_between_two_pages() {
-        let pages = as_directly(&stage::settings(), "", |slapd, front| {
+        let pages = as_directly(&fixture::settings(), "", |slapd, front| {
             let (mut readers, mut others) = (Vec::new(), Vec::new());
             for mut pool in [pool_of(slapd, front, "application", 10), pool::anonymous(front, 10)] {
                 readers.extend(pool.drain(..2).map(|connection| (connection, Vec::new())));
                 others.extend(pool);
             }
             let mut next_pages = || -> Vec<_> {
-                readers.iter_mut().map(|(reader, cookie)| pool::page(reader, &stage::list(), 10, cookie, &[])).collect()
+                readers
+                    .iter_mut()
+                    .map(|(reader, cookie)| pool::page(reader, &fixture::list(), 10, cookie, &[]))
+                    .collect()
             };
             let first = next_pages();
             thread::sleep(Duration::from_secs(32));

@@ -9,7 +9,7 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use super::stage::{self, PEOPLE_LISTED, assert_all_have, pages_in_turn, pool_of};
+use super::fixture::{self, PEOPLE_LISTED, assert_all_have, pages_in_turn, pool_of};
 
 const ABOVE_40: &str = "sharing: {aboveConnections: 40}";
 const BEGINNING: &str = "clients begin to share connections";
@@ -19,7 +19,7 @@ fn is_sharing(proxy: &Proxy) -> f64 {
 }
 
 fn sort_and_page(pool: &mut [Connection]) -> Vec<Answer> {
-    let sorted: Vec<Answer> = pool.iter_mut().map(stage::sorted).collect();
+    let sorted: Vec<Answer> = pool.iter_mut().map(fixture::sorted).collect();
     assert_all_have(&sorted, PEOPLE_LISTED);
     [sorted, pages_in_turn(pool, 10, PEOPLE_LISTED / 10)].concat()
 }
@@ -48,8 +48,8 @@ fn wait_until_about_40_are_open(slapd: &Slapd) {
 
 #[test]
 fn the_largest_group_shares_and_only_as_far_as_needed() {
-    let Some(slapd) = Slapd::start(&stage::settings()) else { return };
-    let proxy = stage::proxy(&slapd.endpoint(), ABOVE_40);
+    let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+    let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let mut small = pool_of(&slapd, &proxy.endpoint(), "small", 10);
     let before = connections_of(&slapd, "before", &mut small);
     assert_eq!((is_sharing(&proxy), proxy.log().matches(BEGINNING).count()), (0.0, 0));
@@ -69,8 +69,8 @@ fn the_largest_group_shares_and_only_as_far_as_needed() {
 /// Those who have paged are spread among the others, so no order of age spares them.
 #[test]
 fn a_session_that_has_paged_is_the_last_to_share() {
-    let Some(slapd) = Slapd::start(&stage::settings()) else { return };
-    let proxy = stage::proxy(&slapd.endpoint(), ABOVE_40);
+    let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+    let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let front = proxy.endpoint();
     let (mut paged, mut plain) = (Vec::new(), Vec::new());
     for (number, connection) in pool_of(&slapd, &front, "application", 36).into_iter().enumerate() {
@@ -97,8 +97,8 @@ mod slow {
 
     #[test]
     fn five_thousand_clients_of_one_account_beside_two_pools() {
-        let Some(slapd) = Slapd::start(&stage::settings()) else { return };
-        let proxy = stage::proxy(&slapd.endpoint(), "");
+        let Some(slapd) = Slapd::start(&fixture::settings()) else { return };
+        let proxy = fixture::proxy(&slapd.endpoint(), "");
         let front = proxy.endpoint();
         let mut earlier = pool_of(&slapd, &front, "earlier", 10);
         let dn = slapd.add_user("mail", "right");

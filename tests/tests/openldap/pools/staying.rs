@@ -10,7 +10,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{PATIENCE, Stopwatch};
 
-use super::stage::{as_directly, assert_all_have, pool_of};
+use super::fixture::{as_directly, assert_all_have, pool_of};
 
 fn has_ended(connection: &mut Connection, patience: Duration) -> bool {
     connection.set_patience(patience.max(Duration::from_millis(1)));

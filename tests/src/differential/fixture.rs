@@ -22,7 +22,7 @@ const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=
 const STEMS: [&str; 2] = ["side-d", "side-p"];
 
 /// A directory with the accounts and entries of all scripts.
-pub struct Stage<'a> {
+pub struct Fixture<'a> {
     server: Server<'a>,
     accounts: [Accounts; 2],
     scripts: u32,
@@ -45,7 +45,7 @@ pub struct Failure {
     pub difference: String,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> Fixture<'a> {
     pub fn set(server: Server<'a>) -> Self {
         let directory = server.directory();
         directory.fill();

@@ -33,12 +33,12 @@ pub(crate) fn endpoint(directory: &RunningDirectory) -> Endpoint {
 }
 
 /// A directory and a proxy with [`PATIENT`] deadlines.
-pub(crate) fn stage() -> (RunningDirectory, Proxy) {
-    stage_with(|configuration| configuration.section("upstreamPolicy", PATIENT))
+pub(crate) fn fixture() -> (RunningDirectory, Proxy) {
+    fixture_with(|configuration| configuration.section("upstreamPolicy", PATIENT))
 }
 
 /// A directory and a proxy with a configuration of one's own.
-pub(crate) fn stage_with(configure: impl FnOnce(Configuration) -> Configuration) -> (RunningDirectory, Proxy) {
+pub(crate) fn fixture_with(configure: impl FnOnce(Configuration) -> Configuration) -> (RunningDirectory, Proxy) {
     let directory = directory();
     let proxy = configure(Configuration::in_front_of(&endpoint(&directory))).start();
     (directory, proxy)
