@@ -23,7 +23,6 @@ pub(super) fn signature_name(algorithm: &Oid<'_>) -> String {
         "1.2.840.113549.1.1.5" | "1.3.14.3.2.29" | "1.2.840.10045.4.1" => "SHA-1",
         "1.2.840.113549.1.1.14" | "1.2.840.10045.4.3.1" => "SHA-224",
         "1.2.840.113549.1.1.10" => "RSASSA-PSS with SHA-1 or a salt of another length than its hash",
-        "1.2.840.10045.4.3.4" => "ECDSA with SHA-512",
         "1.2.840.10040.4.3" | "2.16.840.1.101.3.4.3.2" => "DSA",
         "1.3.101.113" => "Ed448",
         other => return format!("the algorithm {other}"),
@@ -39,9 +38,12 @@ pub(super) fn unusable_key(key: &SubjectPublicKeyInfo<'_>) -> Option<String> {
     }
     let curve = key.algorithm.parameters.as_ref().and_then(|parameters| parameters.as_oid().ok());
     let name = match curve.as_ref().unwrap_or(&key.algorithm.algorithm).to_id_string().as_str() {
-        // P-256, P-384 and Ed25519.
-        "1.2.840.10045.3.1.7" | "1.3.132.0.34" | "1.3.101.112" => return None,
-        "1.3.132.0.35" => "a key on the curve P-521",
+        // P-256, P-384, P-521 and Ed25519.
+        "1.2.840.10045.3.1.7" | "1.3.132.0.34" | "1.3.132.0.35" | "1.3.101.112" => return None,
+        // ML-DSA-44, -65 and -87.
+        "2.16.840.1.101.3.4.3.17" | "2.16.840.1.101.3.4.3.18" | "2.16.840.1.101.3.4.3.19" => return None,
+        "1.3.132.0.10" => "a key on the curve secp256k1",
+        other if other.starts_with("1.3.36.3.3.2.8.1.1.") => "a key on a Brainpool curve",
         "1.3.101.113" => "an Ed448 key",
         "1.2.840.10040.4.1" => "a DSA key",
         "1.2.840.113549.1.1.10" => "a key for RSASSA-PSS only",
@@ -55,7 +57,7 @@ pub(super) fn unusable_key(key: &SubjectPublicKeyInfo<'_>) -> Option<String> {
 pub(super) fn unverifiable(error: &CertificateError) -> Option<String> {
     let means = match error {
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-            "a kind of key (such as one on the curve P-521)".to_owned()
+            "a kind of key (such as one on a Brainpool curve)".to_owned()
         }
         other => signature_name(&unknown_signature(other)?),
     };
@@ -63,8 +65,8 @@ pub(super) fn unverifiable(error: &CertificateError) -> Option<String> {
 }
 
 /// The remedy for what [`unverifiable`] finds.
-pub const SIGN_AGAIN: &str = "have it signed with SHA-256 or SHA-384, by an authority with an RSA key of 2048 bits or \
-                              more or a key on P-256 or P-384";
+pub const SIGN_AGAIN: &str = "have it signed with SHA-256, SHA-384 or SHA-512, by an authority with an RSA key of 2048 \
+                              bits or more or a key on P-256, P-384 or P-521";
 
 /// Returns the text of an error in a client's handshake. That of rustls lists octets for an unknown algorithm.
 #[must_use]

@@ -42,7 +42,9 @@ impl MaterialError {
             }
             Self::Damaged(_) => "copy the whole file again",
             Self::BadCertificate { .. } => "replace it; check it with `openssl x509 -in FILE -noout -text`",
-            Self::UnusableKey(_) => "use an RSA key of 2048 bits or more, an ECDSA key on P-256 or P-384, or Ed25519",
+            Self::UnusableKey(_) => {
+                "use an RSA key of 2048 bits or more, an ECDSA key on P-256, P-384 or P-521, or Ed25519"
+            }
             Self::KeyMismatch => "name the key that the certificate was made for; after a renewal both files change",
             Self::NoSystemRoots(_) => "install the system's certificates, set SSL_CERT_FILE, or write caFile",
             Self::Setup(_) => "check the certificate and the key",

@@ -95,11 +95,11 @@ impl TlsFault {
     pub fn remedy(&self) -> String {
         const PIN: &str = "write that certificate as tls.pinnedCertificateFile";
         const OFFER: &str = "let it offer ECDHE with AES-GCM or ChaCha20, and an RSA key of 2048 bits or more or a key \
-                             on P-256 or P-384";
+                             on P-256, P-384 or P-521";
         let remedy = match self {
             Self::UnknownAuthority { issuer: _ } => "write the certificate of that authority as tls.caFile",
             Self::SelfSigned | Self::Version1 | Self::Authority => PIN,
-            Self::Key(_) => "give the server an RSA key of 2048 bits or more, or a key on P-256 or P-384",
+            Self::Key(_) => "give the server an RSA key of 2048 bits or more, or a key on P-256, P-384 or P-521",
             Self::Signature(_) => return format!("{SIGN_AGAIN}, or {PIN}"),
             Self::AuthoritySignature { .. } => "write the certificate of that authority itself as tls.caFile",
             Self::AuthorityNotValid { .. } => "give the server the current certificate of that authority",

@@ -1,7 +1,7 @@
 //! TLS on both sides: reads certificates and keys, and builds the rustls configurations.
 //!
-//! The cryptography provider (`aws-lc-rs`) is always named. The process-wide default of rustls would depend on what else is
-//! linked in.
+//! The cryptography provider (`aws-lc-rs`) is always named. The process-wide default of rustls would depend on what
+//! else is linked in.
 
 mod algorithms;
 mod chain;

@@ -156,7 +156,7 @@ fn an_archive_without_a_pass_phrase_is_chain_and_key() {
 
 #[test]
 fn keys_of_every_kind_in_der() {
-    for algorithm in ["RSA", "ED25519", "EC -pkeyopt ec_paramgen_curve:P-384"] {
+    for algorithm in ["RSA", "ED25519", "EC -pkeyopt ec_paramgen_curve:P-384", "EC -pkeyopt ec_paramgen_curve:P-521"] {
         let key = openssl(&format!("genpkey -algorithm {algorithm}"), "");
         let certificate = tls::certificates(&openssl("req -x509 -key IN -subj /CN=a -outform DER", &key)).unwrap();
         for command in ["pkey -in IN -outform DER", "pkcs8 -in IN -topk8 -nocrypt -outform DER"] {

@@ -4,7 +4,11 @@ use std::sync::Arc;
 
 use bindproxy::config::{CertificateExpiry, Loaded, Upstream};
 use bindproxy::tls::ServerNameError;
-use rustls::{ClientConfig, ClientConnection, HandshakeKind, ProtocolVersion, ServerConfig, ServerConnection};
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::kx_group;
+use rustls::{
+    ClientConfig, ClientConnection, HandshakeKind, NamedGroup, ProtocolVersion, ServerConfig, ServerConnection,
+};
 
 use super::folder::{FULL, Folder};
 
@@ -71,10 +75,44 @@ fn both_sides_meet_over_tls_1_3_and_resume() {
     assert_eq!(server_side.handshake_kind(), Some(HandshakeKind::Resumed));
 }
 
+#[test]
+fn the_key_exchange_is_post_quantum_and_older_peers_need_no_further_round_trip() {
+    let folder = Folder::furnished();
+    let loaded = folder.load(&text("", "")).unwrap();
+    let older = Arc::new(CryptoProvider {
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1],
+        ..(*bindproxy::tls::provider()).clone()
+    });
+    let roots = bindproxy::tls::certificates(&std::fs::read(folder.path().join("ca.crt")).unwrap()).unwrap();
+    let older_client = ClientConfig::builder_with_provider(older.clone())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(bindproxy::tls::authorities(roots).unwrap())
+        .with_no_client_auth();
+    let fresh = || ends(&folder.load(&text("", "")).unwrap());
+    for ((client, server), group) in [
+        (fresh(), NamedGroup::X25519MLKEM768),
+        ((Arc::new(older_client), fresh().1), NamedGroup::X25519),
+        ((fresh().0, other_server(&folder, older, &rustls::version::TLS13)), NamedGroup::X25519),
+    ] {
+        let (client, _) = shake(&loaded, client, server).unwrap();
+        assert_eq!(client.negotiated_key_exchange_group().unwrap().name(), group);
+        assert_eq!(client.handshake_kind(), Some(HandshakeKind::Full), "and not one with a HelloRetryRequest");
+    }
+}
+
 fn only_tls_1_2(folder: &Folder) -> Arc<ServerConfig> {
+    other_server(folder, bindproxy::tls::provider(), &rustls::version::TLS12)
+}
+
+fn other_server(
+    folder: &Folder,
+    provider: Arc<CryptoProvider>,
+    version: &'static rustls::SupportedProtocolVersion,
+) -> Arc<ServerConfig> {
     let pem = |name: &str| std::fs::read(folder.path().join(name)).unwrap();
-    let server = ServerConfig::builder_with_provider(bindproxy::tls::provider())
-        .with_protocol_versions(&[&rustls::version::TLS12])
+    let server = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[version])
         .unwrap()
         .with_no_client_auth()
         .with_single_cert(

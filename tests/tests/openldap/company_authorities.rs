@@ -18,6 +18,7 @@ use crate::mistakes::{fails, works};
 /// `root KEY`, then `sign NAME ISSUER KEY EXTENSIONS [OPTIONS]`. `server.crt` gets all that were signed, the last first.
 const FUNCTIONS: &str = r#"
 p256='ec -pkeyopt ec_paramgen_curve:P-256' p521='ec -pkeyopt ec_paramgen_curve:P-521'
+brainpool='ec -pkeyopt ec_paramgen_curve:brainpoolP256r1'
 host='subjectAltName=DNS:localhost' authority='basicConstraints=critical,CA:true'
 : >chain.pem
 root() { openssl req -x509 -nodes -days 30 -subj /CN=root -keyout root.key -out root.pem -newkey $1; }
@@ -86,19 +87,32 @@ impl Site {
 }
 
 #[test]
+fn the_curve_p521_and_ecdsa_with_sha512_work_with_a_directory() {
+    for global in ["TLSCipherSuite NORMAL", "TLSCipherSuite NORMAL:-VERS-TLS1.3"] {
+        let Some(mut slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+        let site = Site::of(
+            r#"root "$p521"; sign issuing root "$p256" $authority -sha384; sign server issuing "$p521" $host -sha512"#,
+        );
+        site.give_to(&mut slapd);
+        for (field, file) in [("caFile", "root.pem"), ("pinnedCertificateFile", "server.pem")] {
+            works(&site.upstream(slapd.ldaps().socket_address().port(), field, file));
+        }
+    }
+}
+
+#[test]
 fn a_signature_that_cannot_be_verified_is_named() {
     for (key, options, means) in [
         ("rsa:2048", "-sha1", "SHA-1"),
         ("$p256", "-sha1", "SHA-1"),
-        ("$p256", "-sha512", "ECDSA with SHA-512"),
-        ("$p521", "-sha512", "ECDSA with SHA-512"),
-        ("$p521", "-sha384", "a key on the curve P-521"),
+        ("$p256", "-sha224", "SHA-224"),
+        ("$brainpool", "-sha256", "a key on a Brainpool curve"),
         ("rsa:1024", "-sha256", "an RSA key of 1024 bits"),
         ("rsa:2048", "-sha1 -sigopt rsa_padding_mode:pss", "RSASSA-PSS with SHA-1"),
         ("ed448", "", "Ed448"),
     ] {
         let site = Site::of(&format!(r#"root "{key}"; sign server root "$p256" $host '{options}'"#));
-        site.is_told(&[], &[&format!("its certificate is signed with {means}"), "SHA-256 or SHA-384", PIN]);
+        site.is_told(&[], &[&format!("its certificate is signed with {means}"), "SHA-256, SHA-384 or SHA-512", PIN]);
     }
 }
 
@@ -108,8 +122,8 @@ fn the_remedies_for_signatures_work_with_a_directory() {
     let port = slapd.ldaps().socket_address().port();
     for (script, told, field, file) in [
         (
-            r#"root "$p256"; sign server root "$p256" $host -sha512"#,
-            [PIN, "SHA-512"],
+            r#"root "$p256"; sign server root "$p256" $host -sha1"#,
+            [PIN, "SHA-1"],
             "pinnedCertificateFile",
             "server.pem",
         ),
@@ -120,8 +134,8 @@ fn the_remedies_for_signatures_work_with_a_directory() {
             "issuing.pem",
         ),
         (
-            r#"root "$p521"; sign issuing root "$p256" $authority; sign server issuing "$p256" $host"#,
-            ["itself as tls.caFile", "its authority \"CN=issuing\" is signed with a key on the curve P-521"],
+            r#"root "$brainpool"; sign issuing root "$p256" $authority; sign server issuing "$p256" $host"#,
+            ["itself as tls.caFile", "its authority \"CN=issuing\" is signed with a key on a Brainpool curve"],
             "caFile",
             "issuing.pem",
         ),
@@ -153,13 +167,13 @@ fn a_broken_rule_is_not_taken_for_an_unknown_authority() {
 #[test]
 fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
     let short = Site::of(r#"root "$p256"; sign server root rsa:1024 $host"#);
-    let long = Site::of(r#"root "$p256"; sign server root "$p521" $host"#);
+    let rare = Site::of(r#"root "$p256"; sign server root ed448 $host"#);
     for version in ["-tls1_2", "-tls1_3"] {
         let (_server, port) = short.serve(&[version]);
         for (field, file) in [("caFile", "root.pem"), ("pinnedCertificateFile", "server.pem")] {
             fails(&short.upstream(port, field, file), &["has an RSA key of 1024 bits", OTHER_KEY]);
         }
-        long.is_told(&[version], &["no cipher suite or kind of key in common", OTHER_KEY]);
+        rare.is_told(&[version], &["no cipher suite or kind of key in common", OTHER_KEY]);
     }
 }
 
@@ -167,8 +181,8 @@ fn a_key_of_the_server_that_cannot_be_verified_is_not_to_be_pinned() {
 #[test]
 fn a_directory_with_nothing_in_common_is_told_what_to_offer() {
     for (global, key) in [
-        ("TLSCipherSuite NORMAL", "$p521"),
-        ("TLSCipherSuite NORMAL:-VERS-TLS1.3", "$p521"),
+        ("TLSCipherSuite NORMAL", "ed448"),
+        ("TLSCipherSuite NORMAL:-VERS-TLS1.3", "ed448"),
         ("TLSCipherSuite NORMAL:-VERS-TLS1.3:-AEAD", "$p256"),
     ] {
         let Some(mut slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
@@ -199,9 +213,9 @@ fn a_server_without_a_common_cipher_suite_is_told_what_to_offer() {
 
 #[test]
 fn relays_members_and_clients_get_words_too() {
-    let site = Site::of(r#"root "$p256"; sign server root "$p256" "$host,URI:bindproxy://corp" -sha512"#);
+    let site = Site::of(r#"root "$p256"; sign server root "$p256" "$host,URI:bindproxy://corp" -sha224"#);
     let assert_told = |output: &str| {
-        let told = ["is signed with ECDSA with SHA-512, which this proxy cannot verify", "SHA-256 or SHA-384"];
+        let told = ["is signed with SHA-224, which this proxy cannot verify", "SHA-256, SHA-384 or SHA-512"];
         assert!(told.iter().all(|part| output.contains(part)), "{output}");
     };
     let (_server, port) = site.serve(&[]);
