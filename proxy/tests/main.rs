@@ -13,6 +13,7 @@ mod configuration;
 mod corpus;
 mod demo;
 mod documentation;
+mod handshake_turns;
 mod peer_tls;
 mod pod;
 mod release;

@@ -36,6 +36,7 @@ pub struct Configuration {
     listeners: Vec<String>,
     /// Further fields of `serverTLS`.
     server_tls: String,
+    certificate: Option<Identity>,
     arguments: Vec<String>,
     open_files: Option<u32>,
     program: Option<PathBuf>,
@@ -95,6 +96,12 @@ impl Configuration {
         self
     }
 
+    /// Shows this certificate to clients instead of one of the proxy's own authority.
+    pub fn certificate(mut self, identity: &Identity) -> Self {
+        self.certificate = Some(identity.clone());
+        self
+    }
+
     pub fn argument(mut self, argument: &str) -> Self {
         self.arguments.push(argument.to_owned());
         self
@@ -116,7 +123,7 @@ impl Configuration {
     pub fn start(&self) -> Proxy {
         let scratch = Scratch::new("proxy");
         let authority = Authority::new(scratch.path());
-        let identity = authority.server("server", &[]);
+        let identity = self.certificate.clone().unwrap_or_else(|| authority.server("server", &[]));
         let mut proxy = Proxy {
             process: None,
             configuration: self.clone(),

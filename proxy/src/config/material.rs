@@ -14,7 +14,7 @@ use super::problem::Report;
 use super::rules;
 use super::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
 use super::{ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, ServerTls, UpstreamTlsMode};
-use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, Skipped, Trust};
+use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, SharedKeys, Skipped, Trust};
 
 /// Everything that the proxy needs besides the fields of the configuration.
 #[derive(Clone, Default)]
@@ -96,7 +96,16 @@ const SHORT_TOKEN_BYTES: usize = 16;
 /// Reads all files that `config` names and adds their problems to `report`. The paths must be absolute.
 pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Report) -> Material {
     let mut loading = Loading { surroundings, report, certificates: Vec::new() };
-    let server_tls = config.server_tls.as_ref().and_then(|tls| loading.server(tls));
+    let hash_key = loading.hash_key("cache.keyFile", config.cache.key_file.as_deref());
+    // Equal keys mean that no rotation is in progress. So both files can stay configured for ever, and a rotation
+    // changes only their contents and not the configuration.
+    let previous_hash_key = loading
+        .hash_key("cache.previousKeyFile", config.cache.previous_key_file.as_deref())
+        .filter(|previous| !hash_key.as_ref().is_some_and(|key| key.equals(previous)));
+    let shared = hash_key
+        .as_ref()
+        .map(|key| SharedKeys { current: key.expose(), previous: previous_hash_key.as_ref().map(HashKey::expose) });
+    let server_tls = config.server_tls.as_ref().and_then(|tls| loading.server(tls, shared));
     let mut upstream_tls = BTreeMap::new();
     for (index, upstream) in config.upstreams.iter().enumerate() {
         if upstream.tls.mode != UpstreamTlsMode::Disabled
@@ -122,12 +131,6 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     let syslog_tls = syslog
         .filter(|syslog| syslog.tls.mode != RelayTlsMode::Disabled)
         .and_then(|syslog| loading.client("audit.output.syslog", "syslog", &syslog.host, &syslog.tls));
-    let hash_key = loading.hash_key("cache.keyFile", config.cache.key_file.as_deref());
-    // Equal keys mean that no rotation is in progress. So both files can stay configured for ever, and a rotation
-    // changes only their contents and not the configuration.
-    let previous_hash_key = loading
-        .hash_key("cache.previousKeyFile", config.cache.previous_key_file.as_deref())
-        .filter(|previous| !hash_key.as_ref().is_some_and(|key| key.equals(previous)));
     loading.state_file(config.cache.state_file.as_deref());
     let admin_token = loading.admin_token(config.admin.token_file.as_deref());
     let directory_login = config.directory.as_ref().and_then(|directory| loading.directory_login(directory));
@@ -169,7 +172,7 @@ impl Loading<'_> {
         self.report.problem("cache.stateFile", &[], format!("{} {cause}", path.display()), remedy);
     }
 
-    fn server(&mut self, tls: &ServerTls) -> Option<Arc<rustls::ServerConfig>> {
+    fn server(&mut self, tls: &ServerTls, shared: Option<SharedKeys<'_>>) -> Option<Arc<rustls::ServerConfig>> {
         let identity = self.identity(
             ("serverTLS.certificateFile", &tls.certificate_file),
             ("serverTLS.keyFile", &tls.key_file),
@@ -186,7 +189,7 @@ impl Loading<'_> {
             // The missing authorities are reported already. The proxy never falls back to a weaker configuration.
             (ClientCertificate::Optional | ClientCertificate::Required, None) => return None,
         };
-        match tls::server_config(identity?, clients) {
+        match tls::server_config(identity?, clients, shared) {
             Ok(config) => Some(config),
             Err(error) => {
                 self.report.problem("serverTLS", &[], error.to_string(), error.remedy());

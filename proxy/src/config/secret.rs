@@ -37,7 +37,7 @@ impl HashKey {
         Ok(Self(key))
     }
 
-    /// Returns the octets, for the hash function only.
+    /// Returns the octets, only to hash with them or to derive keys.
     #[must_use]
     pub fn expose(&self) -> &[u8; 32] {
         &self.0

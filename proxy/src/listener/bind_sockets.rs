@@ -14,8 +14,8 @@ use thiserror::Error;
 use crate::config::Listener;
 use crate::net::dual_stack::tcp_socket;
 
-/// Length of the kernel's queue of connections that wait to be accepted.
-pub(super) const BACKLOG: i32 = 4_096;
+/// Length of the kernel's queue of connections that wait to be accepted. `net.core.somaxconn` shortens it.
+pub(super) const BACKLOG: i32 = 65_535;
 
 /// Most octets for one client that the kernel buffers before sending. The default is up to 4 MiB for each client that
 /// requests much and reads nothing, and they count towards the container's memory limit.

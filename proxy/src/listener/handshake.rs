@@ -1,5 +1,5 @@
 //! Turns an accepted socket into a session or a relayed connection: reads the PROXY header and completes the TLS
-//! handshake, under one deadline.
+//! handshake, under one limit for the time that the client takes.
 
 use std::future::poll_fn;
 use std::io;
@@ -17,7 +17,7 @@ use crate::metrics::CloseReason;
 use crate::net::proxy_protocol::{self, Ends};
 use crate::net::stream::Transport;
 use crate::session::Session;
-use crate::session::listener::ListenerContext;
+use crate::session::listener::{ListenerContext, too_late};
 use crate::worker::Worker;
 
 /// An accepted connection on its way to the worker that will serve it.
@@ -66,14 +66,7 @@ pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
     let mut guest = Guest { worker: worker.clone(), listener, admitted };
     // The runtime catches a panic in this task, so only this connection ends.
     tokio::task::spawn_local(async move {
-        let deadline =
-            guest.worker.with_settings(|settings| settings.config.limits.handshake_timeout_seconds.duration());
-        let greeted = tokio::time::timeout(deadline, greet(&mut guest, socket)).await;
-        let too_late = |_| {
-            Limit::Handshake.log(guest.worker.now());
-            Err(CloseReason::HandshakeTimeout)
-        };
-        match greeted.unwrap_or_else(too_late) {
+        match greet(&mut guest, socket).await {
             // Each needs a task of its own: an idle session would otherwise keep the memory of the handshake's future.
             Ok(Greeted { transport, address, announced }) => match guest.listener.relay.clone() {
                 None => {
@@ -108,13 +101,15 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
         }
         AcceptedSocket::Tcp(stream, peer) => (TcpStream::from_std(stream).map_err(|_| CloseReason::Client)?, peer),
     };
+    let limit = guest.worker.with_settings(|settings| settings.config.limits.handshake_timeout_seconds.duration());
+    let began = guest.worker.now();
     let announced = match &guest.listener.proxy_protocol {
         None => None,
         Some(trusted) => {
             if !trusted.iter().any(|network| network.contains(peer)) {
                 return Err(CloseReason::UntrustedProxyHeader);
             }
-            take_proxy_header(&stream).await?
+            tokio::time::timeout(limit, take_proxy_header(&stream)).await.map_err(|_| too_late(&guest.worker))??
         }
     };
     let address = announced.map_or(peer, |ends| ends.client.ip());
@@ -126,13 +121,8 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
     let transport = match guest.listener.tls {
         ListenerTls::Disabled | ListenerTls::StartTLS => Transport::Tcp(stream),
         ListenerTls::LDAPS | ListenerTls::TLS => {
-            let config = guest.worker.with_settings(|settings| settings.server_tls.clone());
-            let config = config.ok_or(CloseReason::TlsError)?;
-            let stream = tokio_rustls::TlsAcceptor::from(config).accept(stream).await.map_err(|error| {
-                tracing::debug!(listener = %guest.listener.name, error = crate::tls::in_words(&error), "TLS handshake failed");
-                CloseReason::TlsError
-            })?;
-            Transport::ServerTls(Box::new(stream))
+            let left = guest.worker.now().until(began.after(limit));
+            guest.listener.accept_tls(&guest.worker, stream, left).await?
         }
     };
     Ok(Greeted { transport, address: Some(address), announced })

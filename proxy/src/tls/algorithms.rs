@@ -69,8 +69,7 @@ pub const SIGN_AGAIN: &str = "have it signed with SHA-256, SHA-384 or SHA-512, b
                               bits or more or a key on P-256, P-384 or P-521";
 
 /// Returns the text of an error in a client's handshake. That of rustls lists octets for an unknown algorithm.
-#[must_use]
-pub fn in_words(error: &io::Error) -> String {
+pub(super) fn in_words(error: &io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidCertificate(fault)) if let Some(flaw) = unverifiable(fault) => {
             format!("a certificate of the client {flaw}; {SIGN_AGAIN}")

@@ -44,7 +44,7 @@ pub fn client_config(
         .dangerous()
         .with_custom_certificate_verifier(trust.verifier()?);
     let mut config = match identity {
-        Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.0))),
+        Some(identity) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified))),
         None => builder.with_no_client_auth(),
     };
     config.resumption = Resumption::in_memory_sessions(REMEMBERED_SESSIONS);

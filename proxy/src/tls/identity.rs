@@ -7,26 +7,34 @@ use std::time::Duration;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
+use zeroize::Zeroizing;
 
 use super::validity::{all_x509, validity};
 use super::{MaterialError, provider};
 
+const SECRET_CONTEXT: &str = "bindproxy 2026 TLS identity: secret of the private key";
+
 /// A certificate chain with its private key. [`Identity::new`] has verified that they belong together.
 #[derive(Clone)]
-pub struct Identity(pub(super) Arc<CertifiedKey>);
+pub struct Identity {
+    pub(super) certified: Arc<CertifiedKey>,
+    /// Known only to holders of the private key.
+    pub(super) secret: Zeroizing<[u8; 32]>,
+}
 
 impl Identity {
     /// Joins a key and its chain, which may be in any order. Fails if a certificate cannot be parsed, the key type is
     /// not supported, or the two do not belong together.
     pub fn new(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<Self, MaterialError> {
         all_x509(&chain)?;
+        let secret = Zeroizing::new(blake3::derive_key(SECRET_CONTEXT, key.secret_der()));
         let key = provider().key_provider.load_private_key(key).map_err(|error| {
             // The text of rustls names the key types that it supports, never octets of the key.
             MaterialError::UnusableKey(error.to_string())
         })?;
         let certified = CertifiedKey::new(ordered(&chain, key.public_key().as_deref()), key);
         match certified.keys_match() {
-            Ok(()) => Ok(Self(Arc::new(certified))),
+            Ok(()) => Ok(Self { certified: Arc::new(certified), secret }),
             Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) => {
                 Err(MaterialError::KeyMismatch)
             }
@@ -40,7 +48,7 @@ impl Identity {
     /// validity period.
     #[must_use]
     pub fn moment_of_validity(&self, now_unix: i64) -> UnixTime {
-        let moment = match self.0.cert.first().map(validity) {
+        let moment = match self.certified.cert.first().map(validity) {
             Some(Ok(period)) => now_unix.min(period.not_after_unix).max(period.not_before_unix),
             Some(Err(_)) | None => now_unix,
         };
@@ -64,6 +72,6 @@ fn ordered(chain: &[CertificateDer<'static>], public_key: Option<&[u8]>) -> Vec<
 
 impl fmt::Debug for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Identity({} certificates)", self.0.cert.len())
+        write!(f, "Identity({} certificates)", self.certified.cert.len())
     }
 }

@@ -1,8 +1,9 @@
-//! TLS on both sides: reads certificates and keys, and builds the rustls configurations.
+//! TLS on both sides: reads certificates and keys, builds the rustls configurations, and accepts clients.
 //!
 //! The cryptography provider (`aws-lc-rs`) is always named. The process-wide default of rustls would depend on what
 //! else is linked in.
 
+mod accept;
 mod algorithms;
 mod chain;
 mod client;
@@ -15,7 +16,9 @@ mod peer;
 mod pem;
 mod roots;
 mod server;
+mod tickets;
 mod trust;
+mod turns;
 mod validity;
 
 use std::sync::Arc;
@@ -23,7 +26,8 @@ use std::sync::Arc;
 use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 
-pub use algorithms::{SIGN_AGAIN, in_words};
+pub use accept::{HandshakeError, accept};
+pub use algorithms::SIGN_AGAIN;
 pub use client::{ServerNameError, TlsVersion, client_config, server_name_of};
 pub use error::MaterialError;
 pub use fault::TlsFault;
@@ -31,8 +35,9 @@ pub use file::{MaterialFile, Skipped, certificates, private_key};
 pub use identity::Identity;
 pub use peer::{PEER_PROTOCOL, PeerError, PeerTls, check_peer_identity, peer_server_name, peer_tls, peer_uri};
 pub use roots::{authorities, system_roots};
-pub use server::{ClientAuthentication, server_config};
+pub use server::{ClientAuthentication, SharedKeys, server_config};
 pub use trust::Trust;
+pub use turns::{ROUND_STEPS, Turns};
 pub use validity::{Validity, validity};
 
 /// Returns the cryptography provider of this program, with the SHA-256 cipher suite first.

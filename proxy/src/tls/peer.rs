@@ -141,7 +141,7 @@ pub fn peer_tls(identity: Identity, roots: Arc<RootCertStore>, cluster: &str) ->
     let setup = |error: &dyn std::fmt::Display| PeerError::Setup(error.to_string());
     let provider = provider();
     let verifier = Arc::new(Verifier::new(roots, cluster, &provider)?);
-    let resolver = Arc::new(SingleCertAndKey::from(identity.0));
+    let resolver = Arc::new(SingleCertAndKey::from(identity.certified));
     let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(|error| setup(&error))?
@@ -173,7 +173,7 @@ pub fn check_peer_identity(
     now: UnixTime,
 ) -> Result<(), PeerError> {
     let verifier = Verifier::new(roots, cluster, &provider())?;
-    let (leaf, chain) = identity.0.cert.split_first().ok_or(PeerError::NoCertificate)?;
+    let (leaf, chain) = identity.certified.cert.split_first().ok_or(PeerError::NoCertificate)?;
     let server = ServerCertVerifier::verify_server_cert(&verifier, leaf, chain, &peer_server_name(), &[], now);
     server.map_err(|error| PeerError::from(&error))?;
     let client = ClientCertVerifier::verify_client_cert(&verifier, leaf, chain, now);

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use rustls::pki_types::TrustAnchor;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::{RootCertStore, ServerConfig};
 
+use super::tickets::{TicketKeys, Tickets};
 use super::{Identity, MaterialError, provider};
 
 /// The rule for client certificates, with the authorities that may have signed them.
@@ -18,13 +20,23 @@ pub enum ClientAuthentication {
     Required(Arc<RootCertStore>),
 }
 
+/// The hashing keys, which the members of a cluster share.
+#[derive(Clone, Copy)]
+pub struct SharedKeys<'a> {
+    pub current: &'a [u8; 32],
+    pub previous: Option<&'a [u8; 32]>,
+}
+
 /// Builds the configuration of LDAPS and StartTLS listeners: TLS 1.2 and 1.3, without ALPN (LDAP has none).
 ///
-/// Sessions are resumed by tickets, so that the proxy stores nothing for clients that may come back. The ticket keys
-/// live as long as the configuration: after a reload, clients do one full handshake, and an identity that was verified
-/// against an old `clientCAFile` cannot be resumed.
-pub fn server_config(identity: Identity, clients: ClientAuthentication) -> Result<Arc<ServerConfig>, MaterialError> {
+/// Without `shared`, sessions are resumed only as long as this configuration is in use.
+pub fn server_config(
+    identity: Identity,
+    clients: ClientAuthentication,
+    shared: Option<SharedKeys<'_>>,
+) -> Result<Arc<ServerConfig>, MaterialError> {
     let setup = |error: &dyn std::fmt::Display| MaterialError::Setup(error.to_string());
+    let tickets = Tickets::new(shared.map(|shared| ticket_keys(shared, &identity, &clients)));
     let provider = provider();
     let verifier = |roots| WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
     let verifier = match clients {
@@ -38,8 +50,8 @@ pub fn server_config(identity: Identity, clients: ClientAuthentication) -> Resul
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .map_err(|error| setup(&error))?
         .with_client_cert_verifier(verifier)
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.0)));
-    config.ticketer = rustls::crypto::aws_lc_rs::Ticketer::new().map_err(|error| setup(&error))?;
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified)));
+    config.ticketer = Arc::new(tickets.map_err(|error| setup(&error))?);
     // See `super::provider` for the order.
     config.ignore_client_order = true;
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -48,4 +60,21 @@ pub fn server_config(identity: Identity, clients: ClientAuthentication) -> Resul
     // Early data could be replayed, and a bind must never be sent twice.
     config.max_early_data_size = 0;
     Ok(Arc::new(config))
+}
+
+/// Derives keys that only a proxy with the same private key and the same rules for clients has.
+///
+/// A resumed session shows no certificate in either direction. So the hashing key alone must not be enough to pose as
+/// the proxy, and a client that passed other rules must not come in.
+fn ticket_keys(shared: SharedKeys<'_>, identity: &Identity, clients: &ClientAuthentication) -> TicketKeys {
+    let (rule, authorities) = match clients {
+        ClientAuthentication::None => ("none", &[][..]),
+        ClientAuthentication::Optional(authorities) => ("optional", &authorities.roots[..]),
+        ClientAuthentication::Required(authorities) => ("required", &authorities.roots[..]),
+    };
+    let mut scope = vec![&identity.secret[..], rule.as_bytes()];
+    for TrustAnchor { subject, subject_public_key_info, name_constraints } in authorities {
+        scope.extend([&subject[..], &subject_public_key_info[..], name_constraints.as_deref().unwrap_or_default()]);
+    }
+    TicketKeys::derive(shared.current, shared.previous, &scope)
 }

@@ -31,6 +31,7 @@ use crate::metrics::Metrics;
 use crate::search_cache::update::SearchUpdate;
 use crate::search_cache::{RuleSet, SearchCache, Surroundings};
 use crate::status::{Heartbeat, Status};
+use crate::tls::Turns;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
 use crate::upstream::pool::{Plea, Pool};
@@ -157,6 +158,7 @@ pub struct Worker {
     pub pool: Rc<Pool>,
     pub groups: Groups,
     pub sessions: Rc<SessionTable>,
+    pub handshakes: Rc<Turns>,
     /// Hashes of the names that this worker saw most recently.
     pub name_hashes: RefCell<NameHashCache>,
     pub scratch: RefCell<Scratch>,
@@ -206,6 +208,7 @@ impl Worker {
             id,
             groups: Groups::new(pool.clone(), shared.workers.get().map_or(1, Vec::len)),
             pool,
+            handshakes: Turns::new(shared.clock),
             shared,
             sessions,
             name_hashes: RefCell::default(),

@@ -20,6 +20,7 @@ mod proxy_protocol;
 mod queue;
 mod reload;
 mod require_tls;
+mod resumption;
 mod search_cache;
 mod security_layer;
 mod silent_binds;

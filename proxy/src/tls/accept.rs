@@ -1,0 +1,73 @@
+//! The handshake with a client, in steps that wait for their turn.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use rustls::ServerConfig;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use super::algorithms::in_words;
+use super::turns::{Stage, Turns};
+
+#[derive(Debug, thiserror::Error)]
+pub enum HandshakeError {
+    #[error("the client took too long")]
+    Timeout,
+    #[error("{}", in_words(.0))]
+    Failed(#[from] io::Error),
+}
+
+/// Completes the handshake. `patience` limits the time that the client takes; the wait for turns is not its fault.
+pub async fn accept(
+    turns: &Rc<Turns>,
+    config: Arc<ServerConfig>,
+    stream: TcpStream,
+    mut patience: Duration,
+) -> Result<Box<TlsStream<TcpStream>>, HandshakeError> {
+    let mut asked = turns.clock.precise();
+    timeout(patience, stream.readable()).await.map_err(|_| HandshakeError::Timeout)??;
+    patience = patience.saturating_sub(asked.elapsed());
+    let mut turn = turns.take(Stage::New).await;
+    // Signing for clients that have given up would make the next ones wait until they give up too.
+    if has_left(&stream).await {
+        return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+    }
+    // Boxed, so that a client in the queue does not need its memory.
+    let mut handshake = Box::new(TlsAcceptor::from(config).accept(stream));
+    loop {
+        if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(Pin::new(&mut handshake).poll(cx).map_ok(Box::new))).await {
+            return Ok(done?);
+        }
+        drop(turn);
+        asked = turns.clock.precise();
+        woken_within(patience).await?;
+        patience = patience.saturating_sub(asked.elapsed());
+        turn = turns.take(Stage::Begun).await;
+    }
+}
+
+async fn has_left(stream: &TcpStream) -> bool {
+    let mut ready = pin!(stream.ready(Interest::READABLE));
+    poll_fn(|cx| Poll::Ready(matches!(ready.as_mut().poll(cx), Poll::Ready(Ok(ready)) if ready.is_read_closed()))).await
+}
+
+/// Waits until the task is woken. The pending handshake has left its waker with the socket.
+async fn woken_within(limit: Duration) -> Result<(), HandshakeError> {
+    let mut timer = pin!(sleep(limit));
+    let mut has_waited = false;
+    poll_fn(|cx| match timer.as_mut().poll(cx) {
+        Poll::Ready(()) => Poll::Ready(Err(HandshakeError::Timeout)),
+        Poll::Pending if std::mem::replace(&mut has_waited, true) => Poll::Ready(Ok(())),
+        Poll::Pending => Poll::Pending,
+    })
+    .await
+}

@@ -1,0 +1,67 @@
+//! Session tickets, so that the proxy stores nothing for clients that may come back.
+//!
+//! Tickets of TLS 1.3 are sealed with keys that all members derive, so a client resumes at any of them. Those of TLS 1.2
+//! are not: they hold the secret of the connection itself, so a key that can be derived again would decrypt recorded
+//! passwords. They get random keys of this configuration, which are erased after twelve hours.
+
+mod keys;
+mod session;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use rustls::server::ProducesTickets;
+
+pub(super) use self::keys::TicketKeys;
+use self::session::Session;
+use crate::clock::Clock;
+
+pub(super) struct Tickets {
+    shared: Option<TicketKeys>,
+    own: Arc<dyn ProducesTickets>,
+    clock: Clock,
+}
+
+impl Tickets {
+    pub(super) fn new(shared: Option<TicketKeys>) -> Result<Self, rustls::Error> {
+        Ok(Self { shared, own: rustls::crypto::aws_lc_rs::Ticketer::new()?, clock: Clock::start() })
+    }
+
+    fn open(&self, ticket: &[u8], now: Duration) -> Option<Vec<u8>> {
+        let shared = self.shared.as_ref().and_then(|keys| keys.open(ticket, now));
+        let plain = shared.or_else(|| self.own.decrypt(ticket))?;
+        // Each resumption brings a new ticket and verifies nothing, so a certificate would otherwise never expire.
+        Session::read(&plain)?.is_valid_at(now).then_some(plain)
+    }
+}
+
+impl ProducesTickets for Tickets {
+    fn enabled(&self) -> bool {
+        true
+    }
+
+    fn lifetime(&self) -> u32 {
+        keys::LIFETIME_SECONDS
+    }
+
+    fn encrypt(&self, plain: &[u8]) -> Option<Vec<u8>> {
+        match &self.shared {
+            Some(keys) if Session::read(plain)?.is_tls_1_3() => {
+                keys.seal(plain, self.clock.since_1970(), rand::rng().random())
+            }
+            Some(_) | None => self.own.encrypt(plain),
+        }
+    }
+
+    fn decrypt(&self, ticket: &[u8]) -> Option<Vec<u8>> {
+        self.open(ticket, self.clock.since_1970())
+    }
+}
+
+impl fmt::Debug for Tickets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tickets").field("shared", &self.shared.is_some()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,172 @@
+//! Makes the handshakes of one event loop take turns with its other work.
+//!
+//! A step of a handshake costs as much as a hundred searches, and the event loop runs its tasks in the order in which
+//! they became ready. Without turns, a thousand new clients would stop all connected ones for a second. So steps wait
+//! here, and each round of the event loop runs only a few.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::rc::Rc;
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use crate::clock::{Clock, Precise};
+
+/// The most steps in one round.
+pub const ROUND_STEPS: usize = 32;
+/// The time for steps in one round, unless the other work takes more than twice as long.
+const ROUND_TIME: Duration = Duration::from_millis(2);
+
+/// Handshakes that have begun go first: they hold memory, and little is left to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    Begun,
+    New,
+}
+
+/// What the steps of one round have used.
+#[derive(Clone, Copy, Debug)]
+struct Round {
+    allowed: Duration,
+    spent: Duration,
+    steps: usize,
+}
+
+impl Round {
+    /// Begins a round. Handshakes get at least a third of the time, so that busy sessions cannot keep new clients out.
+    fn after(other_work: Duration) -> Self {
+        Self { allowed: ROUND_TIME.max(other_work / 2), spent: Duration::ZERO, steps: 0 }
+    }
+
+    fn has_room(self) -> bool {
+        self.spent < self.allowed && self.steps < ROUND_STEPS
+    }
+
+    fn with_step(self, took: Duration) -> Self {
+        Self { allowed: self.allowed, spent: self.spent + took, steps: self.steps + 1 }
+    }
+}
+
+/// The handshakes that wait. Each is a connection, so the limit of connections bounds them.
+#[derive(Debug)]
+pub struct Turns {
+    pub(super) clock: Clock,
+    round: Cell<Round>,
+    waiting: RefCell<BTreeMap<(Stage, u64), Waker>>,
+    serial: Cell<u64>,
+    is_calling: Cell<bool>,
+}
+
+/// The right to run one step, which must not wait. Dropping it counts the step.
+pub(super) struct Turn<'a> {
+    turns: &'a Turns,
+    began: Precise,
+}
+
+/// A place in the queue. Dropping it leaves the queue.
+struct Place<'a> {
+    turns: &'a Turns,
+    key: (Stage, u64),
+}
+
+impl Turns {
+    #[must_use]
+    pub fn new(clock: Clock) -> Rc<Self> {
+        Rc::new(Self {
+            clock,
+            round: Cell::new(Round::after(Duration::ZERO)),
+            waiting: RefCell::default(),
+            serial: Cell::new(0),
+            is_calling: Cell::new(false),
+        })
+    }
+
+    pub(super) async fn take(self: &Rc<Self>, stage: Stage) -> Turn<'_> {
+        if !(self.round.get().has_room() && self.waiting.borrow().is_empty()) {
+            self.wait(stage).await;
+        }
+        Turn { turns: self, began: self.clock.precise() }
+    }
+
+    async fn wait(self: &Rc<Self>, stage: Stage) {
+        let place = Place { turns: self, key: (stage, self.serial.replace(self.serial.get() + 1)) };
+        if !self.is_calling.replace(true) {
+            tokio::task::spawn_local(self.clone().call_waiting());
+        }
+        poll_fn(|cx| {
+            let was_waiting = self.waiting.borrow_mut().insert(place.key, cx.waker().clone()).is_some();
+            if was_waiting && self.round.get().has_room() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+
+    /// Wakes the first of the queue in each round. Those for which the round has no room keep their places.
+    async fn call_waiting(self: Rc<Self>) {
+        let mut other_work = Duration::ZERO;
+        while !self.waiting.borrow().is_empty() {
+            let began = self.clock.precise();
+            self.round.set(Round::after(other_work));
+            self.waiting.borrow().values().take(ROUND_STEPS).for_each(Waker::wake_by_ref);
+            // tokio polls the sockets before it continues a task that has yielded.
+            tokio::task::yield_now().await;
+            other_work = began.elapsed().saturating_sub(self.round.get().spent);
+        }
+        self.is_calling.set(false);
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.turns.round.set(self.turns.round.get().with_step(self.began.elapsed()));
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        self.turns.waiting.borrow_mut().remove(&self.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_round_ends_by_time_or_by_count_and_grows_with_the_other_work() {
+        let steps = |other_work_micros, step_micros| {
+            let first = Round::after(Duration::from_micros(other_work_micros));
+            let rounds =
+                std::iter::successors(Some(first), |round| Some(round.with_step(Duration::from_micros(step_micros))));
+            rounds.take_while(|round| round.has_room()).count()
+        };
+        assert_eq!(steps(0, 500), 4);
+        assert_eq!(steps(0, 50_000), 1);
+        assert_eq!(steps(0, 1), ROUND_STEPS);
+        assert_eq!(steps(4_000, 500), 4);
+        assert_eq!(steps(20_000, 500), 20);
+    }
+
+    #[test]
+    fn begun_handshakes_go_first_and_each_kind_in_its_order() {
+        let options = tokio::runtime::LocalOptions::default();
+        tokio::runtime::Builder::new_current_thread().build_local(options).unwrap().block_on(async {
+            let (turns, order) = (Turns::new(Clock::start()), Rc::new(RefCell::new(Vec::new())));
+            turns.round.set(turns.round.get().with_step(ROUND_TIME));
+            let mut arrivals: Vec<_> = (0..50).map(|number| ([Stage::New, Stage::Begun][number % 2], number)).collect();
+            let step = |&(stage, number): &(Stage, usize)| {
+                let (turns, order) = (turns.clone(), order.clone());
+                tokio::task::spawn_local(async move {
+                    let _turn = turns.take(stage).await;
+                    order.borrow_mut().push((stage, number));
+                })
+            };
+            for task in arrivals.iter().map(step).collect::<Vec<_>>() {
+                task.await.unwrap();
+            }
+            arrivals.sort_unstable();
+            assert_eq!(*order.borrow(), arrivals);
+            assert!(turns.waiting.borrow().is_empty());
+        });
+    }
+}
