@@ -43,9 +43,18 @@ fn cpu_of(pid: u32) -> Option<Cpu> {
 
 /// Resident memory of these processes, summed, in KB. One that has ended counts nothing.
 pub fn resident_kb(pids: &[u32]) -> u64 {
+    status_kb(pids, "VmRSS:")
+}
+
+/// The most that [`resident_kb`] has been since their start.
+pub fn peak_resident_kb(pids: &[u32]) -> u64 {
+    status_kb(pids, "VmHWM:")
+}
+
+fn status_kb(pids: &[u32], field: &str) -> u64 {
     let of = |pid: &u32| -> Option<u64> {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+        let line = status.lines().find_map(|line| line.strip_prefix(field))?;
         line.split_ascii_whitespace().next()?.parse().ok()
     };
     pids.iter().filter_map(of).sum()

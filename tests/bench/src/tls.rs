@@ -1,5 +1,4 @@
-//! TLS for measuring: the client verifies nothing, and nobody resumes a session, so that every
-//! handshake is a full one.
+//! TLS for measuring: the client verifies nothing, and resumes no session unless the work is about that.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -55,6 +54,16 @@ impl ServerCertVerifier for AnyServer {
 
 /// A client that offers X25519 first, so that every server does the same key exchange.
 pub fn connector() -> Result<TlsConnector> {
+    connector_with(Resumption::disabled())
+}
+
+/// The same with the tickets of so many server names.
+pub fn resuming_connector(names: usize) -> Result<TlsConnector> {
+    // rustls reserves eight sessions for a name, and forgets one name when it is full.
+    connector_with(Resumption::in_memory_sessions(8 * (names + 1)))
+}
+
+fn connector_with(resumption: Resumption) -> Result<TlsConnector> {
     let mut provider = aws_lc_rs::default_provider();
     provider.kx_groups = vec![aws_lc_rs::kx_group::X25519, aws_lc_rs::kx_group::SECP256R1];
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
@@ -62,7 +71,7 @@ pub fn connector() -> Result<TlsConnector> {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyServer))
         .with_no_client_auth();
-    config.resumption = Resumption::disabled();
+    config.resumption = resumption;
     Ok(TlsConnector::from(Arc::new(config)))
 }
 

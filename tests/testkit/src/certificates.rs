@@ -54,8 +54,11 @@ impl Signer {
 
     /// Signs a certificate with a new key.
     pub fn sign(&self, params: &CertificateParams) -> Pair {
-        let key = KeyPair::generate().expect("generate a key");
-        let certificate = params.signed_by(&key, &self.0).expect("sign a certificate");
+        self.sign_key(params, &KeyPair::generate().expect("generate a key"))
+    }
+
+    fn sign_key(&self, params: &CertificateParams, key: &KeyPair) -> Pair {
+        let certificate = params.signed_by(key, &self.0).expect("sign a certificate");
         Pair { certificate: certificate.pem(), key: key.serialize_pem() }
     }
 }
@@ -99,6 +102,12 @@ impl Authority {
     /// A certificate of a [`server`].
     pub fn server(&self, stem: &str, names: &[&str]) -> Identity {
         self.sign(stem, &server(names))
+    }
+
+    /// [`Authority::server`] with an RSA key of 2048 bits.
+    pub fn rsa_server(&self, stem: &str) -> Identity {
+        let key = KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).expect("generate a key");
+        self.signer.sign_key(&server(&[]), &key).write(&self.directory, stem)
     }
 
     /// [`Authority::server`] that expires after `left`.

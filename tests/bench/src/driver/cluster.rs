@@ -58,8 +58,9 @@ impl Bench {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::ByLastOctet)?;
         let behind = Behind { address: directory.address, tls: false };
         let alone = systems::alone(&self.yard, behind)?;
-        let members = systems::members(&self.yard, behind)?;
-        let Some(clustered) = members.first() else { return Ok(()) };
+        let members =
+            systems::members(&self.yard, [systems::CLUSTERED, "second member", "third member"], false, behind, "")?;
+        let [clustered, ..] = &members;
         let subjects = [
             Subject { front: clustered, behind: Some(&directory) },
             Subject { front: &alone, behind: Some(&directory) },

@@ -13,6 +13,7 @@ pub mod running;
 mod search_cache;
 mod sharing;
 mod spraying;
+mod storm;
 pub mod systems;
 pub mod works;
 pub mod yard;
@@ -43,8 +44,10 @@ pub enum Work {
     Sharing,
     /// Searches, logins and probes beside clients that take much.
     Neighbours,
-    /// Connect, bind, unbind with TLS on both sides.
+    /// Connect, bind, unbind with TLS.
     Login,
+    /// Thousands of clients that connect and log in at once.
+    Storm,
     /// Connections that do nothing.
     Idle,
     /// A million random wrong passwords.
@@ -80,6 +83,9 @@ pub struct Settings {
     /// Put the forwarder in the proxy's place, to try this tool by itself.
     #[arg(long, hide = true)]
     pub stand_in: bool,
+    /// The clients of a storm.
+    #[arg(long, default_value_t = 10_000)]
+    pub storm_clients: u32,
 }
 
 /// What `results.json` holds.
@@ -108,7 +114,7 @@ struct Machine {
 
 /// Runs the works; an error says which of them could not be measured, after the others were.
 pub fn run(settings: &Settings) -> Result<()> {
-    let Settings { rounds, secs, only, out, stand_in } = settings;
+    let Settings { rounds, secs, only, out, stand_in, storm_clients } = settings;
     allow_many_files().context("cannot raise the limit on open files")?;
     // Best effort: without root the windows are more disturbed, and that is reported.
     setpriority_process(None, -10).ok();
@@ -133,6 +139,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Sharing => bench.sharing(),
             Work::Neighbours => bench.neighbours(),
             Work::Login => bench.login(),
+            Work::Storm => bench.storm(*storm_clients),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),
             Work::Spraying => bench.spraying(),

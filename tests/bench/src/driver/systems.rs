@@ -147,45 +147,39 @@ pub const CLUSTERED: &str = "clustered";
 /// The same proxy without a cluster.
 pub const ALONE: &str = "alone";
 
-/// Three proxies that are one cluster, each in front of the same directory.
-pub fn members(yard: &Yard, behind: Behind) -> Result<Vec<Running>> {
-    let addresses = free_addresses(3);
+/// Proxies that are one cluster, each in front of the same directory.
+pub fn members<const N: usize>(
+    yard: &Yard,
+    names: [&'static str; N],
+    tls: bool,
+    behind: Behind,
+    sections: &str,
+) -> Result<[Running; N]> {
+    let addresses = free_addresses(N);
     let list: Vec<String> = addresses.iter().map(|address| format!("{:?}", address.to_string())).collect();
     let Identity { certificate_file, key_file } = yard.member_of("bench/cluster");
-    let names = [CLUSTERED, "second member", "third member"];
+    let cache = cache_with_key(yard)?;
     let member = |(name, address): (&'static str, &SocketAddr)| {
-        let section = format!(
+        let cluster = format!(
             "cluster: {{name: bench/cluster, address: \"{address}\", nodeName: {name:?}, discovery: {{static: [{}]}}, \
-             certificateFile: {certificate_file:?}, keyFile: {key_file:?}, caFile: {:?}}}\n",
+             certificateFile: {certificate_file:?}, keyFile: {key_file:?}, caFile: {:?}}}",
             list.join(", "),
             yard.authority(),
         );
-        of_cluster_work(yard, name, behind, &section)
+        bindproxy_with(yard, name, tls, behind, &format!("{cache}\n{cluster}\n{sections}"))
     };
-    names.into_iter().zip(&addresses).map(member).collect()
+    let members = names.into_iter().zip(&addresses).map(member).collect::<Result<Vec<_>>>()?;
+    members.try_into().ok().context("an address for each member")
 }
 
 /// What [`members`] are compared with.
 pub fn alone(yard: &Yard, behind: Behind) -> Result<Running> {
-    of_cluster_work(yard, ALONE, behind, "")
+    bindproxy_with(yard, ALONE, false, behind, &cache_with_key(yard)?)
 }
 
-fn of_cluster_work(yard: &Yard, name: &'static str, behind: Behind, section: &str) -> Result<Running> {
-    let (address, admin) = (free_address(), free_address());
+fn cache_with_key(yard: &Yard) -> Result<String> {
     let hash_key = yard.write("hash.key", "a hashing key of 32 octets: 012.")?;
-    let config = yard.write(
-        &format!("{name}.yaml"),
-        &format!(
-            "listeners:\n- {{name: bench, address: \"{address}\"}}\nupstreams:\n\
-             - {{name: directory, host: \"{}\", port: {}}}\n\
-             cache: {{keyFile: {hash_key:?}, requestPasswordPolicy: Never}}\n\
-             admin: {{address: \"{admin}\"}}\nlogging: {{level: warn}}\n{section}",
-            behind.address.ip(),
-            behind.address.port(),
-        ),
-    )?;
-    let program = std::env::var_os("BINDPROXY_BIN").map_or_else(|| yard.program("bindproxy"), Into::into);
-    Running::start(yard, name, address, Command::new(program).arg("run").arg("--config").arg(config))
+    Ok(format!("cache: {{keyFile: {hash_key:?}, requestPasswordPolicy: Never}}"))
 }
 
 /// A directory that answers with fixed octets, on so many cores.
@@ -239,10 +233,21 @@ fn start_forwarder(yard: &Yard, name: &'static str, address: SocketAddr, tls: bo
 
 /// HAProxy in mode tcp, its defaults otherwise.
 pub fn haproxy(yard: &Yard, tls: bool, behind: Behind) -> Result<Running> {
+    start_haproxy(yard, tls, "", behind)
+}
+
+/// Two that end TLS and accept each other's tickets.
+pub fn haproxies_with_tickets(yard: &Yard, behind: Behind) -> Result<[Running; 2]> {
+    let keys = [1, 2, 3].map(|octet| STANDARD.encode([octet; 80]) + "\n").concat();
+    let option = format!(" tls-ticket-keys {}", yard.write("haproxy.tickets", &keys)?.display());
+    Ok([start_haproxy(yard, true, &option, behind)?, start_haproxy(yard, true, &option, behind)?])
+}
+
+fn start_haproxy(yard: &Yard, tls: bool, tls_options: &str, behind: Behind) -> Result<Running> {
     let address = free_address();
     let bind = if tls {
         let both = fs::read_to_string(yard.certificate())? + &fs::read_to_string(yard.key())?;
-        format!(" ssl crt {}", yard.write("haproxy.pem", &both)?.display())
+        format!(" ssl crt {}{tls_options}", yard.write("haproxy.pem", &both)?.display())
     } else {
         String::new()
     };
@@ -254,7 +259,7 @@ pub fn haproxy(yard: &Yard, tls: bool, behind: Behind) -> Result<Running> {
     let config = yard.write(
         "haproxy.cfg",
         &format!(
-            "global\n  maxconn 9000\ndefaults\n  mode tcp\n  timeout connect 3s\n  timeout client 900s\n  timeout server 900s\n\
+            "global\n  maxconn 9900\ndefaults\n  mode tcp\n  timeout connect 3s\n  timeout client 900s\n  timeout server 900s\n\
              listen bench\n  bind {address}{bind}\n  server directory {}{server}\n",
             behind.address
         ),

@@ -67,7 +67,7 @@ impl Bench {
         let seen = self.run("cached c32", &["--mode", "bad-bind", "--conns", "32"], &subjects)?;
         let ours = [PROXY, "canned"];
         self.ratio("cached c32", ("ops/s", Unit::Rate), Target::AtLeast(0.90), &seen, ours, rate);
-        self.ratio("cached c32", ("CPU us", Unit::CpuTime), Target::AtMost(1.15), &seen, ours, cpu_of(FRONT));
+        self.ratio("cached c32", ("CPU us", Unit::CpuTime), Target::AtMost(1.10), &seen, ours, cpu_of(FRONT));
         self.ratio("cached c32", ("CPU us", Unit::CpuTime), Target::Shown, &seen, [PROXY, "canned-1"], cpu_of(FRONT));
         self.asked_nobody("cached c32", &seen);
         let seen = self.run("cached c1", &["--mode", "bad-bind", "--conns", "1"], &subjects)?;
@@ -85,11 +85,11 @@ impl Bench {
         let nginx = systems::nginx(&self.yard, behind)?;
         let copy = systems::forwarder(&self.yard, behind)?;
         let subjects = [&proxy, &haproxy, &nginx, &copy].map(|front| Subject { front, behind: Some(&directory) });
-        for (work, conns, depth) in
-            [("search c32 d1", "32", "1"), ("search c32 d16", "32", "16"), ("search c8 d16", "8", "16")]
+        for (work, conns, depth, most) in
+            [("search c32 d1", "32", "1", 0.9), ("search c32 d16", "32", "16", 0.95), ("search c8 d16", "8", "16", 1.0)]
         {
             let seen = self.run(work, &["--mode", "search", "--conns", conns, "--depth", depth], &subjects)?;
-            self.ratio(work, ("CPU us", Unit::CpuTime), Target::AtMost(1.0), &seen, [PROXY, "haproxy"], cpu_of(FRONT));
+            self.ratio(work, ("CPU us", Unit::CpuTime), Target::AtMost(most), &seen, [PROXY, "haproxy"], cpu_of(FRONT));
             self.ratio(work, ("ops/s", Unit::Rate), Target::Shown, &seen, [PROXY, "haproxy"], rate);
             self.ratio(work, ("CPU us", Unit::CpuTime), Target::Shown, &seen, [PROXY, "nginx"], cpu_of(FRONT));
             self.ratio(work, ("CPU us", Unit::CpuTime), Target::Shown, &seen, [PROXY, "copy"], cpu_of(FRONT));
@@ -97,8 +97,30 @@ impl Bench {
         Ok(())
     }
 
-    /// Connect, bind, unbind over LDAPS: OpenLDAP directly, and through the proxy's pooled connections.
+    /// Connect, bind, unbind over LDAPS.
     pub fn login(&mut self) -> Result<()> {
+        self.login_at_slapd()?;
+        self.login_by_key()
+    }
+
+    /// The proxy and haproxy end TLS in front of a directory that costs next to nothing.
+    fn login_by_key(&mut self) -> Result<()> {
+        let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
+        let behind = Behind { address: directory.address, tls: false };
+        let start = |yard: &Yard| {
+            anyhow::Ok([systems::bindproxy_with(yard, PROXY, true, behind, "")?, systems::haproxy(yard, true, behind)?])
+        };
+        let (rsa, p256) = (start(&self.yard.with_rsa_key("rsa")?)?, start(&self.yard)?);
+        for (work, fronts, most) in [("login RSA-2048", rsa, 0.55), ("login P-256", p256, 0.42)] {
+            let subjects = fronts.each_ref().map(|front| Subject { front, behind: Some(&directory) });
+            let seen = self.run(work, &["--mode", "login", "--conns", "16", "--tls"], &subjects)?;
+            self.ratio(work, ("CPU us", Unit::CpuTime), Target::AtMost(most), &seen, [PROXY, "haproxy"], cpu_of(FRONT));
+        }
+        Ok(())
+    }
+
+    /// OpenLDAP directly, and through the proxy's pooled connections.
+    fn login_at_slapd(&mut self) -> Result<()> {
         let slapd = systems::slapd(&self.yard, "ldaps")?;
         let behind = Behind { address: slapd.address, tls: true };
         let proxy = self.proxy(true, behind)?;

@@ -16,6 +16,19 @@ pub struct Yard {
 impl Yard {
     /// An empty directory with certificates in it; what an earlier run left there is removed.
     pub fn new(root: &Path) -> Result<Self> {
+        let yard = Self::without_certificate(root)?;
+        let _files = yard.authority.server("server", &[]);
+        Ok(yard)
+    }
+
+    /// A directory below this one, whose certificate has an RSA key of 2048 bits, as company authorities issue them.
+    pub fn with_rsa_key(&self, name: &str) -> Result<Self> {
+        let yard = Self::without_certificate(&self.file(name))?;
+        let _files = yard.authority.rsa_server("server");
+        Ok(yard)
+    }
+
+    fn without_certificate(root: &Path) -> Result<Self> {
         if root.exists() {
             fs::remove_dir_all(root).with_context(|| root.display().to_string())?;
         }
@@ -23,7 +36,6 @@ impl Yard {
         let root = root.canonicalize()?;
         let programs = std::env::current_exe()?.parent().context("a program without a directory")?.to_owned();
         let authority = Authority::new(&root);
-        let _files = authority.server("server", &[]);
         Ok(Self { root, programs, authority })
     }
 
@@ -48,7 +60,7 @@ impl Yard {
         self.authority.ca_file.clone()
     }
 
-    /// A certificate for `localhost` with an EC P-256 key (PEM).
+    /// A certificate for `localhost` (PEM), with an EC P-256 key unless the yard says otherwise.
     pub fn certificate(&self) -> PathBuf {
         self.file("server.crt")
     }

@@ -11,7 +11,7 @@ use tokio::net::TcpSocket;
 use super::Shared;
 use crate::wire;
 
-trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// A response as far as it is looked at.
@@ -34,14 +34,17 @@ impl Connection {
     /// Connects for the worker of this number; `buffer_bytes` is what one read may bring.
     pub(super) async fn open(shared: &Shared, worker: usize, buffer_bytes: usize) -> Result<Self> {
         let socket = connect(shared.plan.addr, shared.source(worker)).await?;
-        let stream: Box<dyn Stream> = match &shared.tls {
-            None => Box::new(socket),
+        Ok(match &shared.tls {
+            None => Self::over(socket, buffer_bytes),
             Some(tls) => {
                 let name = ServerName::DnsName(DnsName::try_from("localhost")?);
-                Box::new(tls.connect(name, socket).await.context("handshake")?)
+                Self::over(tls.connect(name, socket).await.context("handshake")?, buffer_bytes)
             }
-        };
-        Ok(Self { stream, buffer: vec![0; buffer_bytes], start: 0, end: 0 })
+        })
+    }
+
+    pub(super) fn over(stream: impl Stream + 'static, buffer_bytes: usize) -> Self {
+        Self { stream: Box::new(stream), buffer: vec![0; buffer_bytes], start: 0, end: 0 }
     }
 
     pub(super) async fn write(&mut self, octets: &[u8]) -> Result<()> {
@@ -50,18 +53,23 @@ impl Connection {
     }
 
     pub(super) async fn bind(&mut self, id: u32, name: &str, password: &str) -> Result<u8> {
-        self.write(&wire::message(id, &request::bind(name, password))).await?;
-        let response = loop {
+        self.call(id, &request::bind(name, password)).await
+    }
+
+    /// Sends one request and returns its result code.
+    pub(super) async fn call(&mut self, id: u32, operation: &[u8]) -> Result<u8> {
+        self.write(&wire::message(id, operation)).await?;
+        loop {
             match self.buffered()? {
-                Some(response) => break response,
                 None => self.read_more().await?,
+                // Notice of Disconnection, or an answer to nothing.
+                Some(response) if response.id != id => {
+                    bail!("unexpected message with id {} and tag {:#x}", response.id, response.tag);
+                }
+                Some(Response { code: Some(code), .. }) => return Ok(code),
+                Some(Response { code: None, .. }) => {}
             }
-        };
-        if response.id != id {
-            // Notice of Disconnection, or an answer to nothing.
-            bail!("unexpected message with id {} and tag {:#x}", response.id, response.tag);
         }
-        response.code.context("an entry answers a bind")
     }
 
     /// The next response that was read already.
@@ -103,7 +111,7 @@ impl Connection {
     }
 }
 
-async fn connect(server: SocketAddr, source: Option<IpAddr>) -> Result<tokio::net::TcpStream> {
+pub(super) async fn connect(server: SocketAddr, source: Option<IpAddr>) -> Result<tokio::net::TcpStream> {
     let socket = if server.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     if let Some(source) = source {
         socket.bind(SocketAddr::new(source, 0)).with_context(|| format!("source address {source}"))?;

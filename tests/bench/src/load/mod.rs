@@ -7,6 +7,7 @@ mod idle;
 mod login;
 mod outcome;
 mod search;
+pub mod storm;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -14,10 +14,10 @@ use crate::process;
 const LONGEST_MICROS: u64 = 60_000_000;
 
 pub(super) struct Tally {
-    times: Histogram<u64>,
+    pub(super) times: Histogram<u64>,
     operations: u64,
-    errors: u64,
-    last_error: String,
+    pub(super) errors: u64,
+    pub(super) last_error: String,
 }
 
 impl Tally {
