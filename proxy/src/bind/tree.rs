@@ -134,6 +134,7 @@ pub(super) fn of_event(AccountFact { holder, event }: &AccountFact) -> u64 {
         What::HoldBegan { spent } => (6, spent.into()),
         What::ChangedUnseen(mark) => (7, mark.bits()),
         What::Pardoned => (8, 0),
+        What::Changed(mark) => (9, mark.bits()),
     };
     let mix = absorb(EVENTS ^ kind, &holder.octets());
     fold(fold(mix ^ subject, NEXT) ^ event.at.0, LAST)

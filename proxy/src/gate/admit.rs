@@ -5,6 +5,7 @@
 //! and is then judged by the account's [`Record`] and its [`Budget`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::accounts::{Accounts, Found, Read};
 use super::budget::{Budget, Claim};
@@ -20,6 +21,8 @@ use crate::metrics::Unprotected;
 
 /// Replicas may disagree for a while about the account that a name leads to.
 const MOST_LOCKS: u32 = 4;
+/// The time in which a login that was sent without a lock has failed, and all members know.
+pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
 
 /// What the configuration asks for.
 #[derive(Clone, Debug)]
@@ -49,6 +52,8 @@ pub enum Next {
     Lock(AccountLock),
     /// Read the account on the connection that would carry the bind, and call [`Admit::read`].
     Read,
+    /// Keep the lock, wait so long, and then do as for [`Self::Read`].
+    ReadAfter(Duration),
     /// Send the bind, and keep the lock until [`Forwarded::record`] has reached the other members.
     Send(Forwarded),
     Refuse(Arc<Verdict>, Refusal),
@@ -86,6 +91,7 @@ pub struct Admit<'a, W> {
     holder: Option<(Holder, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
+    has_waited_for_logins: bool,
     effects: Vec<Effect>,
 }
 
@@ -103,6 +109,7 @@ impl<'a, W> Admit<'a, W> {
             holder: None,
             lock: None,
             locks_taken: 0,
+            has_waited_for_logins: false,
             effects: Vec::new(),
         }
     }
@@ -141,7 +148,9 @@ impl<'a, W> Admit<'a, W> {
             return Next::Send(self.forwarded(None, now));
         }
         let known = self.cache.record_of(&self.bind.credential);
-        let is_usual = |(_, record): &(Holder, Arc<Record>)| record.is_calm() && !self.has_other_logins(record);
+        let is_usual = |(_, record): &(Holder, Arc<Record>)| {
+            record.is_calm() && record.changed_since_login().is_none() && !self.has_other_logins(record)
+        };
         if self.is_last_good && known.as_ref().is_none_or(is_usual) {
             return Next::Send(self.forwarded(None, now));
         }
@@ -179,6 +188,7 @@ impl<'a, W> Admit<'a, W> {
         };
         let password = self.turn_to(holder);
         self.note_shown_failures(holder, &read);
+        self.note_change(holder, &read, now);
         let record = self.cache.record(holder);
         if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present, now)) {
             return match self.protection {
@@ -197,6 +207,10 @@ impl<'a, W> Admit<'a, W> {
         let lock = self.lock_for(holder, password, is_proven).filter(|_| soft_lockout.is_some() || present.is_some());
         if let Some(lock) = lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(holder))].contains(&self.lock)) {
             return self.wait_for(lock);
+        }
+        if let Some(pause) = self.wait_for_logins(&record, password, &read, now).filter(|_| lock.is_some()) {
+            self.has_waited_for_logins = true;
+            return Next::ReadAfter(pause);
         }
         match soft_lockout {
             Some(settings) => self.spend(&settings, holder, record, read, now),
@@ -264,6 +278,25 @@ impl<'a, W> Admit<'a, W> {
                 at,
             ));
         }
+    }
+
+    /// From now on the former password takes the lock too, at all members.
+    fn note_change(&mut self, holder: Holder, read: &Read, now: Tick) {
+        let Some(mark) = read.state().map(|state| state.credential) else { return };
+        let known = Some(self.cache.record(holder)).and_then(|record| record.last_success().and(record.last_mark()));
+        if known.is_some_and(|known| known != mark) {
+            self.effects.extend(self.cache.note(holder, What::Changed(mark), now));
+        }
+    }
+
+    /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment. Returns
+    /// how long to wait for that, if this is the same password or if two failures would lock the account.
+    fn wait_for_logins(&self, record: &Record, password: PasswordTags, read: &Read, now: Tick) -> Option<Duration> {
+        let (state, pause) = (read.state()?, now.until(record.changed_since_login()?.after(LOGIN_ENDS)));
+        let failures = state.failures.unwrap_or_else(|| record.failures().count() as u32);
+        let is_close = state.policy.limits().is_some_and(|policy| failures.saturating_add(2) >= policy.max_failures);
+        let matters = is_close || record.right(password).is_some();
+        (matters && !pause.is_zero() && !self.has_waited_for_logins).then(|| pause.min(LOGIN_ENDS))
     }
 
     /// Returns the answer if the password has failed under this name or another one, and still would.

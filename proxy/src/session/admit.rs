@@ -93,6 +93,10 @@ impl Session {
                         return None;
                     }
                 },
+                Next::ReadAfter(pause) => {
+                    Box::pin(tokio::time::sleep(pause)).await;
+                    Next::Read
+                }
                 Next::Send(forwarded) => {
                     if forwarded.was_known_wrong {
                         attempt.would_be_refused();

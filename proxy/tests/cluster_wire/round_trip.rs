@@ -90,6 +90,7 @@ fn event() -> impl Strategy<Value = Fact> {
         presented().prop_map(What::HeldBack),
         any::<u32>().prop_map(|spent| What::HoldBegan { spent }),
         mark().prop_map(|mark| mark.map_or(What::Pardoned, What::ChangedUnseen)),
+        mark().prop_map(|mark| mark.map_or(What::Pardoned, What::Changed)),
     ];
     let holder =
         prop_oneof![name_key().prop_map(Holder::Name), name_key().prop_map(|key| Holder::Account(AccountId(key.0)))];

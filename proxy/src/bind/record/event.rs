@@ -62,6 +62,8 @@ pub enum What {
     ChangedUnseen(StateMark),
     /// A flush, or a change of the password through a member.
     Pardoned,
+    /// A read showed this state for the first time, so the passwords that were right are in doubt.
+    Changed(StateMark),
 }
 
 /// A password that was not known to be right.
@@ -122,7 +124,7 @@ impl What {
     /// Returns the number of events of this kind that a record keeps.
     pub(super) fn limit(&self) -> usize {
         match self {
-            Self::HoldBegan { .. } | Self::ChangedUnseen(_) | Self::Pardoned => 1,
+            Self::HoldBegan { .. } | Self::ChangedUnseen(_) | Self::Pardoned | Self::Changed(_) => 1,
             Self::Right { .. } => 2,
             Self::LoggedInAs(_) | Self::Wrong(_) => 16,
             Self::Named(_) => 32,

@@ -175,10 +175,18 @@ impl Record {
     pub fn last_mark(&self) -> Option<StateMark> {
         let mark = |what: &What| match what {
             What::Right { mark, .. } => *mark,
+            What::Changed(mark) => Some(*mark),
             other => other.presented()?.mark,
         };
         let held_back = self.held_back().next().and_then(|(at, held)| Some((at, held.mark?)));
         self.latest(mark).into_iter().chain(held_back).max_by_key(|(at, _)| *at).map(|(_, mark)| mark)
+    }
+
+    /// Returns when a read showed a change, unless a password has succeeded since.
+    #[must_use]
+    pub fn changed_since_login(&self) -> Option<Tick> {
+        let mut since = self.others().rev().take_while(|event| !matches!(event.what, What::Right { .. }));
+        since.find(|event| matches!(event.what, What::Changed(_))).map(|event| event.at)
     }
 
     /// Returns when it came out that the password changes without a change of this state.

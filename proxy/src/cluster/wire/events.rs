@@ -29,6 +29,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: Event { at, w
         What::HoldBegan { .. } => 6,
         What::ChangedUnseen(_) => 7,
         What::Pardoned => 8,
+        What::Changed(_) => 9,
     };
     set(0, &holder.octets());
     set(16, &[u8::from(matches!(holder, Holder::Name(_))), kind]);
@@ -47,7 +48,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: Event { at, w
             set(46, &[u8::from(is_old)]);
         }
         What::HoldBegan { spent } => set(57, &spent.to_le_bytes()),
-        What::ChangedUnseen(mark) => set(34, &bits(Some(mark))),
+        What::ChangedUnseen(mark) | What::Changed(mark) => set(34, &bits(Some(mark))),
         What::Pardoned => {}
     }
     if let What::Wrong(Wrong { presented: _, holds, until, level, spent, shown_by }) = what {
@@ -87,6 +88,7 @@ pub(super) fn read(record: &[u8; RECORD], tick: fn(u64) -> Tick) -> Option<Accou
         6 => What::HoldBegan { spent },
         7 => What::ChangedUnseen(mark?),
         8 => What::Pardoned,
+        9 => What::Changed(mark?),
         _ => return None,
     };
     Some(AccountFact { holder, event: Event { at: tick(long(18)), what } })

@@ -104,6 +104,10 @@ impl World {
                     }
                     next
                 }
+                Next::ReadAfter(pause) => {
+                    self.time.sleep(pause).await;
+                    Next::Read
+                }
                 Next::Send(forwarded) => return self.forward(login, lease, &forwarded, (server, is_blind)).await,
                 Next::Refuse(verdict, refusal) => {
                     let is_held_back = matches!(refusal, Refusal::HeldBack { .. });

@@ -1,5 +1,7 @@
 //! What has happened to an account, as the clients, the tap and the directory saw it.
 
+use bindproxy::gate::admit::LOGIN_ENDS;
+
 use crate::directory::Counter;
 use crate::setup::{Kind, Policy, Rights, Setup};
 use crate::stage::Place;
@@ -12,6 +14,8 @@ pub(super) const SEEN: f64 = 3.5;
 pub(super) const ROUNDING: f64 = 2.1;
 /// A proxy waits half a second for the state of an account, and may then go on without it.
 pub(crate) const SLOW: f64 = 0.45;
+/// Names that have logged in within so many seconds do not wait for each other.
+const A_MOMENT: f64 = 1.1;
 
 /// A login at a proxy.
 #[derive(Clone, Debug)]
@@ -38,7 +42,7 @@ pub(super) struct Failure {
     pub(super) counts: bool,
     pub(super) was_locked: bool,
     pub(super) was_slow: bool,
-    /// The last good password is sent without waiting, so it can fail under a new name in the same moment.
+    /// The last good password is sent without a lock. Others wait for it, but not if it is slow.
     pub(super) has_raced: bool,
 }
 
@@ -133,7 +137,10 @@ impl History {
         let counts = !(self.kind.is_active_directory() && is_recent);
         let was_slow = logins.iter().any(|login| login.password == password && login.was_slow());
         let began = logins.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
-        let has_raced = self.successes.iter().any(|success| success.password == password)
+        let is_late = |login: &Login| login.span.ended - login.span.began > LOGIN_ENDS.as_secs_f64() * 0.8;
+        let mut successes = self.successes.iter().filter(|success| success.password == password).peekable();
+        let has_raced = successes.peek().is_some()
+            && (logins.iter().all(is_late) || successes.filter(|it| it.span.ended + A_MOMENT > began).count() >= 2)
             && self.failures.last().is_some_and(|last| last.password == password && last.span.began > began);
         // After a lock's end, one failure can set the next.
         self.locked = self.locked.map(|_| span.ended);

@@ -1,6 +1,6 @@
 //! Promise A: nothing that passes the proxies locks the account. Where they cannot make sure, they do not say "safe".
 
-use super::history::{Event, History, SEEN};
+use super::history::{Event, History};
 use crate::setup::Rights;
 use crate::stage::Place;
 
@@ -13,14 +13,15 @@ pub(super) fn judge(history: &History, said_safe: bool) -> Result<(), String> {
     }
     // With a hidden counter, the proxies have only their own count, and a flush or a new password overrules it.
     let overruled = history.last(|event| matches!(event, Event::Flush | Event::Change(Place::Proxy)));
-    let lost_count = setup.rights == Rights::NoCounter && history.forgot().max(overruled) > 0.0;
+    let before = history.failures.iter().rev().nth(1).map_or(0.0, |failure| failure.span.began);
+    let lost_count = setup.rights == Rights::NoCounter && (history.forgot() > 0.0 || overruled > before);
     if setup.reserve.is_some() && history.knows_policy() && !lost_count {
         return Err("A: the account is locked".to_owned());
     }
-    // Without the soft lockout, "safe" speaks of one old password and an account that has not just changed.
+    // Without the soft lockout, "safe" speaks of one old password.
     let mut last = history.failures.iter().rev().filter(|failure| failure.counts).take(setup.policy.threshold as usize);
     let is_one_password = last.all(|failure| {
-        failure.password == newest.password && !failure.was_slow && failure.span.began > history.last(|_| true) + SEEN
+        failure.password == newest.password && !failure.was_slow && failure.span.began > history.last(|_| true)
     });
     if said_safe && (setup.reserve.is_some() || is_one_password) {
         return Err("the account is locked, and bindproxy_lockout_safe was 1".to_owned());

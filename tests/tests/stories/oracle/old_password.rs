@@ -13,8 +13,7 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
     let Some(previous) = earlier.last().filter(|_| !newest.was_locked && !newest.has_raced) else { return Ok(()) };
 
     let settled = history.last(|event| matches!(event, Event::Change(_) | Event::Unlock)) + SEEN;
-    let was_certain = previous.span.began > settled
-        || newest.span.began > settled && still_shows_former_password(history, previous, newest);
+    let was_certain = previous.span.began > settled || still_shows_former_password(history, previous, newest);
     if history.shows_state() && was_certain && [previous, newest].iter().all(|one| one.counts && !one.was_slow) {
         return Err(format!("C: {} has failed twice, at {:.2} s and now", newest.password, previous.span.began));
     }
@@ -29,7 +28,7 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
     Ok(())
 }
 
-/// A password that was right before the change needs no second try once the change has settled, as long as its failure is in the counter.
+/// A password that was right before the change needs no second try, as long as its failure is in the counter.
 fn still_shows_former_password(history: &History, previous: &Failure, newest: &Failure) -> bool {
     let known_since = history.last(|event| event == Event::Flush).max(history.forgot());
     let mut logins = history.successes.iter().filter(|success| success.span.began > known_since);
