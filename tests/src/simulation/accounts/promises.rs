@@ -156,6 +156,11 @@ impl World {
         let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, _)| last == login.password);
         let threshold = self.plan.settings.threshold as u32;
         let would_lock = |server: usize| servers[server].read(account, self.now()).failures >= Some(threshold - 1);
+        // A read may be `CHECK` old.
+        let is_close_to_lock = |server: usize| {
+            let failures = servers[server].read(account, Tick(began.0 - CHECK.as_millis() as u64)).failures;
+            failures.is_some_and(|failures| failures > 0 && failures + failures.min(2) >= threshold)
+        };
         let has_failed = self.were_wrong.borrow().contains(&(account, login.password));
         let is_unfair = match (told, tried) {
             // The same password may have been set again, and nobody can know that without the risk of a lock.
@@ -174,6 +179,13 @@ impl World {
             (_, None) => let_in.is_none_or(|(_, at)| {
                 began > at.max(known).after(CHECK + MARGIN) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
             }),
+            // Nothing has shown that the directory did not check it, so a retry could lock the account.
+            (_, Some(tried))
+                if !matches!(tried.retention, Retention::UntilChange(_))
+                    && (0..servers.len()).any(is_close_to_lock) =>
+            {
+                false
+            }
             (_, Some(tried)) => {
                 began > known.after(CHECK).max(tried.refused_until).after(MARGIN) && !self.was_parted_since(tried.at)
             }
