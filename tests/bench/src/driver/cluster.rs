@@ -1,5 +1,5 @@
-//! Several proxies as one: what the example `cluster_figures` of the proxy measures between whole members in one
-//! process, and what the cluster costs a bind that is answered from the cache.
+//! Several proxies as one: what `cluster_figures` measures between whole members in one process,
+//! and what the cluster costs a bind that is answered from the cache.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -31,14 +31,12 @@ enum Wanted {
 impl Bench {
     pub fn cluster(&mut self) -> Result<()> {
         self.cached_in_a_cluster()?;
-        // cargo may have to build it first, and shows that on stderr.
-        let mut example = Command::new("cargo")
-            .args(["run", "--locked", "--release", "--package", "bindproxy", "--example", "cluster_figures"])
+        let mut program = Command::new(self.yard.program("cluster_figures"))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()
-            .context("cannot start cargo")?;
-        let output = example.stdout.take().context("a pipe")?;
+            .context("cannot start cluster_figures")?;
+        let output = program.stdout.take().context("a pipe")?;
         for line in BufReader::new(output).lines() {
             let line = line?;
             let Line { what, target, value, seen } = serde_json::from_str(&line).with_context(|| line.clone())?;
@@ -48,7 +46,7 @@ impl Bench {
             };
             self.figures.push(Figure::single("cluster", &what, target, value, seen));
         }
-        let status = example.wait()?;
+        let status = program.wait()?;
         ensure!(status.success(), "cluster_figures ended: {status}");
         Ok(())
     }

@@ -288,15 +288,13 @@ impl Bench {
         Ok(())
     }
 
-    /// The store by itself: the proxy's own example measures and prints it.
+    /// The store by itself: a program of its own measures and prints it.
     pub fn store(&mut self) -> Result<()> {
-        // cargo may have to build it first, and shows that on stderr.
-        let output = Command::new("cargo")
-            .args(["run", "--locked", "--release", "--package", "bindproxy", "--example", "store_figures"])
+        let output = Command::new(self.yard.program("store_figures"))
             .stdin(Stdio::null())
             .stderr(Stdio::inherit())
             .output()
-            .context("cannot start cargo")?;
+            .context("cannot start store_figures")?;
         ensure!(output.status.success(), "store_figures ended: {}", output.status);
         let said = String::from_utf8_lossy(&output.stdout);
         let grown = said.lines().find_map(|line| line.trim().strip_prefix("RSS growth"));
@@ -304,7 +302,7 @@ impl Bench {
         let grown = grown.context("store_figures does not say how much the resident memory grew")?;
         let seen = "times are below the table".to_owned();
         self.figures.push(Figure::single("store", "1,000,000 live entries, MB", Target::AtMost(140.0), grown, seen));
-        self.notes.push(format!("The store by itself (example store_figures):\n{}", said.trim_end()));
+        self.notes.push(format!("The store by itself:\n{}", said.trim_end()));
         Ok(())
     }
 

@@ -1,5 +1,4 @@
-//! Measures a cluster of real proxies in one process, connected by TLS over loopback: `cargo run --release --example
-//! cluster_figures [WORK...]`.
+//! Measures a cluster of real proxies in one process, connected by TLS over loopback: `cluster_figures [WORK...]`.
 //!
 //! Prints one JSON object per figure. `make bench ONLY=cluster` shows them in its table.
 

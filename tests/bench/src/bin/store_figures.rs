@@ -1,4 +1,4 @@
-//! Measures the failed-bind store: `cargo run --release --example store_figures`.
+//! Measures the failed-bind store, for `make bench ONLY=store`.
 
 use std::hint::black_box;
 use std::net::{IpAddr, Ipv4Addr};
