@@ -14,7 +14,7 @@ RUN curl --proto '=https' --tlsv1.2 -sSf -o /tmp/rustup-init \
 ENV PATH="/root/.cargo/bin:$PATH"
 WORKDIR /source
 COPY . .
-RUN mkdir /out && folder=$(deploy/static.sh bindproxy bindproxy-operator | tail -n 1) \
+RUN mkdir /out && folder=$(PROFILE=dist deploy/static.sh bindproxy bindproxy-operator | tail -n 1) \
     && cp "$folder/bindproxy" "$folder/bindproxy-operator" /out/ && strip --strip-all /out/*
 RUN mkdir -p /root-fs/etc/ssl/certs \
     && cp /etc/ssl/certs/ca-certificates.crt /root-fs/etc/ssl/certs/ \

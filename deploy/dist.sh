@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 dist=target/dist
 built=${BINARIES:-}
-[ -n "$built" ] || built=$(deploy/static.sh bindproxy | tail -n 1)
+[ -n "$built" ] || built=$(PROFILE=dist deploy/static.sh bindproxy | tail -n 1)
 deploy/static.sh --check "$built/bindproxy"
 
 rm -rf "$dist"

@@ -14,6 +14,7 @@ suffix=$version-linux-$architecture
 packages=$PWD/target/packages
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
+export PROFILE=dist
 
 if [ -z "${BINARIES:-}" ]; then
   # Together they would share all features of their libraries, and the operator would grow.

@@ -12,7 +12,7 @@ case "$(uname -s)" in
     system=linux
     # The same commit and tools always result in the same file.
     options=(--sort=name "--mtime=@${SOURCE_DATE_EPOCH:-0}" --owner=0 --group=0 --numeric-owner)
-    BINARIES=${BINARIES:-$(deploy/static.sh "$program" | tail -n 1)}
+    BINARIES=${BINARIES:-$(PROFILE=dist deploy/static.sh "$program" | tail -n 1)}
     ;;
   Darwin) system=darwin ;;
   MINGW* | MSYS*) system=windows program=$program.exe ;;
