@@ -427,3 +427,6 @@ fn unprotected(read: &Read) -> Option<Unprotected> {
         Found::Account(_) => None,
     }
 }
+
+#[cfg(test)]
+mod tests;
