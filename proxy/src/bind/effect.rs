@@ -7,7 +7,7 @@ use crate::account::StateMark;
 
 use super::fact::Stamp;
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::record::AccountFact;
+use super::record::{AccountFact, What};
 use super::verdict::Verdict;
 
 /// A change to what [`super::BindCache`] knows.
@@ -79,7 +79,34 @@ pub enum Effect {
     },
 }
 
+/// How much the other members need an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Telling {
+    Never,
+    /// Any client can cause it, at any rate. A comparison makes up for its loss.
+    IfRoom,
+    /// It forgives, and a member that acknowledges a flush must have received that.
+    Always,
+}
+
 impl Effect {
+    #[must_use]
+    pub fn telling(&self) -> Telling {
+        match self {
+            Self::Purged { .. } | Self::LastGoodEnded { .. } => Telling::Always,
+            Self::Succeeded { told, .. } | Self::PasswordWasRight { told, .. } => {
+                if *told {
+                    Telling::Always
+                } else {
+                    Telling::Never
+                }
+            }
+            Self::Recorded(fact) if fact.event.what == What::Pardoned => Telling::Always,
+            Self::Learned { .. } | Self::Recorded(_) => Telling::IfRoom,
+            Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => Telling::Never,
+        }
+    }
+
     /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
     #[must_use]
     pub fn name_to_tell(&self) -> Option<NameKey> {

@@ -32,7 +32,7 @@ pub mod verdict;
 pub use cache::{
     BindCache, FLUSH_COUNTS, FlushScope, Flushed, Outcome, Policy, Remembered, SWEEP_SLOTS, Settled, Stats,
 };
-pub use effect::{Effect, NotRecorded, PurgeCause};
+pub use effect::{Effect, NotRecorded, PurgeCause, Telling};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
 pub use flight::{Conclusion, Decision, Lease, Release};

@@ -8,7 +8,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release};
+use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release, Telling};
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
 use crate::search_cache::update::SearchUpdate;
@@ -167,15 +167,11 @@ impl ClusterHandle {
     /// Tells the other members what this process's cache learned or forgot. Never waits: failures that find no room are
     /// dropped, and comparisons with all members repair that.
     pub fn publish(&self, effects: Vec<BindEffect>) {
-        let worth_telling = |effect: &BindEffect| {
-            matches!(effect, BindEffect::Learned { .. } | BindEffect::Purged { .. }) || effect.name_to_tell().is_some()
-        };
-        if !effects.iter().any(worth_telling) {
+        let telling = effects.iter().map(BindEffect::telling).max().unwrap_or(Telling::Never);
+        if telling == Telling::Never {
             return;
         }
-        // Facts that forgive are never dropped, because a member that acknowledges a flush must have received it.
-        let failures_only = effects.iter().all(|effect| matches!(effect, BindEffect::Learned { .. }));
-        if self.untold.fetch_add(1, Ordering::Relaxed) >= MOST_UNTOLD && failures_only {
+        if self.untold.fetch_add(1, Ordering::Relaxed) >= MOST_UNTOLD && telling == Telling::IfRoom {
             self.untold.fetch_sub(1, Ordering::Relaxed);
             self.metrics.dropped.inc_by(effects.len() as u64);
             self.overran.store(true, Ordering::Release);

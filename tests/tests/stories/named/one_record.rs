@@ -5,6 +5,7 @@ use std::thread::sleep;
 use bindproxy_tests::request;
 
 use super::{OWNER, stage};
+use crate::play::PAUSE;
 use crate::setup::{Kind, Policy, Setup};
 use crate::stage::{FIRST_PASSWORD, Place, SETTLED, Stage};
 
@@ -63,6 +64,15 @@ fn members_share_the_record() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
     let Some(stage) = stage(Kind::Samba, "members", setup) else { return };
     the_record_is_kept(stage, |stage| stage.proxies.restart(2));
+}
+
+#[test]
+fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another() {
+    let setup = Setup { members: 3, ..Setup::under(Policy::for_good(3)) };
+    let Some(stage) = stage(Kind::OpenLdap, "held-elsewhere", setup) else { return };
+    assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| stage.login(OWNER, password)), [49, 49]);
+    sleep(PAUSE);
+    assert_eq!(stage.login(OWNER.after(1), FIRST_PASSWORD), 0);
 }
 
 /// Another domain of the forest may know the name, and count its failures.
