@@ -1,4 +1,4 @@
-//! Nodes: where they are, and one that a person empties, which is only for a test that is alone.
+//! Nodes: where they are, and one that a person empties.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -10,6 +10,8 @@ mod bad_image;
 mod crd_rules;
 mod deletion;
 mod discovery;
+mod drained_node;
+mod dying_pods;
 mod examples;
 mod foreign_owner;
 mod from_outside;

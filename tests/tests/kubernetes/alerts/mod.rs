@@ -1,6 +1,7 @@
 //! Alerts, by a Prometheus that scrapes real pods: each whose cause can be brought about here fires, with the waits of its
 //! rule cut to a second. Prometheus is Debian's; it is given the pods as the PodMonitors would choose them.
 
+mod network;
 mod proxies;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ use bindproxy_tests::wait;
 /// The longest from a cause to its alert: a health check, a kubelet's sync, two scrapes and an evaluation.
 pub(crate) const SOON: Duration = Duration::from_secs(90);
 const FOLDER: &str = "charts/bindproxy-operator/files";
+const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
+                     healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}}";
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
@@ -144,8 +147,9 @@ fn rules(file: &str) -> String {
 #[test]
 fn each_alert_is_shown_here_or_left_out_with_the_reason() {
     let tests = [
-        include_str!("../without_others/alerts_network.rs"),
+        include_str!("../without_others/alerts_node.rs"),
         include_str!("../without_others/alerts_operator.rs"),
+        include_str!("network.rs"),
         include_str!("proxies.rs"),
     ]
     .concat();

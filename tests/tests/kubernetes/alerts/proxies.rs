@@ -19,10 +19,8 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait;
 
-use super::Watch;
+use super::{QUICK, Watch};
 
-const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
-                     healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}}";
 const MEMBERS: u16 = 7946;
 
 #[test]

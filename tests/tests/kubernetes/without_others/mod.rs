@@ -1,12 +1,11 @@
 //! Tests that take something away from all others: the operator, the API server or a node. Tests run in the
 //! order of their paths, so these come last, and no other test waits for them.
 
-mod alerts_network;
+mod alerts_node;
 mod alerts_operator;
 mod api_server_down;
 mod chart_kinds;
 mod deletion;
-mod drained_node;
 mod helm_release;
 mod operator_away;
 mod operator_footprint;
@@ -14,7 +13,6 @@ mod published;
 mod quick_start;
 mod readme;
 mod released_values;
-mod soak;
 mod spread;
 mod undecodable;
 mod watch_namespaces;

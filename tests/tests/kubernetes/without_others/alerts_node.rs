@@ -1,26 +1,22 @@
-//! Alerts about pods that differ: in whom they see, in what they reach, and in what they run with.
+//! The alert about pods that run with different configurations.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
-use bindproxy_tests::kubernetes::network::Cuts;
 use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, components};
 
 use crate::alerts::Watch;
 
-/// Everything here takes something from one node or one pod.
 #[test]
-fn partitions_pods_without_a_directory_and_a_node_that_lags() {
-    let test = "partitions_pods_without_a_directory_and_a_node_that_lags";
-    if cluster().own_or_skip(test).is_none() {
+fn a_node_that_lags() {
+    if cluster().own_or_skip("the alert about a node that lags").is_none() {
         return;
     }
-    alone_with_namespace("alerts-network", |namespace| {
+    alone_with_namespace("alerts-node", |namespace| {
         let Some(watch) = Watch::over(&[namespace.name()]) else { return };
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy(
             "corp",
             &format!(
-                "replicas: 2\nupstreams: [{}]\nupstreamPolicy: {{connectTimeoutSeconds: 1, healthCheck: \
-                 {{intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}}}}\npod: {{topologySpreadConstraints: \
+                "replicas: 2\nupstreams: [{}]\npod: {{topologySpreadConstraints: \
                  [{{maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}}]}}",
                 directory.clear("dc1")
             ),
@@ -29,18 +25,6 @@ fn partitions_pods_without_a_directory_and_a_node_that_lags() {
         let ours = [("namespace", namespace.name()), ("bindproxy", "corp")];
         watch.settles(namespace.name(), &[]);
         let (first, second) = (proxies.pod(0), proxies.pod(1));
-
-        let cuts = Cuts::of(namespace);
-        cuts.cut(&first, &second);
-        watch.fires("BindProxyClusterPartition", &ours);
-        cuts.heal();
-        watch.ends("BindProxyClusterPartition");
-
-        let cuts = Cuts::of(namespace);
-        cuts.cut_from(&second, directory.address());
-        watch.fires("BindProxyPodWithoutUpstream", &[ours[0], ours[1], ("pod", &second.name())]);
-        cuts.heal();
-        watch.ends("BindProxyPodWithoutUpstream");
 
         // Without its kubelet, the second node's pod keeps the configuration that it has.
         assert_ne!(first.node(), second.node(), "two pods on two nodes");

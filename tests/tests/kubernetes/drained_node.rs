@@ -1,4 +1,7 @@
 //! Scenario 19: a node is drained under load.
+//!
+//! It runs beside others, whose new pods go to the other nodes meanwhile. So no other test outside `without_others` may
+//! depend on where its pods are placed.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -8,7 +11,7 @@ use kube::api::{Api, ListParams};
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::nodes::{drain, spread};
-use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, alone_with_namespace, figures};
+use bindproxy_tests::kubernetes::{Clients, Pod, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 /// Unlike that of any other test, since a drain goes over all namespaces.
@@ -20,7 +23,7 @@ const SECONDS: u32 = 150;
 /// once the node is back.
 #[test]
 fn a_drained_node_gives_its_pods_away_one_by_one() {
-    alone_with_namespace("drain", |namespace| {
+    with_namespace("drain", |namespace| {
         let cluster = namespace.cluster();
         let nodes: Api<Node> = Api::all(cluster.client());
         let nodes = cluster.ask(nodes.list(&ListParams::default())).expect("list nodes").items.len();

@@ -10,7 +10,7 @@ use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::extent::lasting;
 use bindproxy_tests::kubernetes::pods::Usage;
 use bindproxy_tests::kubernetes::secrecy::Search;
-use bindproxy_tests::kubernetes::{Clients, Upstream, alone_with_namespace, figures};
+use bindproxy_tests::kubernetes::{Clients, Upstream, figures, with_namespace};
 use bindproxy_tests::wait::{self, Stopwatch};
 
 /// What the pod that lives on may have grown by, whatever came and went around it.
@@ -28,7 +28,7 @@ const PERSON: &str = "soak-Perihelion";
 /// answer, and nothing shows a password or a name.
 #[test]
 fn pods_that_die_at_random_change_nothing_for_clients() {
-    alone_with_namespace("soak", |namespace| {
+    with_namespace("soak", |namespace| {
         let own = namespace.cluster().own_or_skip("killing processes in the soak").is_some();
         let directory = Upstream::shared();
         let slapd = &directory.slapd;

@@ -1,0 +1,35 @@
+//! Alerts about pods that differ in whom they see, and in what they reach.
+
+use bindproxy_tests::kubernetes::network::Cuts;
+use bindproxy_tests::kubernetes::{Upstream, cluster, with_namespace};
+
+use super::{QUICK, Watch};
+
+#[test]
+fn a_partition_and_a_pod_without_a_directory() {
+    if cluster().own_or_skip("the alerts about a cut network").is_none() {
+        return;
+    }
+    with_namespace("alerts-network", |namespace| {
+        let Some(watch) = Watch::over(&[namespace.name()]) else { return };
+        let directory = Upstream::shared();
+        let proxies =
+            namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]\n{QUICK}", directory.clear("dc1")));
+        proxies.ready();
+        let ours = [("namespace", namespace.name()), ("bindproxy", "corp")];
+        watch.settles(namespace.name(), &[]);
+        let (first, second) = (proxies.pod(0), proxies.pod(1));
+
+        let cuts = Cuts::of(namespace);
+        cuts.cut(&first, &second);
+        watch.fires("BindProxyClusterPartition", &ours);
+        cuts.heal();
+        watch.ends("BindProxyClusterPartition");
+
+        let cuts = Cuts::of(namespace);
+        cuts.cut_from(&second, directory.address());
+        watch.fires("BindProxyPodWithoutUpstream", &[ours[0], ours[1], ("pod", &second.name())]);
+        cuts.heal();
+        watch.ends("BindProxyPodWithoutUpstream");
+    });
+}
