@@ -12,10 +12,8 @@ mod named_entries;
 pub mod pod_status;
 mod query;
 pub mod reach;
-pub mod report;
 mod routes;
 mod search_explanation;
-pub mod sprays;
 pub mod text;
 pub(crate) mod words;
 

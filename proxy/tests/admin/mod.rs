@@ -10,13 +10,12 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use bindproxy::admin::api::{
     AdminApi, BindCounts, CacheReport, ExplainedEntry, Explanation, FlushReport, FlushRequest, ListenerReport,
-    LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved, UpstreamReport,
+    LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
 };
 use bindproxy::admin::pod_status::{
     Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason,
 };
 use bindproxy::admin::reach::{CheckReport, CheckResult, Finding};
-use bindproxy::admin::sprays::SprayReport;
 use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, listen, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};

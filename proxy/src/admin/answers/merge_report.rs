@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex};
 use crate::account::LockoutPolicy;
-use crate::admin::report::{DayReport, ShadowLockouts};
+use crate::admin::api::{DayReport, ShadowLockouts};
 use crate::gate::{Event, Gate, RecordedEvent};
 use crate::stats::days::{Counts, Day};
 use crate::stats::lockouts;

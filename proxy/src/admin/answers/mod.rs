@@ -10,11 +10,10 @@ use serde::de::DeserializeOwned;
 
 use crate::admin::api::{
     AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
-    Offender, Offenders, Report, StatusReport, Unresolved,
+    Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
 use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
-use crate::admin::sprays::SprayReport;
 use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
 use crate::config::SearchRule;

@@ -3,8 +3,7 @@
 use super::merge_report::{Sums, View};
 use super::{Answers, Api, Query, merge_offenders};
 use crate::account::Lockout;
-use crate::admin::api::Report;
-use crate::admin::report::ShadowReport;
+use crate::admin::api::{Report, ShadowReport};
 use crate::config::CacheMode;
 use crate::gate::Event;
 use crate::stats::days::Day;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::query::{self, LIST_BYTES, Query};
 use super::{Answers, Api};
-use crate::admin::sprays::{SprayHit, SprayReport, SprayedPassword};
+use crate::admin::api::{SprayHit, SprayReport, SprayedPassword};
 use crate::bind::NameKey;
 use crate::bind::sprays::{Hit, Spray};
 use crate::config::Source;

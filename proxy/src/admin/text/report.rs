@@ -4,8 +4,7 @@ use std::fmt::Write as _;
 
 use super::layout::{safe, table, whole};
 use super::offenders::offenders;
-use crate::admin::api::{Offender, Offenders, Report};
-use crate::admin::report::{DayReport, ShadowReport};
+use crate::admin::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::admin::words::{counted, number};
 
 pub(in crate::admin) fn report(report: &Report) -> String {
@@ -104,7 +103,7 @@ fn cell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admin::report::ShadowLockouts;
+    use crate::admin::api::ShadowLockouts;
 
     fn some() -> Report {
         let day =

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::layout::{age, facts, safe, table, without};
 use crate::account::people::login_of;
-use crate::admin::sprays::{SprayReport, SprayedPassword};
+use crate::admin::api::{SprayReport, SprayedPassword};
 
 const COLUMNS: [&str; 7] = ["MEMBER", "PASSWORD", ">NAMES", ">REFUSED HERE", "COMES FROM", ">FIRST SEEN", ">LAST SEEN"];
 
@@ -51,7 +51,7 @@ fn row(password: &SprayedPassword) -> [String; 7] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admin::sprays::SprayHit;
+    use crate::admin::api::SprayHit;
     use crate::config::SprayingMode;
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use maud::{Markup, html};
 use time::{Date, OffsetDateTime};
 
-use crate::admin::report::DayReport;
+use crate::admin::api::DayReport;
 use crate::status_page::words::number;
 
 const DAYS: i64 = 7;

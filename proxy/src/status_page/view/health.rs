@@ -5,9 +5,8 @@ use std::time::Duration;
 use maud::{Markup, html};
 
 use super::bars;
-use crate::admin::api::{Report, StatusReport, UpstreamReport};
+use crate::admin::api::{Report, SprayReport, StatusReport, UpstreamReport};
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth};
-use crate::admin::sprays::SprayReport;
 use crate::cluster::peers::{ClusterReport, MemberState};
 use crate::status_page::words;
 

@@ -6,12 +6,11 @@ use std::time::Duration;
 use super::frame::Frame;
 use super::overview::Overview;
 use crate::admin::api::{
-    AccountReport, DirectoryReport, ExplainedEntry, Explanation, LockedAccount, LockedAccounts, Offender, Offenders,
-    People, Person, Report, StatusReport, Unresolved, UpstreamReport,
+    AccountReport, DayReport, DirectoryReport, ExplainedEntry, Explanation, LockedAccount, LockedAccounts, Offender,
+    Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
 };
 use crate::admin::finding::{Account, Diagnosis, Failures, Record};
 use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth, UpstreamReason};
-use crate::admin::report::DayReport;
 use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;

@@ -1,6 +1,28 @@
-//! The numbers in the answer to `/api/v1/report`.
+//! The answer to `/api/v1/report`.
 
 use serde::{Deserialize, Serialize};
+
+use super::offenders::Offenders;
+
+/// The answer to `/api/v1/report`: the failed binds of the last days, and the devices to work through.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// The number of days that were asked for. The last one is today.
+    pub days: u32,
+    /// The start of the counts, if it was later than that of the first day (RFC 3339, UTC). In a cluster, the time since
+    /// which all members that answered have counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counted_since: Option<String>,
+    pub total: DayReport,
+    /// One entry for each day on which something was counted, the oldest first.
+    pub by_day: Vec<DayReport>,
+    /// The comparison with the directory's answers. Missing if no listener is in shadow mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shadow: Option<ShadowReport>,
+    /// The devices that sent wrong passwords on these days. Their counts begin with the first bind of each.
+    pub devices: Offenders,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -1,0 +1,85 @@
+//! The state of an account in its directory, as `explain` and `locked` tell it.
+
+use serde::{Deserialize, Serialize};
+
+/// What one directory server says about an account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct DirectoryReport {
+    /// The name of the upstream.
+    pub upstream: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<AccountReport>,
+    /// The reason why the state of the account is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// The state of an account. Times are in RFC 3339, UTC.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AccountReport {
+    pub locked: bool,
+    /// True if the directory refuses everything until the user has changed the password.
+    #[serde(default)]
+    pub must_change_password: bool,
+    /// True if an administrator has disabled the account.
+    #[serde(default)]
+    pub disabled: bool,
+    /// True if the password is too old. `must_change_password` is then true as well.
+    #[serde(default)]
+    pub password_expired: bool,
+    /// True if the account's last day has passed.
+    #[serde(default)]
+    pub account_expired: bool,
+    /// True if the account is not valid yet, or not at this hour.
+    #[serde(default)]
+    pub not_now: bool,
+    /// The reason why the entry does not tell if the right password is accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsure: Option<String>,
+    /// Missing if an administrator has to unlock the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked_until: Option<String>,
+    /// The time until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub locked_for_seconds: Option<u64>,
+    /// Missing if the password was never changed, or the directory does not tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_changed: Option<String>,
+    /// The last change of the entry, if the directory does not tell that of the password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry_changed: Option<String>,
+    /// Failed binds that count towards a lockout now.
+    pub failures: u32,
+    /// True if the directory hides the counter, so that `failures` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failures_hidden: bool,
+    /// True if the directory hides the lock, so that `locked` says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lock_hidden: bool,
+    /// With so many failures, the soft lockout holds back passwords that were not right before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back_from: Option<u32>,
+    /// The passwords that the soft lockout holds back now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_back: Option<HeldBack>,
+    /// The failure that locks the account, if the policy is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u32>,
+    /// No failure that the directory keeps is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failures_within_seconds: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failure_seconds_ago: Option<u64>,
+}
+
+/// The passwords that the soft lockout does not try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum HeldBack {
+    /// All but that of the last login.
+    Unproven,
+    /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
+    Repeated,
+}

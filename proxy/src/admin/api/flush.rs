@@ -1,0 +1,33 @@
+//! The request to `/api/v1/flush`, and its answer.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FlushRequest {
+    /// The failed binds of one name, written as in a bind or as a short hash.
+    Name(String),
+    All,
+}
+
+/// The result of a flush.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FlushReport {
+    /// The bind names that were flushed. Empty for all names, and for a short hash.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
+    /// Node names of the members that have flushed, the queried one first.
+    pub acknowledged: Vec<String>,
+    /// Node names of the members that did not answer.
+    pub unreachable: Vec<String>,
+    /// Removed entries of the queried process. If only other members know the short hash, the largest number that one
+    /// of them removed.
+    pub removed: u64,
+    /// True if members that did not answer will flush when they are back. False only for a short hash that no member
+    /// that answered knows.
+    #[serde(default)]
+    pub lasting: bool,
+    /// A sentence that says so, if neither an account nor a failure has exactly this name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_match: Option<String>,
+}

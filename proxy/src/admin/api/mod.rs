@@ -1,0 +1,69 @@
+//! The trait that provides the JSON API's answers, and their types.
+
+mod account;
+mod explain;
+mod flush;
+mod offenders;
+mod report;
+mod sprays;
+mod status;
+
+use serde::{Deserialize, Serialize};
+
+pub use crate::account::people::Person;
+pub use account::{AccountReport, DirectoryReport, HeldBack};
+pub use explain::{
+    ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People, Unresolved,
+};
+pub use flush::{FlushReport, FlushRequest};
+pub(super) use offenders::FEW_PASSWORDS;
+pub use offenders::{Offender, Offenders};
+pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
+pub use sprays::{SprayHit, SprayReport, SprayedPassword};
+pub use status::{BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport};
+
+use super::pod_status::PodStatus;
+use super::reach::CheckReport;
+use crate::cluster::peers::Awaited;
+use crate::config::SearchRule;
+
+/// Provides the answers of the API. The methods run on the control thread and must not block. Those that concern the
+/// whole cluster ask the other members, with a time limit.
+pub trait AdminApi: Send + Sync {
+    fn status(&self) -> StatusReport;
+    /// Returns the part of the status that needs no token.
+    fn pod_status(&self) -> PodStatus;
+    /// Returns the devices that keep sending wrong passwords, at most `limit`, those with the most failed binds first.
+    fn offenders(&self, limit: usize) -> Awaited<'_, Offenders>;
+    /// Explains why somebody cannot log in. `who` is a login, a mail address, a part of a name, a bind name, or a short
+    /// hash from the log (`~1a2b3c4d`).
+    fn explain(&self, who: String) -> Awaited<'_, Result<Explanation, Unresolved>>;
+    /// Returns the passwords that have failed for many accounts, and the accounts that have one.
+    fn sprays(&self) -> Awaited<'_, SprayReport>;
+    /// Returns the accounts that the directories have locked.
+    fn locked(&self) -> Awaited<'_, LockedAccounts>;
+    /// Forgets failed binds, here and at the other members. A name may be written as for [`Self::explain`], but not
+    /// in part. `by` is the person who asked, if they logged in.
+    fn flush(&self, request: FlushRequest, by: Option<String>) -> Awaited<'_, Result<FlushReport, Unresolved>>;
+    /// Connects to each upstream and relay target.
+    fn check(&self) -> Awaited<'_, CheckReport>;
+    /// Returns the counts of the last `days` days, today included, and the devices to work through.
+    fn report(&self, days: u32) -> Awaited<'_, Report>;
+    /// Returns the active rules of the search cache.
+    fn search_rules(&self) -> Vec<SearchRule> {
+        Vec::new()
+    }
+    /// Updates the gauges that are only computed for a scrape. Called before the metrics are rendered.
+    fn before_scrape(&self) {}
+}
+
+/// The body of every error response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ErrorReport {
+    /// The problem and its remedy.
+    pub error: String,
+    /// The existing paths, if the requested one does not exist.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<String>,
+}

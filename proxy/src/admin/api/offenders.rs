@@ -1,0 +1,91 @@
+//! The answer to `/api/v1/offenders`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::account::people::Person;
+
+/// A device or program that keeps presenting a wrong password.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Offender {
+    /// The bind name, or its short hash if only members with an earlier version reported it.
+    pub name: String,
+    /// The owner of the account, if the directory was asked and knows one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<Person>,
+    /// The name as it appears in the log, such as `~1a2b3c4d`.
+    #[serde(default)]
+    pub short_hash: String,
+    pub source: String,
+    /// The name of the source in `sources` of the configuration, as in `Mail server`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_name: Option<String>,
+    /// How to find the device behind the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+    /// The listener that the client used last.
+    pub listener: String,
+    /// Failed binds that did not reach the directory, summed over all members that answered.
+    pub suppressed: u64,
+    /// By how much `suppressed` may be too high. It is never too low.
+    #[serde(default)]
+    pub overcount: u64,
+    /// Failed binds that reached the directory.
+    #[serde(default)]
+    pub forwarded: u64,
+    /// The approximate number of different wrong passwords. 0 if all members that answered have an earlier version.
+    #[serde(default)]
+    pub passwords: u32,
+    /// Age of the first failed bind.
+    pub first_seen_seconds_ago: u64,
+    /// Age of the last failed bind.
+    pub last_seen_seconds_ago: u64,
+    /// Node names of the members that answered these binds.
+    #[serde(default)]
+    pub nodes: Vec<String>,
+}
+
+impl Offender {
+    /// Returns the failed binds that certainly did not reach the directory.
+    #[must_use]
+    pub fn certainly_suppressed(&self) -> u64 {
+        self.suppressed.saturating_sub(self.overcount)
+    }
+
+    /// Returns the failed binds that certainly came from this device.
+    #[must_use]
+    pub fn certain_failures(&self) -> u64 {
+        self.certainly_suppressed().saturating_add(self.forwarded)
+    }
+
+    #[must_use]
+    pub fn guesses(&self) -> bool {
+        self.passwords > FEW_PASSWORDS
+    }
+
+    /// Returns true if it has sent the same wrong password again. A typing error comes once.
+    #[must_use]
+    pub fn has_old_password(&self) -> bool {
+        !self.guesses() && self.certain_failures() > u64::from(self.passwords.max(1))
+    }
+}
+
+/// One person's devices may have two old passwords. More than this are guesses.
+pub(in crate::admin) const FEW_PASSWORDS: u32 = 2;
+
+/// The answer to `/api/v1/offenders`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Offenders {
+    /// Those with the most failed binds first.
+    pub offenders: Vec<Offender>,
+    /// True if there are more offenders than listed.
+    #[serde(default)]
+    pub truncated: bool,
+    /// Node names of the members whose counts are included.
+    #[serde(default)]
+    pub answered: Vec<String>,
+    /// Node names of the members that did not answer.
+    #[serde(default)]
+    pub missing: Vec<String>,
+}
