@@ -18,6 +18,7 @@ pub struct Audit {
     pub output: AuditOutput,
     /// Seconds for which the failed binds of one name from one address are counted in one event.
     #[serde(default = "interval")]
+    #[schemars(range(min = 1))]
     pub interval_seconds: Seconds,
 }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{Seconds, YEAR};
 
 /// The cache of failed binds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,15 +16,19 @@ pub struct Cache {
     pub mode: CacheMode,
     /// Seconds for which a wrong password is remembered after its first failure.
     /// Each further failure doubles the time.
+    #[schemars(range(min = 1, max = YEAR))]
     pub ttl_seconds: Seconds,
     /// The longest time in seconds for which a wrong password is remembered.
     #[serde(rename = "maxTTLSeconds")]
+    #[schemars(range(min = 1, max = YEAR))]
     pub max_ttl_seconds: Seconds,
     /// Seconds for which a failure is remembered that may soon be out of date.
     /// That is the case if the last good password was refused, or the password may be the account's new one.
     #[serde(rename = "firstTTLSeconds")]
+    #[schemars(range(min = 1, max = YEAR))]
     pub first_ttl_seconds: Seconds,
     /// The most wrong passwords that are remembered. Each takes about 100 bytes of memory.
+    #[schemars(range(min = 1, max = 1_000_000_000))]
     pub max_entries: u32,
     /// File with the key for hashing passwords: 32 bytes, raw or in base64. Default: a random key for each process.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,6 +41,7 @@ pub struct Cache {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state_file: Option<PathBuf>,
     /// Milliseconds by which answers from the cache are delayed, randomly varied by a quarter.
+    #[schemars(range(max = 60_000))]
     pub answer_delay_milliseconds: u32,
     /// Treat different spellings of one DN as the same name. Turn it off if naming attributes are case-sensitive.
     pub fold_names: bool,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{HOUR, Seconds, YEAR};
 
 /// How the proxy reads when a password was changed, whether an account is locked, and how many failed binds count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,6 +29,7 @@ pub struct Directory {
     /// How `explain` and the status page find people.
     pub people: People,
     /// Seconds for which an answer about an account is used.
+    #[schemars(range(min = 1, max = HOUR))]
     pub check_seconds: Seconds,
 }
 
@@ -73,6 +74,7 @@ impl Default for People {
 pub struct SoftLockout {
     /// How many failed binds before a lockout are left to others.
     /// The directory never counts more than its threshold less this number.
+    #[schemars(range(min = 1))]
     pub reserve: u32,
     /// What happens to a bind name for which no account is found.
     #[serde(skip_serializing_if = "UnresolvedNames::is_default")]
@@ -106,9 +108,12 @@ impl Default for SoftLockout {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct LockoutPolicy {
     /// The number of failed binds that locks an account; 0 = the directory never locks.
+    #[schemars(range(max = 1_000_000))]
     pub max_failures: u32,
     /// Seconds after which failed binds no longer count; 0 = only a successful bind resets them.
+    #[schemars(range(max = YEAR))]
     pub window_seconds: Seconds,
     /// Seconds for which an account stays locked; 0 = until an administrator unlocks it.
+    #[schemars(range(max = YEAR))]
     pub lockout_seconds: Seconds,
 }

@@ -140,9 +140,15 @@ pub struct Config {
     pub cluster: Option<Cluster>,
 }
 
+const HOUR: u32 = 3_600;
+const DAY: u32 = 24 * HOUR;
+const YEAR: u32 = 366 * DAY;
+
 /// A whole number of seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
+// `range` has no effect on a field whose schema is a reference.
+#[schemars(inline)]
 pub struct Seconds(pub u32);
 
 impl Seconds {
@@ -157,27 +163,37 @@ impl Seconds {
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Limits {
     /// The most client connections in total.
+    #[schemars(range(min = 1, max = 10_000_000))]
     pub max_connections: u32,
     /// The most client connections from one address; 0 = no limit.
+    #[schemars(range(max = 10_000_000))]
     pub max_connections_per_client: u32,
     /// The longest request in bytes. Clients that have not logged in may send at most 256 KiB.
     /// Default: 16777216 (16 MiB).
     #[serde(skip_serializing_if = "Option::is_none")]
+    // A bind with a certificate or a Kerberos ticket does not fit into less.
+    #[schemars(range(min = 4_096, max = 1 << 30))]
     pub max_message_bytes: Option<u32>,
     /// Seconds from the first byte of a request to its last. Each further 64 KiB may take as long again.
+    #[schemars(range(min = 1, max = HOUR))]
     pub message_timeout_seconds: Seconds,
     /// The most requests of one client that may be in progress. Further requests wait.
+    #[schemars(range(min = 1, max = 65_536))]
     pub max_pipelined_requests: u32,
     /// Seconds after which a client that sends nothing is disconnected; 0 = never.
     /// Default: 900 while connections of clients or to the directory are short, otherwise never.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(max = YEAR))]
     pub idle_timeout_seconds: Option<Seconds>,
     /// Seconds for the PROXY header and the TLS handshake together.
+    #[schemars(range(min = 1, max = HOUR))]
     pub handshake_timeout_seconds: Seconds,
     /// Seconds after which a client connection is closed as soon as it is idle; 0 = never.
+    #[schemars(range(max = YEAR))]
     pub max_connection_age_seconds: Seconds,
     /// Shut down like after SIGTERM after this many client connections, or up to a tenth more; 0 = never.
     #[serde(skip_serializing_if = "is_zero")]
+    #[schemars(range(max = 1_000_000_000))]
     pub retire_after_sessions: u32,
 }
 
@@ -217,6 +233,7 @@ impl Limits {
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Drain {
     /// Seconds that requests in progress have to finish.
+    #[schemars(range(max = DAY))]
     pub timeout_seconds: Seconds,
 }
 

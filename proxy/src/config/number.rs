@@ -1,6 +1,8 @@
-//! Explains a value that is not the whole number that its field needs, and finds the number that was meant.
+//! The numbers that a field takes. Explains a value that is not one of them, and finds the number that was meant.
 
 use std::ops::RangeInclusive;
+
+use serde_json::Value;
 
 use super::problem::Problem;
 use super::tree::Node;
@@ -27,19 +29,66 @@ const BYTES: Units = &[
 ];
 const COUNT: Units = &[(&["k"], 1e3), (&["m"], 1e6)];
 
-/// A field without its number. Only the rules know its range, so the problem is worded after they ran.
+/// The numbers that a field takes, as `#[schemars(range)]` beside it says.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Range {
+    /// The rules refuse port 0 where it means nothing.
+    Port,
+    From {
+        min: u32,
+        max: Option<u32>,
+    },
+}
+
+impl Range {
+    /// Reads the schema of an integer.
+    pub(super) fn of(schema: &Value) -> Self {
+        if schema["format"] == "uint16" {
+            return Self::Port;
+        }
+        let bound = |keyword: &str| u32::try_from(schema[keyword].as_u64()?).ok();
+        Self::From { min: bound("minimum").unwrap_or(0), max: bound("maximum") }
+    }
+
+    /// Returns `number` if the type of the field can hold it.
+    pub(super) fn representable(self, number: i128) -> Option<u32> {
+        match self {
+            Self::Port => u16::try_from(number).ok().map(u32::from),
+            Self::From { .. } => u32::try_from(number).ok(),
+        }
+    }
+
+    /// Returns the problem of a number that is outside the range.
+    pub(super) fn problem(self, path: &str, number: u32) -> Option<Problem> {
+        let (size, remedy) = match self {
+            Self::From { min, max: _ } if number < min => ("small", format!("write at least {min}")),
+            Self::From { min: _, max: Some(max) } if number > max => ("large", format!("write at most {max}")),
+            Self::From { .. } | Self::Port => return None,
+        };
+        Some(Problem::new(path, format!("{number} is too {size}"), remedy))
+    }
+
+    fn closed(self) -> Option<RangeInclusive<u32>> {
+        match self {
+            Self::Port => Some(1..=65_535),
+            Self::From { min, max } => Some(min..=max?),
+        }
+    }
+}
+
+/// A field without its number. Its range may depend on other fields, so the problem is worded after the rules ran.
 #[derive(Debug)]
 pub(crate) struct WrongNumber {
     pub(crate) path: String,
     pub(crate) found: Node,
-    /// The range of a port, which no rule narrows.
-    pub(crate) is_port: bool,
+    pub(super) range: Range,
 }
 
 impl WrongNumber {
-    pub(crate) fn problem(&self, range: Option<&RangeInclusive<u32>>) -> Problem {
-        let Self { path, found, is_port } = self;
-        let range = if *is_port { Some(&(1..=65_535)) } else { range };
+    pub(crate) fn problem(&self, by_rules: Option<&RangeInclusive<u32>>) -> Problem {
+        let Self { path, found, range } = self;
+        let own = range.closed();
+        let range = by_rules.or(own.as_ref());
         let fits = |number: &u32| range.is_none_or(|range| range.contains(number));
         let bounds = range.map(|range| format!(" from {} to {}", range.start(), range.end())).unwrap_or_default();
         let (cause, meant) = match found {

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
 use super::upstream::{ClientTls, one};
+use super::{HOUR, Seconds, YEAR};
 
 /// Servers that get the connections of a listener, octet for octet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,12 +29,15 @@ pub struct Relay {
     pub send_proxy_protocol: SendProxyProtocol,
     /// Seconds to reach a target, for all targets together.
     #[serde(default = "three_seconds")]
+    #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
     /// Seconds after which a connection without traffic is closed; 0 = never.
     #[serde(default = "never")]
+    #[schemars(range(max = YEAR))]
     pub idle_timeout_seconds: Seconds,
     /// After this many connections, every target counts as up again; 0 = never.
     #[serde(default)]
+    #[schemars(range(max = 1_000_000_000))]
     pub rebalance_after_sessions: u32,
 }
 
@@ -55,9 +58,11 @@ pub struct RelayTarget {
     pub socket: Option<PathBuf>,
     /// Servers with the lowest number are used first. Servers with the same priority share the load by weight.
     #[serde(default)]
+    #[schemars(range(max = 1_000_000))]
     pub priority: u32,
     /// Share of the load among servers with the same priority; 0 = use the server only if no other is up.
     #[serde(default = "one")]
+    #[schemars(range(max = 1_000_000))]
     pub weight: u32,
     /// TLS to this server.
     #[serde(default)]

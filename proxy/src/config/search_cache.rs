@@ -3,15 +3,17 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{DAY, Seconds};
 
 /// Remembers the answers to searches, for each identity separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct SearchCache {
     /// Memory for the answers of the whole process, in bytes.
+    #[schemars(range(min = 1 << 16, max = 1 << 30))]
     pub max_bytes: u32,
     /// The longest answer that is kept, in bytes.
+    #[schemars(range(min = 1 << 8, max = 1 << 22))]
     pub max_answer_bytes: u32,
     /// Send answers of up to 16 KiB to the other members, in a cluster of up to five.
     pub share: bool,
@@ -67,6 +69,7 @@ pub struct SearchRule {
     pub identities: Option<Vec<String>>,
     /// Seconds for which an answer is used.
     #[serde(default = "ttl")]
+    #[schemars(range(min = 1, max = DAY))]
     pub ttl_seconds: Seconds,
     /// Seconds for which an answer without an entry is used; 0 = not at all. Default: 10, or ttlSeconds if that is less.
     #[serde(rename = "negativeTTLSeconds", default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! Checks that the file has the shape of a configuration: known fields, right types, known choices.
+//! Checks that the file has the shape of a configuration: known fields, right types, known choices, numbers in range.
 //!
 //! The shape is read from the JSON schema that is generated from [`Config`]. A value that does not fit is reported and
 //! replaced by its default, so that the rest can be checked in the same run.
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::Config;
 use super::mismatch::{self, Explained, Fields, one_of};
-use super::number::WrongNumber;
+use super::number::{Range, WrongNumber};
 use super::problem::Problem;
 use super::tree::{Node, element, field, quoted};
 
@@ -54,7 +54,7 @@ enum Kind<'s> {
     List(&'s Value),
     Choice(Vec<&'s str>),
     Text(Format),
-    Integer { max: i128 },
+    Integer(Range),
     Bool,
 }
 
@@ -100,14 +100,15 @@ impl<'s> Walker<'s> {
                     "write one without a port, as in `10.0.0.7` or `\"2001:db8::7\"`".into(),
                 ),
             },
-            (Kind::Integer { max }, Node::Integer(number)) if (0..=max).contains(number) => {
-                u64::try_from(*number).ok().map(Value::from)
+            (Kind::Integer(range), Node::Integer(number)) if let Some(number) = range.representable(*number) => {
+                // A number outside its range stays, because the rules compare it with others.
+                self.problems.extend(range.problem(path, number));
+                Some(number.into())
             }
             (Kind::Bool, Node::Bool(value)) => Some((*value).into()),
-            (Kind::Integer { max }, node) => {
+            (Kind::Integer(range), node) => {
                 self.unreadable.push(path.to_owned());
-                let is_port = max == i128::from(u16::MAX);
-                self.numbers.push(WrongNumber { path: path.to_owned(), found: node.clone(), is_port });
+                self.numbers.push(WrongNumber { path: path.to_owned(), found: node.clone(), range });
                 None
             }
             (Kind::Object(properties), node) => {
@@ -233,7 +234,7 @@ impl<'s> Walker<'s> {
                 }
             }
             Kind::List(items) => self.find(&format!("{path}[]"), name, items, depth + 1, homes),
-            Kind::Choice(_) | Kind::Text(_) | Kind::Integer { .. } | Kind::Bool => {}
+            Kind::Choice(_) | Kind::Text(_) | Kind::Integer(_) | Kind::Bool => {}
         }
     }
 
@@ -252,11 +253,7 @@ impl<'s> Walker<'s> {
         } else if let Some(items) = schema.get("items") {
             Kind::List(items)
         } else if is("integer") {
-            let max = match schema.get("format").and_then(Value::as_str) {
-                Some("uint16") => u16::MAX.into(),
-                _ => u32::MAX.into(),
-            };
-            Kind::Integer { max }
+            Kind::Integer(Range::of(schema))
         } else if is("boolean") {
             Kind::Bool
         } else {
@@ -290,7 +287,7 @@ impl<'s> Walker<'s> {
             Kind::Text(Format::SocketAddress) => "127.0.0.1:0".into(),
             Kind::Text(Format::IpAddress) => "127.0.0.1".into(),
             Kind::Text(Format::Any) => "".into(),
-            Kind::Integer { .. } => 0.into(),
+            Kind::Integer(_) => 0.into(),
             Kind::Bool => false.into(),
         }
     }
@@ -301,7 +298,7 @@ impl<'s> Walker<'s> {
             Kind::List(_) => "a list below it".into(),
             Kind::Choice(choices) => one_of(&choices),
             Kind::Text(_) => "a text".into(),
-            Kind::Integer { .. } => "a whole number".into(),
+            Kind::Integer(_) => "a whole number".into(),
             Kind::Bool => "`true` or `false`".into(),
         };
         match schema.get("description").and_then(Value::as_str) {

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{DAY, Seconds};
 
 /// Detects a password that fails for many accounts, and names the accounts that have it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -11,9 +11,11 @@ use super::Seconds;
 pub struct Spraying {
     /// What happens to a bind with a sprayed password.
     pub mode: SprayingMode,
-    /// A password is sprayed when it has failed for this many accounts; 3 to 100.
+    /// A password is sprayed when it has failed for this many accounts.
+    #[schemars(range(min = 3, max = 100))]
     pub names: u32,
-    /// Seconds for which a failure counts; 60 to 604800.
+    /// Seconds for which a failure counts.
+    #[schemars(range(min = 60, max = 7 * DAY))]
     pub window_seconds: Seconds,
 }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Seconds;
+use super::{Seconds, YEAR};
 
 /// The page on which the help desk sees why somebody cannot log in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -24,6 +24,7 @@ pub struct StatusPage {
     pub proxy_login: Option<ProxyLogin>,
     /// Seconds after which people have to sign in again.
     #[serde(default = "working_day")]
+    #[schemars(range(min = 60, max = YEAR))]
     pub session_seconds: Seconds,
 }
 

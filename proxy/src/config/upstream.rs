@@ -6,7 +6,7 @@ use rustls::pki_types::ServerName;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Discover, RequestPasswordPolicy, Seconds};
+use super::{Discover, HOUR, RequestPasswordPolicy, Seconds, YEAR};
 use crate::tls::{self, ServerNameError, TlsVersion};
 
 /// A directory server, or several that DNS lists. Set exactly one of `host`, `socket` and `discover`.
@@ -29,9 +29,11 @@ pub struct Upstream {
     pub socket: Option<PathBuf>,
     /// Servers with the lowest number are used first. Servers with the same priority share the load by weight.
     #[serde(default)]
+    #[schemars(range(max = 1_000_000))]
     pub priority: u32,
     /// Share of the load among servers with the same priority; 0 = use the server only if no other is up.
     #[serde(default = "one")]
+    #[schemars(range(max = 1_000_000))]
     pub weight: u32,
     /// TLS to this server.
     #[serde(default)]
@@ -124,17 +126,21 @@ pub struct UpstreamPolicy {
     /// The choice among healthy servers.
     pub strategy: Strategy,
     /// Seconds to get a connection, including failover and waiting for a free one.
+    #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
     /// Seconds to wait for the answer to a bind or an extended operation.
+    #[schemars(range(min = 1, max = HOUR))]
     pub request_timeout_seconds: Seconds,
     /// The most connections to one server, used and idle. Each logged-in client needs one, unless it
     /// shares.
+    #[schemars(range(min = 1, max = 1_000_000))]
     pub max_connections: u32,
     /// Connections that are reserved for binds, so that logins work however many clients stay connected.
     /// Must be less than `maxConnections`. Default: 16, or a quarter of `maxConnections` if that is less.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reserved_for_binds: Option<u32>,
     /// Seconds after which an unused connection is closed.
+    #[schemars(range(min = 1, max = YEAR))]
     pub idle_timeout_seconds: Seconds,
     /// Lets a connection serve one client after another. With false, each client gets one new connection for its whole
     /// life and shares nothing. Write false if the upstream is a gateway that counts the binds of a connection.
@@ -201,13 +207,16 @@ pub struct Sharing {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub above_connections: Option<u32>,
     /// The shared connections of one identity to one server. They are divided among the threads, rounded up.
+    #[schemars(range(min = 1, max = 1_000))]
     pub connections: u32,
     /// Milliseconds for which a client keeps its own connection after its login.
+    #[schemars(range(max = HOUR * 1_000))]
     pub after_milliseconds: u32,
-    /// The most unanswered requests on one shared connection.
+    /// The most unanswered requests on one shared connection; 1 to 90.
     pub max_in_flight: u32,
     /// A client with many unread answers gets its shared connection for itself. It is disconnected only if it has more
     /// unread bytes than this and keeps other clients waiting.
+    #[schemars(range(min = 1 << 16, max = 1 << 30))]
     pub max_backlog_bytes: u32,
 }
 
@@ -294,10 +303,13 @@ pub struct HealthCheck {
     /// Enable health checks. Without them, a server's state is known only from regular connections.
     pub enabled: bool,
     /// Seconds between two checks.
+    #[schemars(range(min = 1, max = HOUR))]
     pub interval_seconds: Seconds,
     /// Failures in a row after which a server counts as down.
+    #[schemars(range(min = 1, max = 1_000))]
     pub failure_threshold: u32,
     /// Successes in a row after which a server counts as up again.
+    #[schemars(range(min = 1, max = 1_000))]
     pub success_threshold: u32,
 }
 

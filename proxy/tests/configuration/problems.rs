@@ -857,10 +857,10 @@ fn a_soft_lockout_needs_a_counter_and_a_budget() {
 #[test]
 fn spraying_names_the_values_that_it_takes() {
     for (fields, problem) in [
-        ("names: 2", "spraying.names: 2 is too small; write 3 to 100"),
-        ("names: 101", "spraying.names: 101 is too large; write 3 to 100"),
-        ("windowSeconds: 59", "spraying.windowSeconds: 59 is too small; write 60 to 604800"),
-        ("windowSeconds: 604801", "spraying.windowSeconds: 604801 is too large; write 60 to 604800"),
+        ("names: 2", "spraying.names: 2 is too small; write at least 3"),
+        ("names: 101", "spraying.names: 101 is too large; write at most 100"),
+        ("windowSeconds: 59", "spraying.windowSeconds: 59 is too small; write at least 60"),
+        ("windowSeconds: 604801", "spraying.windowSeconds: 604801 is too large; write at most 604800"),
     ] {
         expect(&format!("{BASE}spraying: {{{fields}}}\n"), &[problem]);
     }

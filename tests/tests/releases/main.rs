@@ -10,6 +10,7 @@ mod hashes;
 mod names;
 mod narrowing;
 mod pinned;
+mod ranges;
 mod routes;
 mod schema;
 mod schemas;

@@ -11,7 +11,8 @@ pub(crate) fn narrowings(path: &str, old: &Value, new: &Value) -> Vec<String> {
         found.push(format!("{path}: default {} is now {}", old["default"], new["default"]));
     }
     for old in alternatives(old) {
-        match choices(&old) {
+        let only_null = (old["type"] == "null").then_some(&[Value::Null][..]);
+        match choices(&old).or(only_null) {
             Some(choices) => {
                 let lost = choices.iter().filter(|choice| !refusals(path, choice, new).is_empty());
                 found.extend(lost.map(|choice| format!("{path}: {choice} is refused")));

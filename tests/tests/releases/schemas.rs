@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::bind_proxies::{current_crd, released_crd, schema_of};
 use crate::files::{current, parsed};
 use crate::narrowing::narrowings;
+use crate::ranges::with_ranges;
 use crate::schema::{inlined, items, refusals};
 
 const CHARTS: [&str; 2] = ["charts/bindproxy-operator", "charts/bindproxy-crds"];
@@ -82,7 +83,7 @@ fn assert_not_narrowed(old: impl Fn(Release) -> Value, new: &Value, exceptions: 
 #[test]
 fn the_configuration_is_not_narrowed() {
     let schema = inlined(&parsed(&bindproxy::config::schema_text()));
-    assert_not_narrowed(configuration_schema, &schema, IN_THE_CONFIGURATION);
+    assert_not_narrowed(|release| with_ranges(configuration_schema(release)), &schema, IN_THE_CONFIGURATION);
 }
 
 #[test]

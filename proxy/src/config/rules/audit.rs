@@ -5,10 +5,7 @@ use crate::config::problem::Report;
 use crate::config::{Audit, AuditOutput, RelayTlsMode, SyslogServer};
 
 pub(super) fn check(audit: &Audit, report: &mut Report) {
-    let Audit { format: _, output, interval_seconds } = audit;
-    if interval_seconds.0 == 0 {
-        report.problem("audit.intervalSeconds", &[], "0 is too small", "write at least 1");
-    }
+    let Audit { format: _, output, interval_seconds: _ } = audit;
     let AuditOutput { file, stdout, syslog } = output;
     if usize::from(file.is_some()) + usize::from(*stdout) + usize::from(syslog.is_some()) != 1 {
         let remedy = "write one of `file: /var/log/bindproxy/audit.json`, `stdout: true` and `syslog: {host: ...}`";

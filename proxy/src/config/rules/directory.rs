@@ -81,9 +81,7 @@ pub(super) fn soft_lockout(settings: &SoftLockout, config: &Config, report: &mut
     if let Some(max_failures @ 2..) = max_failures {
         report.allow("softLockout.reserve", 1..=max_failures - 1);
     }
-    if *reserve == 0 {
-        report.problem("softLockout.reserve", &[], "0 is too small", "write at least 1");
-    } else if let Some(max_failures @ 1..) = max_failures
+    if let Some(max_failures @ 1..) = max_failures
         && *reserve >= max_failures
     {
         let remedy = match max_failures {

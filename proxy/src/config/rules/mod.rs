@@ -3,7 +3,6 @@
 //! Every rule reports its problem and lets the check continue. No rule reads a file.
 
 mod audit;
-mod bounds;
 mod cluster;
 mod directory;
 mod discover;
@@ -13,7 +12,6 @@ mod relays;
 mod search_cache;
 mod servers;
 mod sources;
-mod spraying;
 mod status_page;
 mod upstreams;
 mod verdicts;
@@ -32,7 +30,6 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     listeners::check(config, report);
     upstreams::check(config, report);
     relays::check(config, report);
-    bounds::check(config, report);
     lives(&config.cache, report);
     verdicts::check(&config.cache.verdicts, report);
     cluster::check(config, report);
@@ -41,9 +38,6 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     }
     if let Some(settings) = &config.soft_lockout {
         directory::soft_lockout(settings, config, report);
-    }
-    if let Some(settings) = &config.spraying {
-        spraying::check(settings, report);
     }
     if let Some(settings) = &config.search_cache {
         search_cache::check(settings, config, report);

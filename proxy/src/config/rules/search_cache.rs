@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use super::bounds::within;
 use super::names;
 use crate::codec::attribute::may_be_secret;
 use crate::codec::dn::Dn;
@@ -14,8 +13,6 @@ use crate::config::{Config, RequestPasswordPolicy, SearchCache, SearchRule};
 
 pub(super) fn check(cache: &SearchCache, config: &Config, report: &mut Report) {
     let SearchCache { max_bytes, max_answer_bytes, share: _, sealed_clients: _, rules } = cache;
-    within(report, "searchCache.maxBytes", *max_bytes, 1 << 16, 1 << 30);
-    within(report, "searchCache.maxAnswerBytes", *max_answer_bytes, 1 << 8, 1 << 22);
     if max_answer_bytes > max_bytes {
         let cause = format!("{max_answer_bytes} is over maxBytes ({max_bytes})");
         report.problem("searchCache.maxAnswerBytes", &["searchCache.maxBytes"], cause, "write less, or raise maxBytes");
@@ -76,7 +73,6 @@ fn fields(rule: &SearchRule, path: &str, report: &mut Report) {
             report.warning(format!("{path}.identities[{index}]"), &[], cause, remedy);
         }
     }
-    within(report, &field("ttlSeconds"), ttl_seconds.0, 1, 86_400);
     if let Some(negative) = negative_ttl_seconds.filter(|negative| negative > ttl_seconds) {
         let cause = format!("{} is longer than ttlSeconds ({})", negative.0, ttl_seconds.0);
         report.problem(field("negativeTTLSeconds"), &[&field("ttlSeconds")], cause, "write less, or raise ttlSeconds");
