@@ -1,6 +1,6 @@
 //! `spec.audit`.
 
-use bindproxy::config::AuditFormat;
+use bindproxy::config::{self, AuditFormat};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -52,9 +52,9 @@ pub struct SyslogServer {
 }
 
 fn interval_seconds() -> i32 {
-    300
+    config::Audit::INTERVAL.0.cast_signed()
 }
 
 fn port() -> i32 {
-    6514
+    config::SyslogServer::PORT.into()
 }

@@ -1,6 +1,6 @@
 //! `spec.cache` and `spec.cluster`.
 
-use bindproxy::config::{CacheMode, Coordination, RequestPasswordPolicy, VerdictPreset, VerdictRule};
+use bindproxy::config::{self, CacheMode, Coordination, RequestPasswordPolicy, VerdictPreset, VerdictRule};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +47,7 @@ pub struct Cache {
     #[schemars(range(min = 0, max = 60_000))]
     pub answer_delay_milliseconds: i32,
     /// Treat different spellings of one DN as the same name. Turn it off if naming attributes are case-sensitive.
-    #[serde(default = "yes")]
+    #[serde(default = "fold_names")]
     pub fold_names: bool,
     /// Rules that decide which failures mean a wrong password.
     #[serde(default)]
@@ -62,19 +62,21 @@ pub struct Cache {
 
 impl Default for Cache {
     fn default() -> Self {
+        let proxy = config::Cache::default();
         Self {
             mode: CacheMode::default(),
-            ttl_seconds: 900,
-            max_ttl_seconds: 86_400,
-            first_ttl_seconds: 10,
+            ttl_seconds: proxy.ttl_seconds.0.cast_signed(),
+            max_ttl_seconds: proxy.max_ttl_seconds.0.cast_signed(),
+            first_ttl_seconds: proxy.first_ttl_seconds.0.cast_signed(),
+            // Less than without Kubernetes: the memory limit of the pods follows from it.
             max_entries: 100_000,
             key_secret_ref: None,
             previous_key_secret_ref: None,
-            answer_delay_milliseconds: 0,
-            fold_names: true,
+            answer_delay_milliseconds: proxy.answer_delay_milliseconds.cast_signed(),
+            fold_names: proxy.fold_names,
             verdicts: Verdicts::default(),
             request_password_policy: RequestPasswordPolicy::default(),
-            reject_unauthenticated: false,
+            reject_unauthenticated: proxy.reject_unauthenticated,
         }
     }
 }
@@ -138,8 +140,8 @@ fn max_entries() -> i32 {
     Cache::default().max_entries
 }
 
-fn yes() -> bool {
-    true
+fn fold_names() -> bool {
+    Cache::default().fold_names
 }
 
 fn port() -> i32 {

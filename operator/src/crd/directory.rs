@@ -114,9 +114,9 @@ fn display_name_attribute() -> String {
 }
 
 fn check_seconds() -> i32 {
-    2
+    config::Directory::default().check_seconds.0.cast_signed()
 }
 
 fn reserve() -> i32 {
-    2
+    config::SoftLockout::default().reserve.cast_signed()
 }

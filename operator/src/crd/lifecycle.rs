@@ -1,5 +1,6 @@
 //! `spec.limits`, `spec.drain` and `spec.rollout`.
 
+use bindproxy::config;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -39,15 +40,16 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
+        let proxy = config::Limits::default();
         Self {
-            max_connections_per_pod: 10_000,
-            max_connections_per_client: 0,
+            max_connections_per_pod: proxy.max_connections.cast_signed(),
+            max_connections_per_client: proxy.max_connections_per_client.cast_signed(),
             max_message_bytes: None,
-            message_timeout_seconds: 30,
-            max_pipelined_requests: 64,
+            message_timeout_seconds: proxy.message_timeout_seconds.0.cast_signed(),
+            max_pipelined_requests: proxy.max_pipelined_requests.cast_signed(),
             idle_timeout_seconds: None,
-            handshake_timeout_seconds: 10,
-            max_connection_age_seconds: 0,
+            handshake_timeout_seconds: proxy.handshake_timeout_seconds.0.cast_signed(),
+            max_connection_age_seconds: proxy.max_connection_age_seconds.0.cast_signed(),
         }
     }
 }
@@ -69,7 +71,12 @@ pub struct Drain {
 
 impl Default for Drain {
     fn default() -> Self {
-        Self { pre_stop_seconds: 5, timeout_seconds: 25, termination_grace_period_seconds: 45 }
+        let proxy = config::Drain::default();
+        Self {
+            pre_stop_seconds: 5,
+            timeout_seconds: proxy.timeout_seconds.0.cast_signed(),
+            termination_grace_period_seconds: 45,
+        }
     }
 }
 

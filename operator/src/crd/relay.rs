@@ -1,6 +1,6 @@
 //! `spec.relays`.
 
-use bindproxy::config::{RelayStrategy, RelayTlsMode, SendProxyProtocol};
+use bindproxy::config::{self, RelayStrategy, RelayTlsMode, SendProxyProtocol};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -81,5 +81,5 @@ pub struct RelayTarget {
 pub type RelayTls = ClientTls<RelayTlsMode>;
 
 fn connect_timeout_seconds() -> i32 {
-    3
+    config::Relay::CONNECT_TIMEOUT.0.cast_signed()
 }

@@ -1,6 +1,6 @@
 //! `spec.searchCache`.
 
-use bindproxy::config::SealedClients;
+use bindproxy::config::{self, SealedClients};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -69,17 +69,17 @@ pub struct SearchRule {
 }
 
 fn max_bytes() -> i32 {
-    64 << 20
+    config::SearchCache::default().max_bytes.cast_signed()
 }
 
 fn max_answer_bytes() -> i32 {
-    64 << 10
+    config::SearchCache::default().max_answer_bytes.cast_signed()
 }
 
 fn share() -> bool {
-    true
+    config::SearchCache::default().share
 }
 
 fn ttl_seconds() -> i32 {
-    60
+    config::SearchRule::TTL.0.cast_signed()
 }

@@ -1,6 +1,6 @@
 //! `spec.spraying`.
 
-use bindproxy::config::SprayingMode;
+use bindproxy::config::{self, SprayingMode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +23,9 @@ pub struct Spraying {
 }
 
 fn names() -> i32 {
-    10
+    config::Spraying::default().names.cast_signed()
 }
 
 fn window_seconds() -> i32 {
-    86_400
+    config::Spraying::default().window_seconds.0.cast_signed()
 }

@@ -142,13 +142,14 @@ pub struct UpstreamPolicy {
 
 impl Default for UpstreamPolicy {
     fn default() -> Self {
+        let proxy = config::UpstreamPolicy::default();
         Self {
             strategy: Strategy::default(),
-            connect_timeout_seconds: 3,
-            request_timeout_seconds: 10,
-            max_connections_per_pod: 1_000,
+            connect_timeout_seconds: proxy.connect_timeout_seconds.0.cast_signed(),
+            request_timeout_seconds: proxy.request_timeout_seconds.0.cast_signed(),
+            max_connections_per_pod: proxy.max_connections.cast_signed(),
             reserved_for_binds: None,
-            idle_timeout_seconds: 600,
+            idle_timeout_seconds: proxy.idle_timeout_seconds.0.cast_signed(),
             reuse_connections: None,
             sharing: Sharing::default(),
             tell_client_address: TellClientAddress::default(),
@@ -189,13 +190,14 @@ pub struct Sharing {
 
 impl Default for Sharing {
     fn default() -> Self {
+        let proxy = config::Sharing::default();
         Self {
             mode: None,
             above_connections: None,
-            connections_per_identity: 4,
-            after_milliseconds: 500,
-            max_in_flight: 64,
-            max_backlog_bytes: 8 << 20,
+            connections_per_identity: proxy.connections.cast_signed(),
+            after_milliseconds: proxy.after_milliseconds.cast_signed(),
+            max_in_flight: proxy.max_in_flight.cast_signed(),
+            max_backlog_bytes: proxy.max_backlog_bytes.cast_signed(),
         }
     }
 }
@@ -225,7 +227,13 @@ pub struct HealthCheck {
 
 impl Default for HealthCheck {
     fn default() -> Self {
-        Self { enabled: true, interval_seconds: 5, failure_threshold: 3, success_threshold: 2 }
+        let proxy = config::HealthCheck::default();
+        Self {
+            enabled: proxy.enabled,
+            interval_seconds: proxy.interval_seconds.0.cast_signed(),
+            failure_threshold: proxy.failure_threshold.cast_signed(),
+            success_threshold: proxy.success_threshold.cast_signed(),
+        }
     }
 }
 

@@ -22,8 +22,13 @@ pub struct Audit {
     pub interval_seconds: Seconds,
 }
 
+impl Audit {
+    /// The default of `intervalSeconds`.
+    pub const INTERVAL: Seconds = Seconds(300);
+}
+
 fn interval() -> Seconds {
-    Seconds(300)
+    Audit::INTERVAL
 }
 
 /// The schema of the events.
@@ -66,7 +71,11 @@ pub struct SyslogServer {
     pub tls: RelayTls,
 }
 
-/// Syslog over TLS (RFC 5425).
+impl SyslogServer {
+    /// The default of `port`: syslog over TLS (RFC 5425).
+    pub const PORT: u16 = 6514;
+}
+
 fn port() -> u16 {
-    6514
+    SyslogServer::PORT
 }

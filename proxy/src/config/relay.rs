@@ -28,7 +28,7 @@ pub struct Relay {
     #[serde(default)]
     pub send_proxy_protocol: SendProxyProtocol,
     /// Seconds to reach a target, for all targets together.
-    #[serde(default = "three_seconds")]
+    #[serde(default = "connect_timeout")]
     #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
     /// Seconds after which a connection without traffic is closed; 0 = never.
@@ -39,6 +39,11 @@ pub struct Relay {
     #[serde(default)]
     #[schemars(range(max = 1_000_000_000))]
     pub rebalance_after_sessions: u32,
+}
+
+impl Relay {
+    /// The default of `connectTimeoutSeconds`.
+    pub const CONNECT_TIMEOUT: Seconds = Seconds(3);
 }
 
 /// A server behind a relay. Set exactly one of `host` and `socket`.
@@ -104,8 +109,8 @@ pub enum SendProxyProtocol {
     V2,
 }
 
-fn three_seconds() -> Seconds {
-    Seconds(3)
+fn connect_timeout() -> Seconds {
+    Relay::CONNECT_TIMEOUT
 }
 
 fn never() -> Seconds {

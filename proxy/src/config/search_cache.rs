@@ -82,6 +82,8 @@ pub struct SearchRule {
 impl SearchRule {
     /// Stands in `identities` for clients that have not logged in.
     pub const ANONYMOUS: &str = "Anonymous";
+    /// The default of `ttlSeconds`.
+    pub const TTL: Seconds = Seconds(60);
 
     #[must_use]
     pub fn effective_negative_ttl(&self) -> Seconds {
@@ -90,5 +92,5 @@ impl SearchRule {
 }
 
 fn ttl() -> Seconds {
-    Seconds(60)
+    SearchRule::TTL
 }
