@@ -35,7 +35,7 @@ cache:
 directory:
   bindDN: 'uid=bindproxy,ou=services,dc=example,dc=org'
   passwordFile: directory.password
-# Guessing cannot lock an account: the failure that would lock it is never passed on. That fits the default
+# Holds back the guess that would lock an account. A reserve of 1 fits the default
 # passwordMaxFailure of 3; from 4 on, write 2, which leaves room for failures that come another way.
 softLockout: {reserve: 1}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.

@@ -38,7 +38,7 @@ cache:
 directory:
   bindDN: 'bindproxy@corp.example'
   passwordFile: directory.password
-# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
+# Holds guesses back before they lock an account, and leaves two failures for logins that come another way.
 softLockout: {reserve: 2}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:

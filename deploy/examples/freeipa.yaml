@@ -34,7 +34,7 @@ cache:
 directory:
   bindDN: 'uid=bindproxy,cn=users,cn=accounts,dc=example,dc=org'
   passwordFile: directory.password
-# Guessing cannot lock an account: 2 of the 6 failures that FreeIPA allows by default are never passed on.
+# Holds guesses back before they lock an account, and leaves 2 of FreeIPA's 6 failures for logins that come another way.
 softLockout: {reserve: 2}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:

@@ -39,7 +39,7 @@ cache:
 directory:
   bindDN: 'cn=bindproxy,ou=services,dc=example,dc=org'
   passwordFile: directory.password
-# Guessing cannot lock an account: the last two failures before a lockout are never passed on.
+# Holds guesses back before they lock an account, and leaves two failures for logins that come another way.
 softLockout: {reserve: 2}
 # The help desk signs in at https://THIS-HOST:8443 with its own accounts. Adding or moving the page needs a restart.
 statusPage:

@@ -2283,8 +2283,8 @@ spec:
                   reserve:
                     default: 2
                     description: |-
-                      How many failed binds before a lockout are left to others. The directory never counts more than its threshold less
-                      this number.
+                      How many failed binds before a lockout are left to those that come another way. It shrinks, to 1 at least, if it
+                      would leave fewer than two attempts. A flush, a new password or the end of the lock time gives one more attempt.
                     format: int32
                     maximum: 999999
                     minimum: 1
@@ -2333,8 +2333,8 @@ spec:
                   mode:
                     default: Report
                     description: |-
-                      Report forwards a sprayed password like any other. Refuse answers it like a wrong one, unless it is that of the
-                      account's last login.
+                      Report forwards a sprayed password like any other. Refuse answers it like a wrong one, unless it is known to be
+                      right for the name or its account.
                     enum:
                     - Report
                     - Refuse

@@ -1,4 +1,4 @@
-# Nobody can lock an account by guessing passwords, and an old password costs one failed bind and no more. For this the
+# Guesses are held back before they lock an account, and an old password costs one failed bind. For this the
 # pods read the state of accounts with an account of their own. docs/failed-binds.md lists the rights that it needs.
 #
 #   kubectl apply -n mail -f soft-lockout.yaml

@@ -86,12 +86,12 @@ pub struct LockoutPolicy {
     pub lockout_seconds: i32,
 }
 
-/// Holds back passwords that were not right before, so that they cannot lock an account.
+/// Holds back passwords that were not right before, shortly before the directory would lock the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SoftLockout {
-    /// How many failed binds before a lockout are left to others. The directory never counts more than its threshold less
-    /// this number.
+    /// How many failed binds before a lockout are left to those that come another way. It shrinks, to 1 at least, if it
+    /// would leave fewer than two attempts. A flush, a new password or the end of the lock time gives one more attempt.
     #[serde(default = "reserve")]
     #[schemars(range(min = 1, max = 999_999))]
     pub reserve: i32,

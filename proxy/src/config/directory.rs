@@ -19,7 +19,7 @@ pub struct Directory {
     #[serde(rename = "bindDNFile", skip_serializing_if = "Option::is_none")]
     pub bind_dn_file: Option<PathBuf>,
     /// File with the password of the account.
-    /// A refused password is not tried again until the file changes, so that it cannot lock the account.
+    /// A refused password is not tried again until the file changes, unless the account was locked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_file: Option<PathBuf>,
     /// Where to search for accounts whose bind name is not a DN, and for password policies.
@@ -68,12 +68,12 @@ impl Default for People {
     }
 }
 
-/// Holds back passwords that were not right before, so that they cannot lock an account.
+/// Holds back passwords that were not right before, shortly before the directory would lock the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct SoftLockout {
-    /// How many failed binds before a lockout are left to others.
-    /// The directory never counts more than its threshold less this number.
+    /// How many failed binds before a lockout are left to those that come another way. It shrinks, to 1 at least, if it
+    /// would leave fewer than two attempts. A flush, a new password or the end of the lock time gives one more attempt.
     #[schemars(range(min = 1))]
     pub reserve: u32,
     /// What happens to a bind name for which no account is found.
