@@ -47,7 +47,7 @@ pub struct CacheReport {
     pub entries: u64,
     /// The most entries that the cache can hold.
     pub capacity: u64,
-    /// Account names that the entries belong to.
+    /// Names of which more is known than failures, such as their last right password.
     pub names: u64,
 }
 
