@@ -74,7 +74,10 @@ impl Crowd {
     }
 
     fn arrive(&mut self, patience: Duration) -> Vec<JoinHandle<HandshakeError>> {
-        let turns = Turns::new(Clock::start());
+        self.arrive_at(&Turns::new(Clock::start(), || 0), patience)
+    }
+
+    fn arrive_at(&mut self, turns: &Rc<Turns>, patience: Duration) -> Vec<JoinHandle<HandshakeError>> {
         let serve = |stream| {
             let (turns, config) = (turns.clone(), self.config.clone());
             let stream = tokio::net::TcpStream::from_std(stream).unwrap();
@@ -139,5 +142,24 @@ fn nothing_is_signed_for_clients_that_have_left() {
             assert!(matches!(handshake.await.unwrap(), HandshakeError::Failed(_)));
         }
         assert_eq!(crowd.signed(), 1);
+    });
+}
+
+#[test]
+fn handshakes_pause_while_logins_queue_for_the_directory() {
+    on_one_event_loop(async {
+        let mut crowd = Crowd::new();
+        let signed_at_each_look = Rc::new(RefCell::new(Vec::new()));
+        let (seen, signatures) = (signed_at_each_look.clone(), crowd.signatures.clone());
+        let long_at_first = move || {
+            seen.borrow_mut().push(signatures.count.load(Ordering::Relaxed));
+            if seen.borrow().len() == 1 { 1_000 } else { 0 }
+        };
+        for handshake in crowd.arrive_at(&Turns::new(Clock::start(), long_at_first), SIGNING * 50) {
+            handshake.await.unwrap();
+        }
+        let seen = signed_at_each_look.borrow();
+        assert!(seen[0] == seen[1] && seen[1] < seen[2], "{seen:?}");
+        assert_eq!(crowd.signed(), CROWD);
     });
 }

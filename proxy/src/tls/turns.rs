@@ -3,6 +3,8 @@
 //! A step of a handshake costs as much as a hundred searches, and the event loop runs its tasks in the order in which
 //! they became ready. Without turns, a thousand new clients would stop all connected ones for a second. So steps wait
 //! here, and each round of the event loop runs only a few.
+//!
+//! They also wait while the logins before them queue for the directory, because that queue ends in `busy` (51).
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -11,12 +13,17 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use crate::clock::{Clock, Precise};
+use crate::clock::{Clock, Precise, Tick};
 
 /// The most steps in one round.
 pub const ROUND_STEPS: usize = 32;
 /// The time for steps in one round, unless the other work takes more than twice as long.
 const ROUND_TIME: Duration = Duration::from_millis(2);
+/// Handshakes pause while so many sessions wait for a connection to the directory.
+const LONG_QUEUE_SESSIONS: usize = 64;
+/// If the queue is still long after this time, the directory hangs or other clients fill it, and a pause is no help.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Handshakes that have begun go first: they hold memory, and little is left to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,14 +55,28 @@ impl Round {
     }
 }
 
+/// Decides when handshakes pause for the directory.
+#[derive(Debug, Default)]
+struct Backpressure {
+    long_since: Option<Tick>,
+}
+
+impl Backpressure {
+    fn pauses(&mut self, queued: usize, now: Tick) -> bool {
+        self.long_since = (queued >= LONG_QUEUE_SESSIONS).then(|| self.long_since.unwrap_or(now));
+        self.long_since.is_some_and(|since| now.since(since) < LONGEST_PAUSE)
+    }
+}
+
 /// The handshakes that wait. Each is a connection, so the limit of connections bounds them.
-#[derive(Debug)]
 pub struct Turns {
     pub(super) clock: Clock,
     round: Cell<Round>,
     waiting: RefCell<BTreeMap<(Stage, u64), Waker>>,
     serial: Cell<u64>,
     is_calling: Cell<bool>,
+    queued: Box<dyn Fn() -> usize>,
+    backpressure: RefCell<Backpressure>,
 }
 
 /// The right to run one step, which must not wait. Dropping it counts the step.
@@ -71,14 +92,17 @@ struct Place<'a> {
 }
 
 impl Turns {
+    /// `queued` returns the number of sessions that wait for a connection to the directory.
     #[must_use]
-    pub fn new(clock: Clock) -> Rc<Self> {
+    pub fn new(clock: Clock, queued: impl Fn() -> usize + 'static) -> Rc<Self> {
         Rc::new(Self {
             clock,
             round: Cell::new(Round::after(Duration::ZERO)),
             waiting: RefCell::default(),
             serial: Cell::new(0),
             is_calling: Cell::new(false),
+            queued: Box::new(queued),
+            backpressure: RefCell::default(),
         })
     }
 
@@ -105,6 +129,9 @@ impl Turns {
     async fn call_waiting(self: Rc<Self>) {
         let mut other_work = Duration::ZERO;
         while !self.waiting.borrow().is_empty() {
+            while self.pauses() {
+                tokio::time::sleep(PAUSE_CHECK_INTERVAL).await;
+            }
             let began = self.clock.precise();
             self.round.set(Round::after(other_work));
             self.waiting.borrow().values().take(ROUND_STEPS).for_each(Waker::wake_by_ref);
@@ -113,6 +140,10 @@ impl Turns {
             other_work = began.elapsed().saturating_sub(self.round.get().spent);
         }
         self.is_calling.set(false);
+    }
+
+    fn pauses(&self) -> bool {
+        self.backpressure.borrow_mut().pauses((self.queued)(), self.clock.now())
     }
 }
 
@@ -148,10 +179,19 @@ mod tests {
     }
 
     #[test]
+    fn a_pause_ends_when_the_queue_is_short_or_does_not_get_short() {
+        let mut backpressure = Backpressure::default();
+        let seen =
+            [(63, 0), (64, 1), (63, 2), (64, 1_000), (900, 2_999), (900, 3_000), (64, 9_000), (0, 9_001), (64, 9_002)];
+        let pauses = seen.map(|(queued, now)| backpressure.pauses(queued, Tick(now)));
+        assert_eq!(pauses, [false, true, false, true, true, false, false, false, true]);
+    }
+
+    #[test]
     fn begun_handshakes_go_first_and_each_kind_in_its_order() {
         let options = tokio::runtime::LocalOptions::default();
         tokio::runtime::Builder::new_current_thread().build_local(options).unwrap().block_on(async {
-            let (turns, order) = (Turns::new(Clock::start()), Rc::new(RefCell::new(Vec::new())));
+            let (turns, order) = (Turns::new(Clock::start(), || 0), Rc::new(RefCell::new(Vec::new())));
             turns.round.set(turns.round.get().with_step(ROUND_TIME));
             let mut arrivals: Vec<_> = (0..50).map(|number| ([Stage::New, Stage::Begun][number % 2], number)).collect();
             let step = |&(stage, number): &(Stage, usize)| {

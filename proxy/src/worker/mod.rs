@@ -207,8 +207,11 @@ impl Worker {
         Rc::new(Self {
             id,
             groups: Groups::new(pool.clone(), shared.workers.get().map_or(1, Vec::len)),
+            handshakes: Turns::new(shared.clock, {
+                let pool = pool.clone();
+                move || pool.queued()
+            }),
             pool,
-            handshakes: Turns::new(shared.clock),
             shared,
             sessions,
             name_hashes: RefCell::default(),

@@ -142,6 +142,12 @@ impl Pool {
         self.targets.borrow().clone()
     }
 
+    /// Returns the number of sessions, of all workers, that wait for a connection.
+    #[must_use]
+    pub fn queued(&self) -> usize {
+        self.targets.borrow().iter().map(|target| target.state.permits.waiting()).sum()
+    }
+
     pub(super) fn now(&self) -> Tick {
         self.dialer.clock.now()
     }
