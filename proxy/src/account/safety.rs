@@ -10,7 +10,7 @@ use super::lockout::{Lockout, LockoutPolicy};
 
 /// The TTLs of failures where the state of the account is not used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lives {
+pub struct Ttls {
     pub ttl: Duration,
     pub max_ttl: Duration,
 }
@@ -36,15 +36,15 @@ pub enum Safety {
 }
 
 impl Safety {
-    /// Calculates the effect of one device that keeps sending an old password. `lives` is `None` if failures are
+    /// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
     /// remembered until the account changes.
     #[must_use]
-    pub fn of(lockout: Lockout, lives: Option<Lives>) -> Self {
+    pub fn of(lockout: Lockout, ttls: Option<Ttls>) -> Self {
         let Lockout::After(policy) = lockout else { return Self::NoLockout };
         let max_failures = policy.max_failures;
-        let failures = match lives {
+        let failures = match ttls {
             None => Some(1),
-            Some(lives) => lives.failures_that_add_up(&policy),
+            Some(ttls) => ttls.failures_that_add_up(&policy),
         };
         match failures.filter(|failures| *failures < max_failures) {
             Some(failures) => Self::Safe { failures, max_failures, old_passwords: (max_failures - 1) / failures },
@@ -79,7 +79,7 @@ impl Safety {
     }
 }
 
-impl Lives {
+impl Ttls {
     /// Counts the failures of one password until the directory forgets them, or returns `None` if it never does.
     ///
     /// Active Directory and 389 DS forget all failures after a time without any, so the TTL has to grow beyond that
@@ -150,8 +150,8 @@ mod tests {
             let window = some_unless_zero(Duration::from_secs(window));
             Lockout::After(LockoutPolicy { max_failures, window, lockout: None })
         };
-        let default = Lives { ttl: Duration::from_secs(900), max_ttl: Duration::from_secs(86_400) };
-        for (lockout, lives, reason, text) in [
+        let default = Ttls { ttl: Duration::from_secs(900), max_ttl: Duration::from_secs(86_400) };
+        for (lockout, ttls, reason, text) in [
             (
                 policy(5, 1800),
                 None,
@@ -177,8 +177,8 @@ mod tests {
             (policy(9, 86_400), Some(default), "ThresholdTooLow", "the failures of one old password add up"),
             (Lockout::Never, Some(default), "NoLockout", "the directory never locks an account"),
         ] {
-            let safety = Safety::of(lockout, lives);
-            assert_eq!(safety.reason(), reason, "{lockout:?} {lives:?}");
+            let safety = Safety::of(lockout, ttls);
+            assert_eq!(safety.reason(), reason, "{lockout:?} {ttls:?}");
             assert!(safety.to_string().starts_with(text), "{safety}");
             assert_eq!(safety.is_safe(), matches!(reason, "Safe" | "NoLockout"));
         }

@@ -135,7 +135,7 @@ pub enum Message {
     Refused(Refusal),
     /// Facts, hashed with the sender's keys. Pushed as they happen, and sent in reply to `Want` and `Leaves`.
     Facts {
-        /// The sender's cluster time. Lives count from then, so the time in transit does not lengthen them.
+        /// The sender's cluster time. TTLs count from then, so the time in transit does not lengthen them.
         sent: Tick,
         /// At most as many as fit a frame.
         facts: Vec<Fact>,

@@ -31,7 +31,7 @@ impl FirstLogin for ReadingAccount {
             match gate.wait(turn, LIMIT).await {
                 WaitOutcome::Go(attempt) => Ok(report(*attempt)),
                 WaitOutcome::Answer(verdict) => Err(Refused::Before(verdict.code())),
-                WaitOutcome::Failed(_) => Err(Refused::NoTurn),
+                WaitOutcome::Failed(_) => Err(Refused::Busy),
             }
         })
     }

@@ -9,7 +9,7 @@ use super::select::affinity::NameHash;
 use super::target::mark::{CheckMark, Origin};
 use super::target::session_slots::HeldByClients;
 use super::target::{Target, TargetState};
-use crate::account::safety::Lives;
+use crate::account::safety::Ttls;
 use crate::account::{Kind, Lockout};
 use crate::clock::Tick;
 use crate::codec::frame::Peek;
@@ -33,7 +33,7 @@ pub struct Targets {
     /// True if a listener is in shadow mode.
     pub in_shadow: bool,
     /// How long failures are remembered.
-    pub lives: Lives,
+    pub ttls: Ttls,
 }
 
 impl Targets {
@@ -60,7 +60,7 @@ impl Targets {
             reader: Reader::build(loaded, metrics, previous.and_then(|previous| previous.reader.as_deref())),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
-            lives: Lives { ttl: config.cache.ttl_seconds.duration(), max_ttl: config.cache.max_ttl_seconds.duration() },
+            ttls: Ttls { ttl: config.cache.ttl_seconds.duration(), max_ttl: config.cache.max_ttl_seconds.duration() },
         }))
     }
 

@@ -177,7 +177,7 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
             Safety::Unprotected { gap }
         }
         // Failures are remembered until the account changes if that can be seen.
-        (Some(lockout), _) => Safety::of(lockout, readable.is_none().then_some(targets.lives)),
+        (Some(lockout), _) => Safety::of(lockout, readable.is_none().then_some(targets.ttls)),
         (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     }

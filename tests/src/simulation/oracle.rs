@@ -24,14 +24,14 @@ pub(super) fn version(pair: Pair) -> LdapVersion {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Lives {
+pub(super) struct Ttls {
     pub(super) ttl: Duration,
     pub(super) max_ttl: Duration,
     pub(super) first_ttl: Duration,
     pub(super) servers: Servers,
 }
 
-impl Lives {
+impl Ttls {
     pub(super) fn of(&self, failures_in_a_row: u32) -> Duration {
         (1..failures_in_a_row).fold(self.ttl, |life, _| (life * 2).min(self.max_ttl)).min(self.max_ttl)
     }
@@ -114,7 +114,7 @@ pub(super) struct Noticed {
 }
 
 pub(super) struct Oracle {
-    lives: Lives,
+    ttls: Ttls,
     /// None where each name has a directory of its own.
     trust: Option<Trust>,
     beliefs: HashMap<Pair, Belief>,
@@ -122,15 +122,15 @@ pub(super) struct Oracle {
     in_flight: HashMap<u64, Attempt>,
     /// How often the directory refused, for each pair.
     refused: HashMap<Pair, u64>,
-    /// Names and pairs about which the count of attempts cannot be told from the lives alone.
+    /// Names and pairs about which the count of attempts cannot be told from the TTLs alone.
     disturbed_names: Vec<bool>,
     disturbed: HashMap<Pair, ()>,
 }
 
 impl Oracle {
-    pub(super) fn new(lives: Lives, names: usize, one_directory: bool) -> Self {
+    pub(super) fn new(ttls: Ttls, names: usize, one_directory: bool) -> Self {
         Self {
-            lives,
+            ttls,
             trust: one_directory.then(Trust::default),
             beliefs: HashMap::new(),
             names: vec![Name::default(); names],
@@ -252,7 +252,7 @@ impl Oracle {
     }
 
     fn failed(&mut self, pair: Pair, started: Tick, short: bool, now: Tick) -> Noticed {
-        let Lives { ttl, max_ttl: _, first_ttl, servers } = self.lives;
+        let Ttls { ttl, max_ttl: _, first_ttl, servers } = self.ttls;
         let remembered = self.remembered(pair, now);
         let name = &self.names[pair.0];
         let was_good = name.last_good == Some(password(pair));
@@ -263,7 +263,7 @@ impl Oracle {
             Some(belief) => belief.failures + u32::from(!short),
             None => u32::from(!short),
         };
-        let life = if short || failures == 0 { first_ttl } else { self.lives.of(failures) };
+        let life = if short || failures == 0 { first_ttl } else { self.ttls.of(failures) };
         self.beliefs.insert(pair, Belief { refuse_until: now.after(life), failures, started });
         if let Some(trust) = &mut self.trust {
             if life > first_ttl {
@@ -290,7 +290,7 @@ impl Oracle {
         name.last_good = None;
         // Good until just before.
         name.good_ended = name.good_ended.max(Some(Tick(started.0 - 1)));
-        if name.others_purged.is_some_and(|(at, _)| now < at.after(self.lives.ttl)) {
+        if name.others_purged.is_some_and(|(at, _)| now < at.after(self.ttls.ttl)) {
             return false;
         }
         let earlier = name.others_purged.replace((started, password(pair)));
@@ -310,7 +310,7 @@ impl Oracle {
     }
 
     fn remembered(&self, pair: Pair, now: Tick) -> Option<&Belief> {
-        self.beliefs.get(&pair).filter(|belief| now < belief.refuse_until.after(self.lives.max_ttl))
+        self.beliefs.get(&pair).filter(|belief| now < belief.refuse_until.after(self.ttls.max_ttl))
     }
 
     fn was_right(&mut self, pair: Pair, forgives: bool, now: Tick) {
@@ -318,7 +318,7 @@ impl Oracle {
         let is_third = name.right.len() == 2 && name.right.iter().all(|&(right, _)| right != password(pair));
         if let (true, Some(&(_, earlier))) = (is_third, name.right.last()) {
             let purged = name.purged.is_some_and(|purged| earlier <= purged);
-            if !forgives && now < earlier.after(self.lives.ttl) && !purged {
+            if !forgives && now < earlier.after(self.ttls.ttl) && !purged {
                 // More than two right passwords in use at once.
                 return;
             }
@@ -356,7 +356,7 @@ impl Oracle {
     }
 
     /// I1 over the whole run, by the directory's own count: where nothing but time let a wrong
-    /// password through, it came no oftener than the lives of its entries have room for.
+    /// password through, it came no oftener than the TTLs of its entries have room for.
     pub(super) fn totals(&self, duration: Duration) -> Result<(), String> {
         for (pair, &count) in &self.refused {
             if self.disturbed_names[pair.0] || self.disturbed.contains_key(pair) {
@@ -366,12 +366,12 @@ impl Oracle {
             let mut spent = Duration::ZERO;
             while spent <= duration {
                 room += 1;
-                spent += self.lives.of(u32::try_from(room).unwrap_or(u32::MAX));
+                spent += self.ttls.of(u32::try_from(room).unwrap_or(u32::MAX));
             }
             // The first failure of what may be a new password has a short life.
-            room += u64::from(self.lives.servers == Servers::Several);
+            room += u64::from(self.ttls.servers == Servers::Several);
             // A device that stays away for long is forgotten and starts from the first life.
-            let forgotten = duration.as_millis() / (self.lives.ttl + self.lives.max_ttl).as_millis().max(1);
+            let forgotten = duration.as_millis() / (self.ttls.ttl + self.ttls.max_ttl).as_millis().max(1);
             if u128::from(count) > u128::from(room) * (1 + forgotten) {
                 return Err(format!("I1: {pair:?} reached the directory {count} times, there is room for {room}"));
             }

@@ -15,7 +15,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::directory::{Check, Directory, Kind, Settings};
-use super::oracle::{Attempt, Lives, Noticed, Oracle, Pair, VERSION_2, password, version};
+use super::oracle::{Attempt, Noticed, Oracle, Pair, Ttls, VERSION_2, password, version};
 use super::{Report, Violation};
 
 const START: Tick = Tick(3_600_000);
@@ -93,7 +93,7 @@ pub(super) struct Simulation {
     events: HashMap<u64, Event>,
     numbers: u64,
     cache: BindCache<u64>,
-    lives: Lives,
+    ttls: Ttls,
     directory: Directory,
     oracle: Oracle,
     clients: Vec<Client>,
@@ -118,7 +118,7 @@ impl Simulation {
         let ttl = [20, 60, 300][random.random_range(0..3)];
         let max_ttl = ttl * [1, 4, 16, 96][random.random_range(0..4)];
         let first_ttl = [2, 5, 10][random.random_range(0..3)];
-        let lives = Lives {
+        let ttls = Ttls {
             ttl: Duration::from_secs(ttl),
             max_ttl: Duration::from_secs(max_ttl),
             first_ttl: Duration::from_secs(first_ttl),
@@ -143,9 +143,9 @@ impl Simulation {
             queue: BinaryHeap::new(),
             events: HashMap::new(),
             numbers: 0,
-            cache: BindCache::new(2048, policy(lives, 3, None)),
-            lives,
-            oracle: Oracle::new(lives, names, !rotates),
+            cache: BindCache::new(2048, policy(ttls, 3, None)),
+            ttls,
+            oracle: Oracle::new(ttls, names, !rotates),
             clients: Vec::new(),
             leases: HashMap::new(),
             parked: HashMap::new(),
@@ -279,7 +279,7 @@ impl Simulation {
                 Ok(())
             }
             Event::Rotate => {
-                self.cache.set_policy(policy(self.lives, 4, Some(3)));
+                self.cache.set_policy(policy(self.ttls, 4, Some(3)));
                 self.credentials.clear();
                 Ok(())
             }
@@ -494,13 +494,13 @@ impl Simulation {
 }
 
 /// The policy with the hashing keys of these two generations.
-pub(super) fn policy(lives: Lives, current: u8, previous: Option<u8>) -> Policy {
+pub(super) fn policy(ttls: Ttls, current: u8, previous: Option<u8>) -> Policy {
     let key = |octet| HashKey::from_bytes([octet; 32]);
     Policy {
-        ttl: lives.ttl,
-        max_ttl: lives.max_ttl,
-        first_ttl: lives.first_ttl,
-        servers: lives.servers,
+        ttl: ttls.ttl,
+        max_ttl: ttls.max_ttl,
+        first_ttl: ttls.first_ttl,
+        servers: ttls.servers,
         forgiveness: Duration::ZERO,
         rules: VerdictRules::new(&Verdicts::default()),
         keys: Keys::new(&key(current), previous.map(key).as_ref(), true),

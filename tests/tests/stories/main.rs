@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
 mod directory;
+mod fixture;
 mod free_ipa;
 mod named;
 mod oracle;
@@ -11,6 +12,5 @@ mod proxies;
 mod scripted;
 mod seeded;
 mod setup;
-mod stage;
 mod story;
 mod tap;

@@ -8,10 +8,10 @@ use bindproxy_tests::spray;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::directory::Directory;
+use crate::fixture::{FIRST_PASSWORD, Fixture, Place, Way};
 use crate::oracle::history::{Event, History, Login};
 use crate::oracle::{self, Batch};
 use crate::setup::Rights;
-use crate::stage::{FIRST_PASSWORD, Place, Stage, Way};
 use crate::story::{Step, Story};
 
 /// A person's, between two tries.
@@ -22,15 +22,15 @@ const SPRAYED: &str = "sprayed-guess";
 pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story) -> Result<usize, String> {
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
     let mut play = Play {
-        stage: Stage::set(directory, user, story.setup.clone()),
+        fixture: Fixture::set(directory, user, story.setup.clone()),
         history: History::new(directory.kind(), story.default, story.setup.clone(), passwords),
         logins: 0,
         lines: Vec::new(),
     };
     for &step in &story.steps {
-        play.lines.push(format!("{:6.2} {step:?}", play.stage.tap.now()));
+        play.lines.push(format!("{:6.2} {step:?}", play.fixture.tap.now()));
         let Err(broken) = play.step(step) else { continue };
-        let logs = play.stage.proxies.members.iter().map(|member| member.log()).collect::<String>();
+        let logs = play.fixture.proxies.members.iter().map(|member| member.log()).collect::<String>();
         let warnings = logs.lines().filter(|line| line.contains("WARN") || line.contains("ERROR")).take(8);
         play.lines.extend(warnings.map(|line| line.chars().take(400).collect()));
         return Err(format!(
@@ -44,7 +44,7 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
 }
 
 struct Play {
-    stage: Stage<'static>,
+    fixture: Fixture<'static>,
     history: History,
     logins: usize,
     lines: Vec<String>,
@@ -69,7 +69,7 @@ impl Play {
                 self.send_all((0..count).map(guess).collect(), at_once)?;
             }
             Step::Spray(way) => {
-                self.stage.spray(way, SPRAYED);
+                self.fixture.spray(way, SPRAYED);
                 self.send(&[(way, SPRAYED.to_owned())])?;
                 if self.history.has_slipped_through(SPRAYED) {
                     return Err("a sprayed password reaches the directory".to_owned());
@@ -79,12 +79,14 @@ impl Play {
             Step::Change(place, way) => self.change(place, way)?,
             Step::Reset(place) => {
                 let new = self.next_password();
-                self.set_password(place, |stage| stage.reset(place, &new));
+                self.set_password(place, |fixture| fixture.reset(place, &new));
             }
             Step::LockElsewhere => self.lock_elsewhere(),
-            Step::Unlock => self.event(Event::Unlock, |stage| stage.unlock()),
-            Step::Flush(way) => self.event(Event::Flush, |stage| stage.proxies.flush(way.member, stage.name(way))),
-            Step::Restart { member } => self.event(Event::Restart, |stage| stage.proxies.restart(member)),
+            Step::Unlock => self.event(Event::Unlock, |fixture| fixture.unlock()),
+            Step::Flush(way) => {
+                self.event(Event::Flush, |fixture| fixture.proxies.flush(way.member, fixture.name(way)))
+            }
+            Step::Restart { member } => self.event(Event::Restart, |fixture| fixture.proxies.restart(member)),
             Step::Wait { milliseconds } => thread::sleep(Duration::from_millis(milliseconds)),
         }
         // No login, but the directory is asked.
@@ -109,10 +111,10 @@ impl Play {
     fn spray_hits(&mut self, way: Way) -> Result<(), String> {
         let Some(_) = self.owner(way)? else { return Ok(()) };
         let password = self.history.right_password().to_owned();
-        self.stage.spray(way, &password);
+        self.fixture.spray(way, &password);
         let (code, _) = self.send(&[(way, password)])?.remove(0);
-        let hits = spray::hits(&spray::report(self.stage.proxies.member(way.member)));
-        if code == 0 && hits == [self.stage.name(way).to_owned()].into() {
+        let hits = spray::hits(&spray::report(self.fixture.proxies.member(way.member)));
+        if code == 0 && hits == [self.fixture.name(way).to_owned()].into() {
             return Ok(());
         }
         Err(format!("the password of the last login is sprayed and answered {code}; the hits are {hits:?}"))
@@ -127,20 +129,20 @@ impl Play {
         let connection = match place {
             Place::Proxy => self.owner(way)?,
             Place::Elsewhere => {
-                let mut connection = self.stage.directory.servers()[0].connect();
-                (connection.bind(self.stage.dn(), &old) == 0).then_some(connection)
+                let mut connection = self.fixture.directory.servers()[0].connect();
+                (connection.bind(self.fixture.dn(), &old) == 0).then_some(connection)
             }
         };
         if let Some(mut connection) = connection {
-            let change = self.stage.directory.new_password(self.stage.dn(), Some(&old), &new);
+            let change = self.fixture.directory.new_password(self.fixture.dn(), Some(&old), &new);
             self.set_password(place, |_| connection.ask(&change).code());
         }
         Ok(())
     }
 
-    fn set_password(&mut self, place: Place, set: impl FnOnce(&Stage<'_>) -> u32) {
+    fn set_password(&mut self, place: Place, set: impl FnOnce(&Fixture<'_>) -> u32) {
         const BUSY: u32 = 51;
-        let (code, span) = self.stage.tap.timed(|| set(&self.stage));
+        let (code, span) = self.fixture.tap.timed(|| set(&self.fixture));
         assert!(matches!(code, 0 | BUSY), "the new password is answered {code}");
         if code == 0 {
             self.history.passwords.push(self.next_password());
@@ -149,17 +151,17 @@ impl Play {
     }
 
     fn lock_elsewhere(&mut self) {
-        let mut connection = self.stage.directory.servers()[0].connect();
+        let mut connection = self.fixture.directory.servers()[0].connect();
         // On a slow machine the failures may age before there are enough, so it counts as a lock in any case.
-        for _ in 0..self.stage.setup.policy.threshold {
-            connection.bind(self.stage.dn(), "elsewhere");
+        for _ in 0..self.fixture.setup.policy.threshold {
+            connection.bind(self.fixture.dn(), "elsewhere");
         }
-        wait::until_true("a failure to show", PATIENCE, || self.stage.counter().failures > 0);
-        self.history.note_lock(self.stage.tap.now());
+        wait::until_true("a failure to show", PATIENCE, || self.fixture.counter().failures > 0);
+        self.history.note_lock(self.fixture.tap.now());
     }
 
-    fn event(&mut self, event: Event, work: impl FnOnce(&mut Stage<'_>)) {
-        let ((), span) = self.stage.tap.clone().timed(|| work(&mut self.stage));
+    fn event(&mut self, event: Event, work: impl FnOnce(&mut Fixture<'_>)) {
+        let ((), span) = self.fixture.tap.clone().timed(|| work(&mut self.fixture));
         self.history.note(event, span);
     }
 
@@ -169,23 +171,23 @@ impl Play {
 
     /// Sends these logins at once, and returns the code and the connection of each.
     fn send(&mut self, logins: &[(Way, String)]) -> Result<Vec<(u32, Connection)>, String> {
-        let stage = &self.stage;
-        let may_lock = stage.setup.rights != Rights::Full || stage.setup.reserve.is_none();
+        let fixture = &self.fixture;
+        let may_lock = fixture.setup.rights != Rights::Full || fixture.setup.reserve.is_none();
         // The proxies cannot speak of an account before they have met it.
         let is_met = self.history.was_met();
-        let said_safe = may_lock && is_met && self.history.is_close_to_lock(logins.len()) && stage.proxies.say_safe();
+        let said_safe = may_lock && is_met && self.history.is_close_to_lock(logins.len()) && fixture.proxies.say_safe();
         let login = |(way, password): &(Way, String)| {
-            let mut connection = stage.connect(*way);
-            let (code, span) = stage.tap.timed(|| connection.bind(stage.name(*way), password));
+            let mut connection = fixture.connect(*way);
+            let (code, span) = fixture.tap.timed(|| connection.bind(fixture.name(*way), password));
             (Login { password: password.clone(), source: way.source, code, span }, connection)
         };
         let (answered, connections): (Vec<_>, Vec<_>) = thread::scope(|scope| {
             let clients: Vec<_> = logins.iter().map(|one| scope.spawn(|| login(one))).collect();
             clients.into_iter().map(|client| client.join().expect("a client's thread")).unzip()
         });
-        let (forwarded, reading) = (stage.tap.take(), stage.tap.timed(|| stage.counter()));
+        let (forwarded, reading) = (fixture.tap.take(), fixture.tap.timed(|| fixture.counter()));
         for ((way, _), Login { password, source, code, span }) in logins.iter().zip(&answered) {
-            let (name, member) = (stage.name(*way), way.member % stage.setup.members);
+            let (name, member) = (fixture.name(*way), way.member % fixture.setup.members);
             let reached = forwarded.iter().any(|asked| asked.name == name && asked.password == *password);
             self.lines.push(format!(
                 "{:6.2}   {password} as {name:?} from {source} at member {member}: {code} from the {} at {:.2}",
@@ -196,7 +198,7 @@ impl Play {
         }
         self.lines.push(format!("{:6.2}     {:?}", reading.1.ended, reading.0));
         self.logins += logins.len();
-        let said_safe = said_safe || reading.0.has_locked && stage.proxies.say_safe();
+        let said_safe = said_safe || reading.0.has_locked && fixture.proxies.say_safe();
         let results = answered.iter().map(|login| login.code).zip(connections).collect();
         oracle::judge(&mut self.history, Batch { logins: answered, forwarded, reading, said_safe })?;
         Ok(results)

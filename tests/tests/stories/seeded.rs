@@ -95,7 +95,7 @@ fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64,
     thread::scope(|scope| {
         for _ in 0..asked("AT_ONCE").unwrap_or(at_once) {
             scope.spawn(player);
-            // Setting the stage is the only busy part of a story.
+            // Setting up is the only busy part of a story.
             thread::sleep(Duration::from_millis(150));
         }
     });

@@ -4,8 +4,8 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use crate::fixture::{Place, Way};
 use crate::setup::{HOUR, Policy, Rights, Setup};
-use crate::stage::{Place, Way};
 
 /// So many seeds in a row have the same default policy, so their stories can take place in one directory at once.
 pub(crate) const ROUND: u64 = 24;

@@ -199,7 +199,7 @@ pub(super) fn verdict(octets: &mut Octets<'_>) -> Result<Arc<Verdict>, DecodeErr
     Ok(Arc::new(Verdict::from_octets(octets.take(length.into())?)?))
 }
 
-/// Reads facts that were sent at `sent` in cluster time, from which their remaining lives count.
+/// Reads facts that were sent at `sent` in cluster time, from which their remaining TTLs count.
 pub(super) fn read(octets: &mut Octets<'_>, sent: Tick) -> Result<Vec<Fact>, DecodeError> {
     let count = octets.u16()?;
     let mut verdicts = Vec::new();

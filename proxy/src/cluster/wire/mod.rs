@@ -119,7 +119,7 @@ pub fn frame_length(buffer: &[u8]) -> Result<Option<usize>, DecodeError> {
 
 /// Decodes one complete frame without its length field.
 ///
-/// Lives are read in the sender's cluster time, to which this member's clock is aligned. Times are not judged here,
+/// TTLs are read in the sender's cluster time, to which this member's clock is aligned. Times are not judged here,
 /// only limited to 557 years.
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     if frame.len() > MAX_FRAME_OCTETS {

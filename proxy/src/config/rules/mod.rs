@@ -30,7 +30,7 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     listeners::check(config, report);
     upstreams::check(config, report);
     relays::check(config, report);
-    lives(&config.cache, report);
+    ttls(&config.cache, report);
     verdicts::check(&config.cache.verdicts, report);
     cluster::check(config, report);
     if let Some(settings) = &config.directory {
@@ -74,7 +74,7 @@ fn state_file(config: &Config, report: &mut Report) {
 }
 
 /// `firstTTLSeconds <= ttlSeconds <= maxTTLSeconds`.
-fn lives(cache: &Cache, report: &mut Report) {
+fn ttls(cache: &Cache, report: &mut Report) {
     let (first, ttl, max) = (cache.first_ttl_seconds, cache.ttl_seconds, cache.max_ttl_seconds);
     // A zero is reported elsewhere. This rule would demand another zero.
     if first > ttl && ttl.0 > 0 {

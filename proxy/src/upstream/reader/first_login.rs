@@ -17,5 +17,5 @@ pub enum Refused {
     /// A directory refused this password before, with this result.
     Before(u32),
     /// Others took too long.
-    NoTurn,
+    Busy,
 }

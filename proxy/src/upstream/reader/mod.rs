@@ -483,7 +483,7 @@ impl Reader {
         match tokio::time::timeout(self.left(deadline), others.ask(name, password.expose())).await {
             Ok(Ok(report)) => Ok(Some(report)),
             Ok(Err(Refused::Before(code))) => Err(login.bar(Refusal::of(code, None), None)),
-            Ok(Err(Refused::NoTurn)) | Err(_) => Err(ReadError::Busy),
+            Ok(Err(Refused::Busy)) | Err(_) => Err(ReadError::Busy),
         }
     }
 

@@ -9,7 +9,7 @@ use bindproxy::gate::forwarded::Forwarded;
 
 use super::super::directory::Check;
 use super::plan::Login;
-use super::world::{CHECK, History, LIVES, Tried, World};
+use super::world::{CHECK, History, TTLS, Tried, World};
 
 /// A member keeps at least so many failures of an account.
 const KEPT: u32 = 8;
@@ -109,8 +109,8 @@ impl World {
         let lasts = match retention {
             Retention::UntilChange(_) if !has_failed_before => Duration::ZERO,
             Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
-            Retention::Briefly => LIVES.first_ttl,
-            Retention::UntilChange(_) | Retention::AsWithoutState => LIVES.max_ttl,
+            Retention::Briefly => TTLS.first_ttl,
+            Retention::UntilChange(_) | Retention::AsWithoutState => TTLS.max_ttl,
         };
         // The earlier failure may stay in place, under this name or the other one.
         let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));

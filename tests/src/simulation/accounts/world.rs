@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::super::directory::{Check, Directory};
-use super::super::oracle::Lives;
+use super::super::oracle::Ttls;
 use super::super::pod::policy;
 use super::super::{Report, Violation};
 use super::Fault;
@@ -30,7 +30,7 @@ pub(super) type Waiter = oneshot::Sender<Release>;
 
 /// `directory.checkSeconds`.
 pub(super) const CHECK: Duration = Duration::from_secs(2);
-pub(super) const LIVES: Lives = Lives {
+pub(super) const TTLS: Ttls = Ttls {
     ttl: Duration::from_secs(60),
     max_ttl: Duration::from_secs(600),
     first_ttl: Duration::from_secs(5),
@@ -114,7 +114,7 @@ pub(super) struct World {
 pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Report, Violation> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let plan = Plan::new(&mut random);
-    let member = |_| Member { cache: BindCache::new(1 << 20, policy(LIVES, 3, None)), accounts: Accounts::default() };
+    let member = |_| Member { cache: BindCache::new(1 << 20, policy(TTLS, 3, None)), accounts: Accounts::default() };
     let world = Rc::new(World {
         fault,
         time: Timeline::starting(START),

@@ -9,7 +9,7 @@ use bindproxy::bind::Class;
 use bindproxy::clock::Tick;
 
 use super::super::directory::Check;
-use super::super::oracle::{Lives, Pair, VERSION_2, password};
+use super::super::oracle::{Pair, Ttls, VERSION_2, password};
 use super::plan::{MILLISECOND, Micros, SECOND};
 
 /// For so long after it was right, a password is presented to the directory without a lease.
@@ -115,7 +115,7 @@ pub(super) struct Tolerance {
 
 #[derive(Debug)]
 pub(super) struct Model {
-    lives: Lives,
+    ttls: Ttls,
     tolerance: Tolerance,
     attempts: BTreeMap<u64, Attempt>,
     /// The attempts of each pair, in order.
@@ -131,9 +131,9 @@ pub(super) struct Model {
 }
 
 impl Model {
-    pub(super) fn new(lives: Lives, tolerance: Tolerance) -> Self {
+    pub(super) fn new(ttls: Ttls, tolerance: Tolerance) -> Self {
         Self {
-            lives,
+            ttls,
             tolerance,
             attempts: BTreeMap::new(),
             of_pair: BTreeMap::new(),
@@ -179,12 +179,12 @@ impl Model {
                 }
                 (Some(ended), Some(belief)) if other.certain => {
                     let life = micros(belief.life);
-                    let lives = now + self.grace(life) < ended + life && !self.is_superseded(other, now);
+                    let ttls = now + self.grace(life) < ended + life && !self.is_superseded(other, now);
                     let knows = || {
                         belief.known.contains_key(&attempt.run)
                             || (one_owner && self.tolerance.nothing_is_dropped && !unleased())
                     };
-                    if lives && knows() {
+                    if ttls && knows() {
                         return Err(format!(
                             "I1: {pair:?} goes to the directory from run {} though it is known to be wrong by {other:?}",
                             attempt.run
@@ -308,7 +308,7 @@ impl Model {
                 };
                 let failures = self.of(pair).filter(|other| other.check.is_some_and(|check| check != Check::Right));
                 let failures = u32::try_from(failures.count()).unwrap_or(u32::MAX);
-                if u32::from(level) > failures || life > self.lives.of(failures) {
+                if u32::from(level) > failures || life > self.ttls.of(failures) {
                     return Err(format!("{pair:?} is believed {life:?} at level {level} after {failures} failures"));
                 }
                 if let Some(attempt) = self.attempts.get_mut(&id) {
@@ -475,8 +475,8 @@ impl Model {
         }
     }
 
-    pub(super) fn finish(&self, lives: impl Fn(Run) -> bool) -> Result<(), String> {
-        match self.attempts.values().find(|attempt| attempt.ended.is_none() && lives(attempt.run)) {
+    pub(super) fn finish(&self, ttls: impl Fn(Run) -> bool) -> Result<(), String> {
+        match self.attempts.values().find(|attempt| attempt.ended.is_none() && ttls(attempt.run)) {
             Some(attempt) => Err(format!("an attempt was never settled: {attempt:?}")),
             None => Ok(()),
         }

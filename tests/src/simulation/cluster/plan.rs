@@ -8,7 +8,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::super::directory::{Kind, Settings};
-use super::super::oracle::Lives;
+use super::super::oracle::Ttls;
 
 /// Virtual time in microseconds since the start.
 pub(super) type Micros = u64;
@@ -90,7 +90,7 @@ pub(super) struct Client {
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) duration: Micros,
-    pub(super) lives: Lives,
+    pub(super) ttls: Ttls,
     pub(super) directory: Settings,
     pub(super) names: usize,
     pub(super) clients: Vec<Client>,
@@ -127,7 +127,7 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn new(seed: u64, random: &mut ChaCha8Rng) -> Self {
         let ttl = [3, 8, 20][random.random_range(0..3)];
-        let lives = Lives {
+        let ttls = Ttls {
             ttl: Duration::from_secs(ttl),
             max_ttl: Duration::from_secs(ttl * [1, 4, 16][random.random_range(0..3)]),
             first_ttl: Duration::from_secs([1, 2][random.random_range(0..2)]),
@@ -150,7 +150,7 @@ impl Plan {
         let mut plan = Self {
             duration,
             checker_away: away_from..away_from + away,
-            lives,
+            ttls,
             directory: directory(random),
             names,
             clients: Vec::new(),

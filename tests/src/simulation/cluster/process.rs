@@ -13,7 +13,7 @@ use bindproxy::worker::settings::CLOCKS_APART;
 use std::time::Duration;
 
 use super::super::directory::Check;
-use super::super::oracle::{Lives, Pair};
+use super::super::oracle::{Pair, Ttls};
 use super::model::{FactId, Run};
 use super::plan::{Deed, Micros};
 
@@ -197,15 +197,15 @@ pub(super) struct Start {
     pub(super) node: u64,
     pub(super) stage: u8,
     pub(super) clock: Clock,
-    pub(super) lives: Lives,
+    pub(super) ttls: Ttls,
     pub(super) now: Micros,
     pub(super) lease_life: Duration,
 }
 
 impl Process {
     pub(super) fn new(start: Start) -> Self {
-        let Start { slot, run, node, stage, clock, lives, now, lease_life } = start;
-        let cache = BindCache::new(2048, policy(lives, stage));
+        let Start { slot, run, node, stage, clock, ttls, now, lease_life } = start;
+        let cache = BindCache::new(2048, policy(ttls, stage));
         cache.set_origin(Origin::new(node));
         let settings = NodeSettings {
             cluster: "simulation".to_owned(),
@@ -262,17 +262,17 @@ pub(super) fn key_ids(stage: u8) -> KeyIds {
     }
 }
 
-pub(super) fn policy(lives: Lives, stage: u8) -> Policy {
+pub(super) fn policy(ttls: Ttls, stage: u8) -> Policy {
     let key = |octet| HashKey::from_bytes([octet; 32]);
     let keys = match stage {
         0 => Keys::new(&key(1), None, true),
         _ => Keys::new(&key(2), Some(&key(1)), true),
     };
     Policy {
-        ttl: lives.ttl,
-        max_ttl: lives.max_ttl,
-        first_ttl: lives.first_ttl,
-        servers: lives.servers,
+        ttl: ttls.ttl,
+        max_ttl: ttls.max_ttl,
+        first_ttl: ttls.first_ttl,
+        servers: ttls.servers,
         forgiveness: CLOCKS_APART,
         rules: VerdictRules::new(&Verdicts::default()),
         keys,

@@ -658,7 +658,7 @@ impl World {
             Input::Wish { name, deed } => self.wish(slot, name, deed),
             Input::Rotate => {
                 process.stage = 1;
-                process.cache.set_policy(policy(self.plan.lives, 1));
+                process.cache.set_policy(policy(self.plan.ttls, 1));
                 self.note(|| format!("run {run} (node {slot}): has the new key"));
                 self.disturb_all(slot);
                 self.tell_node(slot, NodeEvent::Rotated(key_ids(1)));

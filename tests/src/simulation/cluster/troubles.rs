@@ -152,7 +152,7 @@ impl World {
             node: self.random.random(),
             stage: self.stage,
             clock,
-            lives: self.plan.lives,
+            ttls: self.plan.ttls,
             now: self.now,
             lease_life: Duration::from_micros(REQUEST_TIMEOUT + 2 * SECOND),
         });

@@ -170,7 +170,7 @@ impl World {
             listed: [plan.static_list; SLOTS],
             stage: 0,
             directory,
-            model: Model::new(plan.lives, tolerance),
+            model: Model::new(plan.ttls, tolerance),
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
             views_changed: 0,

@@ -9,14 +9,14 @@ use bindproxy_tests::proxy::binary;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{process, request};
 
-use super::{GUESSER, OWNER, stage};
+use super::{GUESSER, OWNER, fixture};
+use crate::fixture::{FIRST_PASSWORD, Fixture, Way};
 use crate::setup::{Kind, Policy, Setup};
-use crate::stage::{FIRST_PASSWORD, Stage, Way};
 
 fn guesses_do_not_lock(kind: Kind) {
-    let Some(stage) = stage(kind, "guessed", Setup::under(Policy::for_good(5))) else { return };
-    (0..4).for_each(|round| stage.spend_budget(round));
-    let reached = stage.tap.take().len();
+    let Some(fixture) = fixture(kind, "guessed", Setup::under(Policy::for_good(5))) else { return };
+    (0..4).for_each(|round| fixture.spend_budget(round));
+    let reached = fixture.tap.take().len();
     assert!((1..=3).contains(&reached), "{reached}");
 }
 
@@ -32,32 +32,32 @@ fn guesses_do_not_lock_an_account_of_free_ipa() {
 
 #[test]
 fn a_typing_error_at_a_threshold_of_three_costs_at_most_a_second_try() {
-    let Some(stage) = stage(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3))) else { return };
-    assert_eq!(stage.login(OWNER, "typing-error"), 49);
-    assert_eq!(stage.try_twice(OWNER, FIRST_PASSWORD), 0);
+    let Some(fixture) = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3))) else { return };
+    assert_eq!(fixture.login(OWNER, "typing-error"), 49);
+    assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 0);
 }
 
 /// While the failure counts, a password that the proxy does not know could lock the account.
 #[test]
 fn a_typing_error_at_a_threshold_of_two_holds_only_while_it_counts() {
     let policy = Policy { window_seconds: Some(2), ..Policy::for_good(2) };
-    let Some(stage) = stage(Kind::OpenLdap, "typing-two", Setup::under(policy)) else { return };
-    assert_eq!(stage.login(OWNER, "typing-error"), 49);
-    wait::until_true("the owner to be let in", PATIENCE, || stage.login(OWNER, FIRST_PASSWORD) == 0);
-    assert_eq!(["another-error", FIRST_PASSWORD].map(|password| stage.login(OWNER, password)), [49, 0]);
+    let Some(fixture) = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy)) else { return };
+    assert_eq!(fixture.login(OWNER, "typing-error"), 49);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
+    assert_eq!(["another-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 0]);
 }
 
 #[test]
 fn holding_back_ends_when_a_lock_would_have_ended() {
     let policy = Policy { lock_seconds: Some(2), ..Policy::for_good(5) };
-    let Some(stage) = stage(Kind::OpenLdap, "lock-time", Setup::under(policy)) else { return };
-    stage.spend_budget(0);
-    assert_eq!(stage.counter().failures, 3);
-    wait::until_true("the owner to be let in", PATIENCE, || stage.try_twice(OWNER, FIRST_PASSWORD) == 0);
+    let Some(fixture) = fixture(Kind::OpenLdap, "lock-time", Setup::under(policy)) else { return };
+    fixture.spend_budget(0);
+    assert_eq!(fixture.counter().failures, 3);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(OWNER, FIRST_PASSWORD) == 0);
 }
 
 /// Runs `story` while a guesser sends one password after the other. Its argument waits for ten more guesses.
-fn during_guessing(stage: &Stage<'_>, story: impl FnOnce(&dyn Fn()) + Send) {
+fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) {
     let guesses = AtomicUsize::new(0);
     let ten_more = || {
         let before = guesses.load(Ordering::Relaxed);
@@ -66,23 +66,23 @@ fn during_guessing(stage: &Stage<'_>, story: impl FnOnce(&dyn Fn()) + Send) {
     thread::scope(|scope| {
         let story = scope.spawn(|| story(&ten_more));
         while !story.is_finished() {
-            assert_eq!(stage.login(GUESSER, &format!("guess-{}", guesses.fetch_add(1, Ordering::Relaxed))), 49);
+            assert_eq!(fixture.login(GUESSER, &format!("guess-{}", guesses.fetch_add(1, Ordering::Relaxed))), 49);
             sleep(Duration::from_millis(30));
         }
     });
-    assert!(!stage.counter().has_locked);
+    assert!(!fixture.counter().has_locked);
 }
 
 /// From a source of her own at the first try, from the guesser's at the second.
-fn is_let_in(stage: &Stage<'_>, way: Way) -> bool {
-    (if way == GUESSER { stage.try_twice(way, FIRST_PASSWORD) } else { stage.login(way, FIRST_PASSWORD) }) == 0
+fn is_let_in(fixture: &Fixture<'_>, way: Way) -> bool {
+    (if way == GUESSER { fixture.try_twice(way, FIRST_PASSWORD) } else { fixture.login(way, FIRST_PASSWORD) }) == 0
 }
 
 fn the_last_attempt_is_kept(user: &str, owner: Way) {
-    let Some(stage) = stage(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
-    during_guessing(&stage, |ten_more| {
+    let Some(fixture) = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
+    during_guessing(&fixture, |ten_more| {
         ten_more();
-        assert!(is_let_in(&stage, owner));
+        assert!(is_let_in(&fixture, owner));
     });
 }
 
@@ -97,14 +97,14 @@ fn the_last_attempt_is_kept_for_a_password_that_comes_again() {
 }
 
 fn the_attempt_after_a_flush_is_kept(user: &str, owner: Way) {
-    let Some(stage) = stage(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
-    stage.spend_budget(0);
-    during_guessing(&stage, |ten_more| {
+    let Some(fixture) = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
+    fixture.spend_budget(0);
+    during_guessing(&fixture, |ten_more| {
         ten_more();
-        assert_eq!(stage.counter().failures, 3);
-        stage.proxies.flush(0, stage.dn());
+        assert_eq!(fixture.counter().failures, 3);
+        fixture.proxies.flush(0, fixture.dn());
         ten_more();
-        assert!(is_let_in(&stage, owner));
+        assert!(is_let_in(&fixture, owner));
     });
 }
 
@@ -120,22 +120,22 @@ fn the_attempt_after_a_flush_is_kept_for_a_password_that_comes_again() {
 
 #[test]
 fn a_password_that_is_held_back_gets_the_sub_code_of_a_wrong_one() {
-    let Some(stage) = stage(Kind::Samba, "sub-code", Setup::under(Policy::for_good(5))) else { return };
-    let mut direct = stage.directory.servers()[0].connect();
-    let guess = |number| request::bind(stage.dn(), format!("elsewhere-{number}"));
+    let Some(fixture) = fixture(Kind::Samba, "sub-code", Setup::under(Policy::for_good(5))) else { return };
+    let mut direct = fixture.directory.servers()[0].connect();
+    let guess = |number| request::bind(fixture.dn(), format!("elsewhere-{number}"));
     let refusal = (0..3).map(|number| direct.ask(&guess(number))).last().unwrap();
     assert!(refusal.diagnostic().contains("data 52e"), "{refusal:?}");
-    let held_back = stage.bind(GUESSER.after(1), "guess");
-    assert_eq!((held_back.code(), stage.forwarded("guess")), (49, 0));
+    let held_back = fixture.bind(GUESSER.after(1), "guess");
+    assert_eq!((held_back.code(), fixture.forwarded("guess")), (49, 0));
     assert!(held_back.diagnostic().contains("data 52e"), "{held_back:?}");
 }
 
 #[test]
 fn explain_says_first_that_passwords_are_held_back() {
-    let Some(stage) = stage(Kind::OpenLdap, "explained", Setup::under(Policy::for_good(5))) else { return };
-    stage.spend_budget(0);
-    let admin = stage.proxies.member(0).admin_url();
-    let text = process::run(Command::new(binary()).args(["explain", stage.dn(), "--admin", &admin]));
+    let Some(fixture) = fixture(Kind::OpenLdap, "explained", Setup::under(Policy::for_good(5))) else { return };
+    fixture.spend_budget(0);
+    let admin = fixture.proxies.member(0).admin_url();
+    let text = process::run(Command::new(binary()).args(["explain", fixture.dn(), "--admin", &admin]));
     assert!(text.lines().next().is_some_and(|sentence| sentence.contains("holds back")), "{text}");
     assert!(text.contains("flush"), "{text}");
 }

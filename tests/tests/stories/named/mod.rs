@@ -8,18 +8,18 @@ mod openldap;
 use std::thread::sleep;
 
 use crate::directory;
+use crate::fixture::{Fixture, Way};
 use crate::play::PAUSE;
 use crate::setup::{Kind, Setup};
-use crate::stage::{Stage, Way};
 
 const OWNER: Way = Way { name: 0, source: 0, member: 0 };
 const GUESSER: Way = Way { source: 1, ..OWNER };
 
-fn stage(kind: Kind, user: &str, setup: Setup) -> Option<Stage<'static>> {
-    Some(Stage::set(directory::of(kind)?, user, setup))
+fn fixture(kind: Kind, user: &str, setup: Setup) -> Option<Fixture<'static>> {
+    Some(Fixture::set(directory::of(kind)?, user, setup))
 }
 
-impl Stage<'_> {
+impl Fixture<'_> {
     /// Sends as many guesses as lock the account, under three names, each from a source of its own.
     fn spend_budget(&self, round: usize) {
         for number in 0..self.setup.policy.threshold as usize {

@@ -5,27 +5,27 @@ use std::time::Duration;
 
 use bindproxy::gate::admit::LOGIN_ENDS;
 
-use super::{OWNER, stage};
+use super::{OWNER, fixture};
+use crate::fixture::{FIRST_PASSWORD, Place, SETTLED};
 use crate::oracle::history::SLOW;
 use crate::setup::{Kind, Policy, Setup};
-use crate::stage::{FIRST_PASSWORD, Place, SETTLED};
 use crate::tap::Span;
 
 /// The device has logged in with the password, and goes on with it for longer than `firstTTLSeconds` after the change.
 fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
-    let Some(stage) = stage(kind, user, setup) else { return };
-    (0..names).for_each(|name| assert_eq!(stage.login(OWNER.after(name), FIRST_PASSWORD), 0));
-    assert_eq!(stage.reset(Place::Elsewhere, "new"), 0);
+    let Some(fixture) = fixture(kind, user, setup) else { return };
+    (0..names).for_each(|name| assert_eq!(fixture.login(OWNER.after(name), FIRST_PASSWORD), 0));
+    assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
-    stage.tap.take();
+    fixture.tap.take();
     let mut given_up = 0;
     for attempt in 0..10 {
-        let (code, span) = stage.tap.timed(|| stage.login(OWNER.after(attempt % names), FIRST_PASSWORD));
+        let (code, span) = fixture.tap.timed(|| fixture.login(OWNER.after(attempt % names), FIRST_PASSWORD));
         assert_eq!(code, 49);
         given_up += usize::from(span.ended - span.began > SLOW);
         sleep(Duration::from_millis(300));
     }
-    let forwarded = stage.forwarded(FIRST_PASSWORD);
+    let forwarded = fixture.forwarded(FIRST_PASSWORD);
     assert!((1..=1 + given_up).contains(&forwarded), "{forwarded} failures, {given_up} slow answers");
 }
 
@@ -48,18 +48,18 @@ fn at_a_threshold_of_two_without_the_soft_lockout() {
 fn under_the_name_of_the_last_login_and_new_ones_at_once() {
     for (user, reserve) in [("old-at-once", None), ("old-at-once-soft", Some(1))] {
         let setup = Setup { reserve, ..Setup::under(Policy::for_good(2)) };
-        let Some(stage) = stage(Kind::FreeIpa, user, setup) else { return };
-        assert_eq!(stage.login(OWNER, FIRST_PASSWORD), 0);
-        assert_eq!(stage.reset(Place::Elsewhere, "new"), 0);
+        let Some(fixture) = fixture(Kind::FreeIpa, user, setup) else { return };
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
         sleep(SETTLED);
-        stage.tap.take();
-        let login = |name| stage.tap.timed(|| stage.login(OWNER.after(name), FIRST_PASSWORD));
+        fixture.tap.take();
+        let login = |name| fixture.tap.timed(|| fixture.login(OWNER.after(name), FIRST_PASSWORD));
         let answers = thread::scope(|scope| {
             [2, 1, 0].map(|name| scope.spawn(move || login(name))).map(|client| client.join().unwrap())
         });
         assert_eq!(answers.map(|(code, _)| code), [49; 3]);
         let is_late = |(_, span): &(u32, Span)| span.ended - span.began > LOGIN_ENDS.as_secs_f64() * 0.8;
-        let forwarded = stage.forwarded(FIRST_PASSWORD);
+        let forwarded = fixture.forwarded(FIRST_PASSWORD);
         assert!(forwarded == 1 || answers.iter().all(is_late), "{user}: {forwarded} failures, {answers:?}");
     }
 }

@@ -4,75 +4,75 @@ use std::thread::sleep;
 
 use bindproxy_tests::request;
 
-use super::{OWNER, stage};
+use super::{OWNER, fixture};
+use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED};
 use crate::play::PAUSE;
 use crate::setup::{Kind, Policy, Setup};
-use crate::stage::{FIRST_PASSWORD, Place, SETTLED, Stage};
 
 #[test]
 fn an_owner_who_is_known_by_her_dn_is_let_in_under_every_name_during_guessing() {
-    let Some(stage) = stage(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5))) else { return };
-    assert_eq!(stage.login(OWNER, FIRST_PASSWORD), 0);
-    for name in 1..stage.names.len() {
-        stage.spend_budget(name);
-        assert_eq!(stage.login(OWNER.after(name), FIRST_PASSWORD), 0, "{}", stage.names[name]);
+    let Some(fixture) = fixture(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5))) else { return };
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+    for name in 1..fixture.names.len() {
+        fixture.spend_budget(name);
+        assert_eq!(fixture.login(OWNER.after(name), FIRST_PASSWORD), 0, "{}", fixture.names[name]);
     }
 }
 
 #[test]
 fn the_former_password_that_samba_still_takes_does_not_displace_the_new_one() {
-    let Some(stage) = stage(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5))) else { return };
-    assert_eq!(stage.reset(Place::Elsewhere, "new"), 0);
+    let Some(fixture) = fixture(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5))) else { return };
+    assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
-    assert_eq!(["new", FIRST_PASSWORD].map(|password| stage.login(OWNER, password)), [0, 0]);
-    stage.spend_budget(0);
-    assert_eq!(stage.login(OWNER, "new"), 0);
+    assert_eq!(["new", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [0, 0]);
+    fixture.spend_budget(0);
+    assert_eq!(fixture.login(OWNER, "new"), 0);
 }
 
 #[test]
 fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
-    let Some(stage) = stage(Kind::Samba, "set-through", Setup::under(Policy::for_good(20))) else { return };
+    let Some(fixture) = fixture(Kind::Samba, "set-through", Setup::under(Policy::for_good(20))) else { return };
     let everywhere = |code| {
-        (0..stage.names.len())
-            .for_each(|name| assert_eq!(stage.login(OWNER.after(name), "new"), code, "{}", stage.names[name]))
+        (0..fixture.names.len())
+            .for_each(|name| assert_eq!(fixture.login(OWNER.after(name), "new"), code, "{}", fixture.names[name]))
     };
     everywhere(49);
     everywhere(49);
-    assert_eq!(stage.reset(Place::Proxy, "new"), 0);
+    assert_eq!(fixture.reset(Place::Proxy, "new"), 0);
     everywhere(0);
 }
 
 /// One proxy learns under one name, and after `between` the others are asked under the other names.
-fn the_record_is_kept(mut stage: Stage<'_>, between: impl Fn(&mut Stage<'_>)) {
-    assert_eq!([FIRST_PASSWORD, "stale"].map(|password| stage.login(OWNER, password)), [0, 49]);
-    between(&mut stage);
-    (0..6).for_each(|name| assert_eq!(stage.login(OWNER.after(name), "stale"), 49));
-    assert_eq!(stage.forwarded("stale"), 1);
-    stage.spend_budget(0);
-    assert_eq!(stage.login(OWNER.after(2), FIRST_PASSWORD), 0);
+fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_>)) {
+    assert_eq!([FIRST_PASSWORD, "stale"].map(|password| fixture.login(OWNER, password)), [0, 49]);
+    between(&mut fixture);
+    (0..6).for_each(|name| assert_eq!(fixture.login(OWNER.after(name), "stale"), 49));
+    assert_eq!(fixture.forwarded("stale"), 1);
+    fixture.spend_budget(0);
+    assert_eq!(fixture.login(OWNER.after(2), FIRST_PASSWORD), 0);
 }
 
 #[test]
 fn the_record_survives_a_restart_with_a_state_file() {
     let setup = Setup { has_state_file: true, ..Setup::under(Policy::for_good(5)) };
-    let Some(stage) = stage(Kind::Samba, "state-file", setup) else { return };
-    the_record_is_kept(stage, |stage| stage.proxies.restart(0));
+    let Some(fixture) = fixture(Kind::Samba, "state-file", setup) else { return };
+    the_record_is_kept(fixture, |fixture| fixture.proxies.restart(0));
 }
 
 #[test]
 fn members_share_the_record() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
-    let Some(stage) = stage(Kind::Samba, "members", setup) else { return };
-    the_record_is_kept(stage, |stage| stage.proxies.restart(2));
+    let Some(fixture) = fixture(Kind::Samba, "members", setup) else { return };
+    the_record_is_kept(fixture, |fixture| fixture.proxies.restart(2));
 }
 
 #[test]
 fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(3)) };
-    let Some(stage) = stage(Kind::OpenLdap, "held-elsewhere", setup) else { return };
-    assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| stage.login(OWNER, password)), [49, 49]);
+    let Some(fixture) = fixture(Kind::OpenLdap, "held-elsewhere", setup) else { return };
+    assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 49]);
     sleep(PAUSE);
-    assert_eq!(stage.login(OWNER.after(1), FIRST_PASSWORD), 0);
+    assert_eq!(fixture.login(OWNER.after(1), FIRST_PASSWORD), 0);
 }
 
 /// Another domain of the forest may know the name, and count its failures.
@@ -80,15 +80,15 @@ fn a_password_that_one_member_held_back_is_tried_when_it_comes_again_at_another(
 fn a_name_that_leads_to_no_account_gets_the_budget_or_is_refused() {
     for (user, refuses_unresolved_names, forwarded) in [("limited", false, 1..=3), ("refused", true, 0..=0)] {
         let setup = Setup { refuses_unresolved_names, ..Setup::under(Policy::for_good(5)) };
-        let Some(stage) = stage(Kind::Samba, user, setup) else { return };
+        let Some(fixture) = fixture(Kind::Samba, user, setup) else { return };
         for guess in 0..10 {
             let name = ["somebody@child.example.test", "SOMEBODY@child.example.test"][guess % 2];
-            assert_eq!(stage.connect(OWNER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);
+            assert_eq!(fixture.connect(OWNER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);
         }
-        let reached = stage.tap.take().len();
+        let reached = fixture.tap.take().len();
         assert!(forwarded.contains(&reached), "{user}: {reached}");
-        let unprotected = stage.proxies.member(0).metric("bindproxy_unprotected_attempts_total", &[]);
+        let unprotected = fixture.proxies.member(0).metric("bindproxy_unprotected_attempts_total", &[]);
         assert!(unprotected >= reached as f64, "{user}: {unprotected}");
-        assert_eq!(stage.login(OWNER.after(1), FIRST_PASSWORD), 0);
+        assert_eq!(fixture.login(OWNER.after(1), FIRST_PASSWORD), 0);
     }
 }

@@ -13,11 +13,11 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use parking_lot::Mutex;
 
-use super::{OWNER, stage};
+use super::{OWNER, fixture};
 use crate::directory::{READER_PASSWORD, openldap};
+use crate::fixture::{FIRST_PASSWORD, Fixture};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
-use crate::stage::{FIRST_PASSWORD, Stage};
 
 /// No password is right twice, so the proxy never knows the owner's.
 #[test]
@@ -29,20 +29,20 @@ fn typing_errors_do_not_keep_the_owner_of_one_time_codes_out() {
          oathOTPLength: 6\noathHOTPLookAhead: 2\noathHMACAlgorithm: 1.2.840.113549.2.7\n"
     );
     let Some(slapd) = openldap::start(Settings { entries, checks_codes: true, ..Settings::default() }) else { return };
-    let stage = Stage::set(&slapd, "codes", Setup::under(Policy::for_good(5)));
+    let fixture = Fixture::set(&slapd, "codes", Setup::under(Policy::for_good(5)));
     let parameters = format!("ou=codes,{SUFFIX}");
     let token: [(Change, &str, &[&[u8]]); 5] = [
         (Change::Add, "objectClass", &[b"oathHOTPUser", b"oathHOTPToken"]),
-        (Change::Add, "oathHOTPToken", &[stage.dn().as_bytes()]),
+        (Change::Add, "oathHOTPToken", &[fixture.dn().as_bytes()]),
         (Change::Add, "oathHOTPParams", &[parameters.as_bytes()]),
         (Change::Add, "oathSecret", &[SECRET.as_bytes()]),
         (Change::Add, "oathHOTPCounter", &[b"-1"]),
     ];
-    slapd.modify(stage.dn(), &token);
+    slapd.modify(fixture.dn(), &token);
     for (round, code) in ["755224", "287082"].into_iter().enumerate() {
-        (0..3).for_each(|error| assert_eq!(stage.login(OWNER, &format!("{FIRST_PASSWORD}0000{round}{error}")), 49));
-        assert!(stage.counter().failures > 0, "otherwise this test shows nothing");
-        assert_eq!(stage.try_twice(OWNER, &format!("{FIRST_PASSWORD}{code}")), 0, "round {round}");
+        (0..3).for_each(|error| assert_eq!(fixture.login(OWNER, &format!("{FIRST_PASSWORD}0000{round}{error}")), 49));
+        assert!(fixture.counter().failures > 0, "otherwise this test shows nothing");
+        assert_eq!(fixture.try_twice(OWNER, &format!("{FIRST_PASSWORD}{code}")), 0, "round {round}");
     }
 }
 
@@ -96,22 +96,23 @@ fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
     let Some(slapd) = openldap::start(Settings { saslauthd: Some(files.join("mux")), ..Settings::default() }) else {
         return;
     };
-    let stage = Stage::set(&slapd, "passed-on", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(10)) });
-    slapd.modify(stage.dn(), &[(Change::Replace, "userPassword", &[b"{SASL}passed-on"])]);
-    slapd.modify(stage.dn(), &[(Change::Delete, "pwdChangedTime", &[])]);
-    assert_eq!(["old", "new"].map(|password| stage.login(OWNER, password)), [0, 49]);
+    let fixture =
+        Fixture::set(&slapd, "passed-on", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(10)) });
+    slapd.modify(fixture.dn(), &[(Change::Replace, "userPassword", &[b"{SASL}passed-on"])]);
+    slapd.modify(fixture.dn(), &[(Change::Delete, "pwdChangedTime", &[])]);
+    assert_eq!(["old", "new"].map(|password| fixture.login(OWNER, password)), [0, 49]);
     *RIGHT.lock() = "new";
-    wait::until_true("the new password to be accepted", PATIENCE, || stage.login(OWNER, "new") == 0);
+    wait::until_true("the new password to be accepted", PATIENCE, || fixture.login(OWNER, "new") == 0);
 }
 
 /// slapd refuses every password then, as it refuses a wrong one, and counts none.
 fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, seconds: i64) {
-    let Some(stage) = stage(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
+    let Some(fixture) = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5))) else { return };
     let slapd = openldap::shared().unwrap();
-    slapd.modify(stage.dn(), &[(Change::Add, attribute, &[time_after(seconds).as_bytes()])]);
-    assert_eq!([(); 2].map(|()| stage.login(OWNER, FIRST_PASSWORD)), [49, 49]);
-    slapd.modify(stage.dn(), &[(Change::Replace, attribute, &[time_after(-seconds).as_bytes()])]);
-    wait::until_true("the owner to be let in", PATIENCE, || stage.login(OWNER, FIRST_PASSWORD) == 0);
+    slapd.modify(fixture.dn(), &[(Change::Add, attribute, &[time_after(seconds).as_bytes()])]);
+    assert_eq!([(); 2].map(|()| fixture.login(OWNER, FIRST_PASSWORD)), [49, 49]);
+    slapd.modify(fixture.dn(), &[(Change::Replace, attribute, &[time_after(-seconds).as_bytes()])]);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
 }
 
 #[test]

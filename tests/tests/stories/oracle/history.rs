@@ -3,8 +3,8 @@
 use bindproxy::gate::admit::LOGIN_ENDS;
 
 use crate::directory::Counter;
+use crate::fixture::Place;
 use crate::setup::{Kind, Policy, Rights, Setup};
-use crate::stage::Place;
 use crate::tap::{Forwarded, Span};
 
 /// Seconds after which a proxy must have seen a change at the directory: `checkSeconds` or `firstTTLSeconds`, the two

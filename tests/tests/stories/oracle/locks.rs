@@ -1,8 +1,8 @@
 //! Promise A: nothing that passes the proxies locks the account. Where they cannot make sure, they do not say "safe".
 
 use super::history::{Event, History};
+use crate::fixture::Place;
 use crate::setup::Rights;
-use crate::stage::Place;
 
 /// Judges a lock that came about through the proxies.
 pub(super) fn judge(history: &History, said_safe: bool) -> Result<(), String> {

@@ -2,8 +2,8 @@
 //! And a password that was wrong once is never refused for longer than without `directory`.
 
 use super::history::{Event, Failure, History, Login, ROUNDING, SEEN};
+use crate::fixture::Place;
 use crate::setup::{Kind, Policy, Rights, SHORT_MAX_TTL_SECONDS};
-use crate::stage::Place;
 
 /// Seconds between two tries that make them a person's.
 const PAUSE: f64 = 1.1;

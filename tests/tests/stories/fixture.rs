@@ -39,7 +39,7 @@ pub(crate) enum Place {
     Elsewhere,
 }
 
-pub(crate) struct Stage<'d> {
+pub(crate) struct Fixture<'d> {
     pub(crate) directory: &'d dyn Directory,
     pub(crate) setup: Setup,
     pub(crate) names: Vec<String>,
@@ -50,7 +50,7 @@ pub(crate) struct Stage<'d> {
     _taps: Vec<Front>,
 }
 
-impl<'d> Stage<'d> {
+impl<'d> Fixture<'d> {
     /// The account has [`FIRST_PASSWORD`] since [`SETTLED`] ago, and no proxy has seen it.
     pub(crate) fn set(directory: &'d dyn Directory, user: &str, setup: Setup) -> Self {
         let mut admin = directory.admin();
@@ -124,7 +124,7 @@ impl<'d> Stage<'d> {
 }
 
 /// A long run must not fill the directory with policies.
-impl Drop for Stage<'_> {
+impl Drop for Fixture<'_> {
     fn drop(&mut self) {
         for dn in self.directory.entries(&self.user).iter().filter(|_| !std::thread::panicking()) {
             self.admin.lock().ask(&request::delete(dn));
