@@ -15,12 +15,12 @@ use crate::story::{ROUND, Story};
 
 #[test]
 fn openldap() {
-    promises_hold(Kind::OpenLdap, "openldap", 0..72);
+    promises_hold(Kind::OpenLdap, "openldap", 771_226_008..771_226_128);
 }
 
 #[test]
 fn directory_server_389() {
-    promises_hold(Kind::DirectoryServer389, "directory_server_389", 72..104);
+    promises_hold(Kind::DirectoryServer389, "directory_server_389", 771_226_128..771_226_176);
 }
 
 #[test]
