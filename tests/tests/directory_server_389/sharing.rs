@@ -3,6 +3,7 @@
 use bindproxy_tests::crowd::{self, eager_proxy};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::wait::{self, PATIENCE};
 
 #[test]
 fn a_user_who_must_change_the_password_shares_nothing() {
@@ -21,6 +22,9 @@ fn a_user_who_must_change_the_password_shares_nothing() {
     server.modify("cn=config", &[(Change::Replace, "nsslapd-pwpolicy-local", &[b"on"])]);
     server.modify(&dn, &[(Change::Replace, "pwdpolicysubentry", &[policy.as_bytes()])]);
     server.modify(&dn, &[(Change::Replace, "userPassword", &[b"right"])]);
+    // 389 DS writes that the password must be changed after it has answered.
+    let is_restricted = || crowd::search(&mut crowd::log_in(&server.endpoint(), &dn, "right"), &dn) == 53;
+    wait::until_true("the reset to show", PATIENCE, is_restricted);
 
     for endpoint in [server.endpoint(), proxy.endpoint()] {
         let mut restricted = crowd::log_in(&endpoint, &dn, "right");
