@@ -47,7 +47,7 @@ unmount_all() {
 # to logs, and its socket for device plugins.
 remove_outside_files() {
   local link
-  find /var/lib/cni/results -maxdepth 1 -type f -exec grep -lFZ "$cluster/" {} + 2>/dev/null | xargs -0r rm -f
+  { find /var/lib/cni/results -maxdepth 1 -type f -exec grep -lFZ "$cluster/" {} + 2>/dev/null || true; } | xargs -0r rm -f
   for link in /var/log/containers/*.log; do
     case "$(readlink "$link" || true)" in
       "$cluster"/*) rm -f "$link" ;;
