@@ -48,6 +48,11 @@ fn an_attempt_during_a_lock_leaves_the_earlier_failure_in_place() {
 }
 
 #[test]
+fn the_model_knows_that_two_changes_in_one_second_look_like_one() {
+    run(20_261_226_089_198, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

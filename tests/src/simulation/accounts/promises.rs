@@ -179,6 +179,10 @@ impl World {
             (_, None) => let_in.is_none_or(|(_, at)| {
                 began > at.max(known).after(CHECK + MARGIN) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
             }),
+            // A replica that was behind refused it between two changes, and no attribute tells them apart.
+            (_, Some(tried)) if self.history(tried.server, account).changed_unseen >= tried.at && tried.server != 0 => {
+                false
+            }
             // Nothing has shown that the directory did not check it, so a retry could lock the account.
             (_, Some(tried))
                 if !matches!(tried.retention, Retention::UntilChange(_))

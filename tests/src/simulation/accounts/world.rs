@@ -70,6 +70,8 @@ pub(super) struct Tried {
 pub(super) struct History {
     /// When this server learned the present password.
     pub(super) changed: Tick,
+    /// When it learned a password that shows the same state as the one before, which was set in the same second.
+    pub(super) changed_unseen: Tick,
     pub(super) unlocked: Tick,
     /// The last failure that did not come from a member.
     pub(super) failed_elsewhere: Tick,
@@ -305,7 +307,11 @@ impl World {
                 // Half the time to a password that a device already sends.
                 let password = if self.pick(2) == 0 { self.pick(4) as u32 } else { self.fresh_password() };
                 self.at_each_server(account, |server, history, at| {
+                    let before = server.read(account, at).credential;
                     server.change(account, password, now);
+                    if server.read(account, at).credential == before {
+                        history.changed_unseen = at;
+                    }
                     history.changed = at;
                 })
                 .await;
