@@ -66,6 +66,11 @@ impl Record {
         self.parts().0.iter()
     }
 
+    /// The latest first.
+    fn since_last_success(&self) -> impl Iterator<Item = &Event> {
+        self.others().rev().take_while(|event| !matches!(event.what, What::Right { .. }))
+    }
+
     fn latest<T>(&self, pick: impl Fn(&What) -> Option<T>) -> Option<(Tick, T)> {
         self.others().rev().find_map(|event| Some((event.at, pick(&event.what)?)))
     }
@@ -103,7 +108,6 @@ impl Record {
 
     /// Returns the passwords that failed or were held back since the last success.
     pub fn unproven(&self) -> impl Iterator<Item = Presented> {
-        let since = self.others().rev().take_while(|event| !matches!(event.what, What::Right { .. }));
         let success = self.last_success();
         let held_back = self.held_back().take_while(move |(at, _)| Some(*at) >= success).map(|(_, held)| held);
         // One that has come again since is known for a device's.
@@ -111,7 +115,7 @@ impl Record {
             let mut all = self.events.iter().filter_map(|event| event.what.presented());
             all.any(|other| other.password == password && other.is_old)
         };
-        let failed = since.filter_map(|event| event.what.presented());
+        let failed = self.since_last_success().filter_map(|event| event.what.presented());
         held_back.chain(failed.map(move |failed| Presented { is_old: has_come_again(failed.password), ..*failed }))
     }
 
@@ -185,8 +189,7 @@ impl Record {
     /// Returns when a read showed a change, unless a password has succeeded since.
     #[must_use]
     pub fn changed_since_login(&self) -> Option<Tick> {
-        let mut since = self.others().rev().take_while(|event| !matches!(event.what, What::Right { .. }));
-        since.find(|event| matches!(event.what, What::Changed(_))).map(|event| event.at)
+        self.since_last_success().find(|event| matches!(event.what, What::Changed(_))).map(|event| event.at)
     }
 
     /// Returns when it came out that the password changes without a change of this state.
