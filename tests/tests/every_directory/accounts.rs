@@ -16,10 +16,7 @@ fn explain_agrees_with_the_directory() {
     let dn = directory.add_user("observed", "right");
     let agrees = |locked: bool| {
         let failures = directory.failures(&dn);
-        // Samba sometimes answers a read with `operationsError` while other tests write.
-        let is_answered =
-            |said: &serde_json::Value| !said.to_string().contains("the directory answered with result 1\"");
-        let said = wait::until("the directory to answer", PATIENCE, || Some(reading.explain(&dn)).filter(is_answered));
+        let said = reading.explain(&dn);
         assert_eq!(directory.locked(&dn), locked);
         assert_eq!(
             (&said["account"]["locked"], &said["account"]["failures"]),

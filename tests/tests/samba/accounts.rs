@@ -7,7 +7,6 @@ use bindproxy_tests::reading::{Reading, ask, check, explain};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::Samba;
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::first_contact::Contact;
 use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sentence, tells_obstacle};
@@ -32,8 +31,7 @@ fn an_account_is_found_by_each_of_its_names() {
     assert_eq!(samba.endpoint().connect().bind(&dn, "wrong"), 49);
     let reading = Reading::start(samba, "name-reader@example.test", "reader-password");
     for name in [dn.as_str(), "EXAMPLE\\named", "example\\NAMED", "named@example.test", "n.amed@mail.example"] {
-        // Samba refuses a search now and then while another test writes.
-        wait::until_true(name, PATIENCE, || reading.explain(name)["account"]["failures"] == 1);
+        assert_eq!(reading.explain(name)["account"]["failures"], 1, "{name}");
     }
     for name in ["OTHER\\named", "named@other.test", "EXAMPLE\\nobody"] {
         let (status, said) = ask(&reading.proxy, name);

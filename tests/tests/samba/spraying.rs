@@ -24,8 +24,9 @@ fn a_sprayed_password_that_must_be_changed_is_a_hit() {
 #[test]
 fn the_names_of_one_account_count_once() {
     let Some(samba) = crate::directory() else { return };
-    let sections =
-        [("spraying", "names: 3"), ("lockoutPolicy", "maxFailures: 3, windowSeconds: 60, lockoutSeconds: 0")];
+    // With the soft lockout, a bind waits for the read of its account, however busy Samba is.
+    let policy = "maxFailures: 3, windowSeconds: 60, lockoutSeconds: 0";
+    let sections = [("spraying", "names: 3"), ("softLockout", ""), ("lockoutPolicy", policy)];
     let Reading { proxy, .. } = &Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &sections);
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     let [one, two, three] = ["one", "two", "three"].map(|user| samba.add_user(&format!("spelled-{user}"), "right"));

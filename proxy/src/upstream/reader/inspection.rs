@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ReadError;
 use super::inquiry::{Account, Inquiry};
 use super::witnesses::Finding;
-use crate::account::{DirectoryTime, Gap, read, survey};
+use super::{LEAST_TIME_LIMIT_SECONDS, ReadError};
+use crate::account::{DirectoryTime, Gap, Kind, read, survey};
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
 
@@ -20,7 +20,7 @@ pub(super) enum Depth {
 
 /// The most accounts of a sample for which it is worked out what is hidden.
 const MOST_EXAMINED: usize = 2;
-/// A search that may look at every entry gets one second, and is left out if less than this is left.
+/// A search that may look at every entry gets about a second, and is left out if less than this is left.
 const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
 
 impl Inquiry<'_> {
@@ -70,11 +70,12 @@ impl Inquiry<'_> {
     }
 
     async fn follow_references(&mut self) -> Result<(), ReadError> {
+        let seconds = if self.directory.kind == Kind::ActiveDirectory { LEAST_TIME_LIMIT_SECONDS } else { 1 };
         for search in survey::references(&self.directory) {
             if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
                 break;
             }
-            let dns = values(&self.reader.search_for(self.connection, search, 1, self.deadline).await?.entries);
+            let dns = values(&self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries);
             self.fetch_policies(&dns).await?;
             if dns.iter().any(|dn| self.directory.policies.get(dn).is_none()) {
                 Arc::make_mut(&mut self.directory).gaps.insert(Gap::HiddenPolicy);

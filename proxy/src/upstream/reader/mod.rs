@@ -42,6 +42,8 @@ const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// The most entries of one answer that are kept.
 const MOST_ENTRIES: usize = 200;
 const OTHER: u32 = 80;
+/// Samba counts a time limit from the last full second, so it would end a search with the limit 1 at the next one.
+const LEAST_TIME_LIMIT_SECONDS: u32 = 2;
 
 /// Why the state of an account is not known. Binds go on without it.
 #[derive(Debug, Error)]
@@ -493,9 +495,7 @@ impl Reader {
         search: Search,
         deadline: Tick,
     ) -> Result<Answer, ReadError> {
-        // The directory gives up first, so that the connection stays usable.
-        let seconds = u32::try_from(self.left(deadline).as_secs() / 2).unwrap_or(u32::MAX).max(1);
-        self.search_for(connection, search, seconds, deadline).await
+        self.search_for(connection, search, time_limit_seconds(self.left(deadline)), deadline).await
     }
 
     /// `seconds` is the time limit that the directory gets.
@@ -539,5 +539,21 @@ impl Reader {
 
     fn left(&self, deadline: Tick) -> Duration {
         self.clock.now().until(deadline)
+    }
+}
+
+/// Returns the time limit for the directory. It should give up first, so that the connection stays usable.
+fn time_limit_seconds(left: Duration) -> u32 {
+    u32::try_from(left.as_secs() / 2).unwrap_or(u32::MAX).max(LEAST_TIME_LIMIT_SECONDS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_gets_half_of_the_time_but_never_one_second() {
+        let limits = [0, 500, 3_000, 10_000].map(|millis| time_limit_seconds(Duration::from_millis(millis)));
+        assert_eq!(limits, [2, 2, 2, 5]);
     }
 }
