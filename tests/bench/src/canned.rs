@@ -19,7 +19,7 @@ pub enum BindAnswer {
     Refuse,
     /// `success` (0).
     Accept,
-    /// 49 when the last octet of the request is `X`, else 0.
+    /// 49 when the last octet of the password is `X`, else 0.
     ByLastOctet,
 }
 
@@ -126,7 +126,7 @@ impl Canned {
             };
             let id = &frame[wire::header_length(frame)..operation];
             match frame[operation] {
-                wire::BIND_REQUEST => push_result(out, id, 0x61, self.code(frame)),
+                wire::BIND_REQUEST => push_result(out, id, 0x61, self.code(&frame[operation..])),
                 wire::SEARCH_REQUEST => {
                     out.push(wire::SEQUENCE);
                     wire::push_length(out, id.len() + self.entry.len());
@@ -140,17 +140,18 @@ impl Canned {
         }
     }
 
-    fn code(&self, frame: &[u8]) -> u8 {
+    /// `bind` is the operation, which controls may follow.
+    fn code(&self, bind: &[u8]) -> u8 {
         if let Some(Watched { name, log }) = &self.watched
-            && frame.windows(name.len()).any(|window| window == name)
+            && bind.windows(name.len()).any(|window| window == name)
         {
             writeln!(log.lock(), "bind").ok();
         }
         match self.answer {
             BindAnswer::Refuse => 49,
             BindAnswer::Accept => 0,
-            BindAnswer::ByLastOctet => match frame.last() {
-                Some(b'X') => 49,
+            BindAnswer::ByLastOctet => match wire::element_length(bind) {
+                Ok(Some(length)) if bind.get(length - 1) == Some(&b'X') => 49,
                 _ => 0,
             },
         }
@@ -180,7 +181,8 @@ mod tests {
     #[test]
     fn pipelined_requests_are_answered_and_half_a_request_waits() {
         let canned = Canned::new(BindAnswer::ByLastOctet);
-        let mut octets = wire::message(wire::FIRST_ID, &request::bind("uid=a", "wrongX"));
+        let with_controls = [request::bind("uid=a", "wrongX"), element(0xA0, &[])].concat();
+        let mut octets = wire::message(wire::FIRST_ID, &with_controls);
         octets.extend(wire::message(wire::FIRST_ID + 1, &request::bind("uid=a", "right")));
         let whole = octets.len();
         octets.extend_from_slice(&[0x30, 0x20, 0x02]);

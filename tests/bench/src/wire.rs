@@ -43,10 +43,16 @@ pub fn message(id: u32, operation: &[u8]) -> Vec<u8> {
 /// not complete.
 #[inline]
 pub fn frame_length(octets: &[u8]) -> Result<Option<usize>, Garbage> {
-    let [tag, first, rest @ ..] = octets else { return Ok(None) };
-    if *tag != SEQUENCE {
-        return Err(Garbage);
+    match octets {
+        [] | [_] | [SEQUENCE, ..] => element_length(octets),
+        _ => Err(Garbage),
     }
+}
+
+/// The same for an element with any tag.
+#[inline]
+pub fn element_length(octets: &[u8]) -> Result<Option<usize>, Garbage> {
+    let [_, first, rest @ ..] = octets else { return Ok(None) };
     if *first < 128 {
         return Ok(Some(2 + usize::from(*first)));
     }

@@ -63,7 +63,7 @@ impl Bench {
     }
 
     fn before(&self, directory: &Running, name: &'static str, entries: u32, section: &str) -> Result<Running> {
-        let sections = format!("cache: {{maxEntries: {entries}, requestPasswordPolicy: Never}}\n{section}");
+        let sections = format!("cache: {{maxEntries: {entries}}}\n{section}");
         systems::bindproxy_with(&self.yard, name, false, Behind { address: directory.address, tls: false }, &sections)
     }
 

@@ -41,14 +41,7 @@ pub fn bindproxy(yard: &Yard, front: Front, stand_in: bool) -> Result<Running> {
     if stand_in {
         return start_forwarder(yard, "bindproxy", free_address(), tls, behind);
     }
-    // The policy control would make the bind that is forwarded longer than the one that the others forward.
-    bindproxy_with(
-        yard,
-        "bindproxy",
-        tls,
-        behind,
-        &format!("cache: {{maxEntries: {entries}, requestPasswordPolicy: Never}}"),
-    )
+    bindproxy_with(yard, "bindproxy", tls, behind, &format!("cache: {{maxEntries: {entries}}}"))
 }
 
 /// The proxy with further sections in its configuration.
@@ -179,7 +172,7 @@ pub fn alone(yard: &Yard, behind: Behind) -> Result<Running> {
 
 fn cache_with_key(yard: &Yard) -> Result<String> {
     let hash_key = yard.write("hash.key", "a hashing key of 32 octets: 012.")?;
-    Ok(format!("cache: {{keyFile: {hash_key:?}, requestPasswordPolicy: Never}}"))
+    Ok(format!("cache: {{keyFile: {hash_key:?}}}"))
 }
 
 /// A directory that answers with fixed octets, on so many cores.
