@@ -119,7 +119,7 @@ impl Channel {
     /// Restarts the time for the request of the next page. `endings` are sent if the session leaves its place now.
     pub fn note_page(&self, endings: Vec<Vec<u8>>, now: Tick) {
         if self.has_paging_place() {
-            self.queue.endings.replace(endings);
+            self.queue.endings.set(endings.into());
             self.connection.paging.replace(PagingPlace::Taken(self.queue.clone(), now));
         }
     }

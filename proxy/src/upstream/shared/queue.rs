@@ -39,7 +39,7 @@ pub struct ChannelQueue {
     pub in_flight: Cell<usize>,
     pub interruption: Cell<Option<Interruption>>,
     /// The requests that end the session's open paged searches.
-    pub endings: RefCell<Vec<Vec<u8>>>,
+    pub endings: Cell<Box<[Vec<u8>]>>,
     /// The task of a connection that has paused for this session.
     paused: Cell<Option<Waker>>,
     answers: RefCell<Vec<u8>>,
@@ -77,7 +77,7 @@ impl ChannelQueue {
             waiting: RefCell::default(),
             in_flight: Cell::new(0),
             interruption: Cell::new(None),
-            endings: RefCell::default(),
+            endings: Cell::default(),
             paused: Cell::new(None),
             answers: RefCell::default(),
             read: Cell::new(0),
