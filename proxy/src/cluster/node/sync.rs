@@ -134,7 +134,7 @@ impl Node {
             return;
         }
         let keys = self.settings.keys;
-        while let Some((link, extent)) = self.syncs.wanted.pop_first() {
+        while let Some((link, extent)) = self.take_due_comparison(step) {
             let talks = self.members.at(link).is_some_and(|member| member.channel(&keys) == Some(link));
             if !talks {
                 continue;
@@ -153,6 +153,18 @@ impl Node {
                 Some(Active { link, sync, compared, tree, since, differing: Vec::new(), to_show: Vec::new() });
             return self.say(step, vec![link], Message::Compare { sync, cut, root });
         }
+    }
+
+    /// A member that is joining takes a snapshot. Beside that, a comparison would send a large store once more, with a
+    /// pass over the store for each batch, so it waits until the member has joined.
+    fn take_due_comparison<S>(&mut self, step: &Step<'_, S>) -> Option<(LinkId, Extent)> {
+        let is_large = || {
+            let stats = step.cache.stats();
+            stats.live + stats.names > BATCH
+        };
+        let is_joining = |link| self.members.at(link).is_some_and(|member| member.standing == Standing::Joining);
+        let link = self.syncs.wanted.keys().copied().find(|&link| !(is_joining(link) && is_large()))?;
+        self.syncs.wanted.remove_entry(&link)
     }
 
     /// Answers a comparison that another member begins.

@@ -313,6 +313,23 @@ fn a_joiner_has_everything_before_it_serves() {
 }
 
 #[test]
+fn a_large_store_is_sent_to_a_joiner_once() {
+    let mut network = Network::of(2);
+    for number in 0..6_000 {
+        network.fails(0, &format!("cn=user{number}"), "old");
+    }
+    network.run();
+    network.beat(8);
+    network.said.clear();
+    let late = network.add("corp-2", 0);
+    network.connect_all(late);
+    network.handle(late, Event::Discovered { others: 2 });
+    network.run();
+    assert_eq!((network.pods[late].joined, network.pods[late].cache.stats().live), (Some(true), 6_000));
+    assert!(!network.said.iter().any(|message| matches!(message, Message::Leaves { .. })));
+}
+
+#[test]
 fn the_first_start_of_a_cluster_waits_for_nobody() {
     let mut network = Network::new();
     for number in 0..3 {
