@@ -158,6 +158,23 @@ fn a_second_server_takes_logins_while_binds_fill_the_first() {
     assert_eq!((first.binds(BOB), second.binds(BOB)), (0, 1));
 }
 
+/// If it waited for those binds, it would block a reserved connection, and in a storm the logins behind it would get 51.
+#[test]
+fn a_login_keeps_its_connection_while_unanswered_binds_have_all_others() {
+    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, maxConnections: 4")));
+    let hold = directory.hold(Match::bind().named(ALICE));
+    let front = &proxy.endpoint();
+    thread::scope(|scope| {
+        let guesses = ["one", "two", "three"].map(|guess| scope.spawn(move || login(front, ALICE, guess)));
+        received(&directory, ALICE, 3);
+        let mut client = front.connect();
+        let codes = [client.bind(BOB, BOB_PASSWORD), client.ask(&request::extended(request::WHO_AM_I, None)).code()];
+        hold.release();
+        assert_eq!(codes, [0, 0]);
+        assert_eq!(guesses.map(|guess| guess.join().unwrap()), [49; 3]);
+    });
+}
+
 mod slow {
     use super::*;
 

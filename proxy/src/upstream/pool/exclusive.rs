@@ -52,10 +52,8 @@ impl ExclusiveConnection {
 
     /// Counts the connection of a login among those that do not come back when other sessions wait.
     pub(in crate::upstream) fn keep_for_good(&mut self) {
-        if !self.connection.is_anonymous()
-            && let Some(slot) = &mut self.connection.slot
-        {
-            slot.pass_to(SlotKind::Login);
+        if !self.connection.is_anonymous() {
+            self.connection.slot = self.connection.slot.take().and_then(|slot| slot.pass_to(SlotKind::Login));
         }
     }
 

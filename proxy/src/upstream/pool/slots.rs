@@ -16,22 +16,23 @@ impl Pool {
         ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
         kind: SlotKind,
     ) -> bool {
+        connection.slot = connection.slot.take().and_then(|slot| slot.pass_to(kind));
         if connection.slot.is_none() {
             let target = connection.target.clone();
-            connection.slot = self.slot_soon(&target, SlotKind::Login).await;
+            connection.slot = self.slot_soon(&target, SlotKind::Login).await.and_then(|slot| slot.pass_to(kind));
         }
-        connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
+        connection.slot.is_some()
     }
 
-    /// Like [`Self::keep`], but waits for sessions that are about to share, and for binds that may fail.
+    /// Like [`Self::keep`], but waits for sessions that are about to share.
     pub(in crate::upstream) async fn keep_patiently(
         &self,
         ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
         kind: SlotKind,
     ) -> bool {
         let target = connection.target.clone();
-        connection.slot = self.slot(&target, SlotKind::Login, RELIEF_GRACE).await;
-        connection.slot.as_mut().map(|slot| slot.pass_to(kind)).is_some()
+        connection.slot = self.slot(&target, SlotKind::Login, RELIEF_GRACE).await.and_then(|slot| slot.pass_to(kind));
+        connection.slot.is_some()
     }
 
     /// Takes a connection from a session that may not keep it.

@@ -42,7 +42,6 @@ fn ask(resources: &Resources, target: &Target) -> bool {
 /// Returns whether a session that finds no room at `target` is likely to get some if it waits.
 pub fn is_near(resources: &Resources, target: &Target) -> bool {
     let limits = resources.limits.get();
-    target.state.slots.usage().binds > 0
-        || matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)
-            && target.state.candidates.can_relieve(limits.connections, resources.pool.now())
+    matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)
+        && target.state.candidates.can_relieve(limits.connections, resources.pool.now())
 }

@@ -24,7 +24,8 @@ pub struct HeldByClients {
 pub enum SlotKind {
     /// A session that can return the connection between two operations: it is anonymous, or can share one.
     Stranger,
-    /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions.
+    /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions. It may fail,
+    /// so a login that has succeeded can take its room.
     Bind,
     /// A session that is logged in or in a SASL exchange. Its connection is never taken away, and it is served before
     /// anonymous sessions.
@@ -35,8 +36,6 @@ pub enum SlotKind {
 pub struct Usage {
     /// The slots of clients that stay connected.
     pub kept: u32,
-    /// The slots of binds in flight.
-    pub binds: u32,
     /// Nine tenths of the limit.
     pub nearly_all: u32,
 }
@@ -46,7 +45,7 @@ pub struct SessionSlots {
     inner: Mutex<Inner>,
 }
 
-/// Invariant: the queue is empty while there is room.
+/// Invariant: the queue has no waiter for which there is room.
 #[derive(Debug)]
 struct Inner {
     limit: u32,
@@ -99,7 +98,7 @@ impl SessionSlots {
     #[must_use]
     pub fn try_take(self: &Arc<Self>, kind: SlotKind) -> Option<SessionSlot> {
         let mut inner = self.inner.lock();
-        inner.has_room().then(|| {
+        inner.has_room_for(kind).then(|| {
             *inner.count(kind) += 1;
             SessionSlot { slots: self.clone(), kind }
         })
@@ -143,7 +142,7 @@ impl SessionSlots {
     #[must_use]
     pub fn usage(&self) -> Usage {
         let inner = self.inner.lock();
-        Usage { kept: inner.strangers + inner.logins, binds: inner.binds, nearly_all: inner.nearly_all() }
+        Usage { kept: inner.kept(), nearly_all: inner.nearly_all() }
     }
 
     /// Returns whether sessions were refused a slot and few have become free since.
@@ -169,13 +168,24 @@ impl SessionSlots {
 
 impl Inner {
     fn has_room(&self) -> bool {
-        self.strangers + self.binds + self.logins < self.limit
+        self.kept() + self.binds < self.limit
+    }
+
+    fn has_room_for(&self, kind: SlotKind) -> bool {
+        match kind {
+            SlotKind::Stranger | SlotKind::Bind => self.has_room(),
+            SlotKind::Login => self.kept() < self.limit,
+        }
+    }
+
+    fn kept(&self) -> u32 {
+        self.strangers + self.logins
     }
 
     /// At least a tenth must be free before the shortage counts as over. Otherwise one client that comes and goes would
     /// start and end it all the time.
     fn is_held_by_clients(&self) -> bool {
-        self.strangers + self.logins >= self.nearly_all()
+        self.kept() >= self.nearly_all()
     }
 
     fn nearly_all(&self) -> u32 {
@@ -192,23 +202,32 @@ impl Inner {
 
     /// Removes the next waiter from the queue if there is room for it.
     fn next_waiter(&mut self) -> Option<Waiter> {
-        if !self.has_room() {
+        if !self.has_room_for(SlotKind::Login) {
             return None;
         }
         forget_closed(&mut self.waiting, |waiter| waiter.grant.is_closed());
-        let is_urgent = |waiter: &Waiter| waiter.kind != SlotKind::Stranger && !waiter.grant.is_closed();
-        let due = self.waiting.iter().position(is_urgent).unwrap_or(0);
+        let is_urgent = |waiter: &Waiter| {
+            waiter.kind != SlotKind::Stranger && self.has_room_for(waiter.kind) && !waiter.grant.is_closed()
+        };
+        let due = self.waiting.iter().position(is_urgent).or(self.has_room().then_some(0))?;
         self.waiting.remove(due)
     }
 }
 
 impl SessionSlot {
-    /// Counts the slot as that of another kind of session.
-    pub fn pass_to(&mut self, kind: SlotKind) {
+    /// Counts the slot as that of a session that stays. Returns `None` for the slot of a bind whose room other logins
+    /// have taken.
+    #[must_use]
+    pub fn pass_to(mut self, kind: SlotKind) -> Option<Self> {
         let mut inner = self.slots.inner.lock();
-        *inner.count(self.kind) -= 1;
-        self.kind = kind;
-        *inner.count(kind) += 1;
+        let has_room = self.kind != SlotKind::Bind || inner.has_room_for(SlotKind::Login);
+        if has_room {
+            *inner.count(self.kind) -= 1;
+            self.kind = kind;
+            *inner.count(kind) += 1;
+        }
+        drop(inner);
+        has_room.then_some(self)
     }
 }
 
@@ -276,9 +295,9 @@ mod tests {
     #[test]
     fn only_what_strangers_hold_can_be_returned() {
         let slots = SessionSlots::new(1);
-        let mut slot = slots.try_take(SlotKind::Stranger).unwrap();
+        let slot = slots.try_take(SlotKind::Stranger).unwrap();
         assert!(slots.some_can_be_returned());
-        slot.pass_to(SlotKind::Login);
+        let slot = slot.pass_to(SlotKind::Login).unwrap();
         assert!(!slots.some_can_be_returned());
         drop(slot);
         assert!(slots.has_room());
@@ -308,9 +327,32 @@ mod tests {
     #[test]
     fn binds_in_flight_are_no_clients_that_stay() {
         let slots = SessionSlots::new(4);
-        let mut binds = take(&slots, 4, SlotKind::Bind);
+        let binds = take(&slots, 4, SlotKind::Bind);
         assert!(!slots.has_room() && !slots.record_refusal());
-        binds.iter_mut().for_each(|slot| slot.pass_to(SlotKind::Login));
+        let _logins: Vec<_> = binds.into_iter().map(|slot| slot.pass_to(SlotKind::Login).unwrap()).collect();
         assert!(slots.record_refusal());
+    }
+
+    #[test]
+    fn logins_that_have_succeeded_take_the_room_of_binds_in_flight_and_no_more() {
+        let slots = SessionSlots::new(3);
+        let binds = take(&slots, 9, SlotKind::Bind);
+        let mut logins = take(&slots, 2, SlotKind::Login);
+        assert_eq!((binds.len(), logins.len()), (3, 2));
+        logins.extend(binds.into_iter().filter_map(|slot| slot.pass_to(SlotKind::Login)));
+        assert_eq!((logins.len(), slots.usage().kept), (3, 3));
+        assert!(slots.try_take(SlotKind::Login).is_none());
+    }
+
+    #[test]
+    fn a_waiting_login_gets_returned_room_although_a_bind_is_in_flight() {
+        let slots = SessionSlots::new(1);
+        let _bind = slots.try_take(SlotKind::Bind).unwrap();
+        let held = slots.try_take(SlotKind::Login).unwrap();
+        let mut others = [SlotKind::Stranger, SlotKind::Bind].map(|kind| slots.wait(kind).unwrap());
+        let mut login = slots.wait(SlotKind::Login).unwrap();
+        drop(held);
+        drop(login.try_recv().unwrap());
+        assert!(others.iter_mut().all(|waiter| waiter.try_recv().is_err()));
     }
 }
