@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Match};
+use bindproxy_directory::{Behaviour, Hold, Match};
 use bindproxy_tests::conversation::pipelined;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, HASTY, endpoint, fixture, fixture_with};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, HASTY, directory, endpoint, fixture, fixture_with, in_front_of};
 
 fn search(dn: &str) -> Vec<u8> {
     request::search(dn, Scope::Base, &request::present("objectClass"), &["uid"], 0)
@@ -61,6 +62,23 @@ fn twice() {
         assert_eq!(client.who_am_i(), "");
         directory.unlock(BOB);
     }
+}
+
+/// The checker gets no answer, so the client's connection reads the rootDSE itself, under the client's message ID.
+#[test]
+fn with_many_entries_for_the_root_dse() {
+    let (directory, hold) = (directory(), Hold::default());
+    directory.script(|script| {
+        let root = Match::search().named("");
+        script.times(1, root.clone(), Behaviour::Hold(hold.clone()));
+        script.when(root, Behaviour::Entries { count: 50, octets: 10, every: Duration::ZERO });
+    });
+    let proxy = in_front_of(&directory, "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 3600}").start();
+    wait::until_true("the first check", PATIENCE, || hold.requests() == 1);
+    let mut client = proxy.endpoint().connect();
+    client.send(&request::message(1, &search(BOB)));
+    assert_eq!(client.frame().values("uid"), [b"bob"]);
+    assert!(client.frame().is_final());
 }
 
 /// Active Directory writes every length with four octets more than it needs.

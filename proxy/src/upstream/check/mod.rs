@@ -111,9 +111,15 @@ pub async fn connect_for_client(
 async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Duration) -> Result<RootDse, CheckError> {
     let request = mark.root_search(MESSAGE_ID, "supportedControl");
     let (first, peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
+    if op::is_intermediate(peek.op) {
+        // Whatever stayed on the connection would reach the client that gets it next.
+        let rest = async {
+            while op::is_intermediate(connection.next_message().await?.1.op) {}
+            Ok::<_, ExchangeError>(())
+        };
+        tokio::time::timeout(limit, rest).await.map_err(|_| ExchangeError::Timeout(limit))??;
+    }
     let read = if peek.op == op::SEARCH_RESULT_ENTRY {
-        let ended = tokio::time::timeout(limit, connection.next_message()).await;
-        ended.map_err(|_| ExchangeError::Timeout(limit))??;
         let root = Entry::parse(&first).unwrap_or_default();
         // Access rules may hide only the attribute.
         let is_hidden = root.values("supportedControl").is_empty();

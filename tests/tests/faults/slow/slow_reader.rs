@@ -17,7 +17,8 @@ const GROWTH_LIMIT: u64 = 12 << 20;
 fn leaves_the_answer_with_the_directory() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
-        script.when(Match::search(), Behaviour::Entries { count: ENTRIES, octets: OCTETS, every: Duration::ZERO });
+        let entries = Behaviour::Entries { count: ENTRIES, octets: OCTETS, every: Duration::ZERO };
+        script.when(Match::search().named(PEOPLE), entries);
     });
     let search = request::search(PEOPLE, Scope::Subtree, &request::present("objectClass"), &[], 0);
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
