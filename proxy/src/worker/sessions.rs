@@ -4,7 +4,6 @@
 //! the session to find when it wakes.
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
 use std::rc::{Rc, Weak};
 use std::task::Waker;
 use std::time::Duration;
@@ -157,12 +156,11 @@ impl SessionHandle {
 
 #[derive(Default)]
 pub struct SessionTable {
-    sessions: RefCell<HashMap<u64, Weak<SessionHandle>>>,
-    next: Cell<u64>,
+    sessions: RefCell<Vec<Weak<SessionHandle>>>,
 }
 
 impl SessionTable {
-    /// Registers a session. It is removed when the handle is dropped.
+    /// Registers a session. The first sweep after the handle was dropped removes it.
     pub fn enter(&self, now: Tick) -> Rc<SessionHandle> {
         let handle = Rc::new(SessionHandle {
             opened: now,
@@ -175,9 +173,7 @@ impl SessionTable {
             command: Cell::new(None),
             waker: RefCell::new(None),
         });
-        let number = self.next.get();
-        self.next.set(number + 1);
-        self.sessions.borrow_mut().insert(number, Rc::downgrade(&handle));
+        self.sessions.borrow_mut().push(Rc::downgrade(&handle));
         handle
     }
 
@@ -185,7 +181,7 @@ impl SessionTable {
     pub fn sweep(&self, now: Tick, limits: &TimeLimits) {
         let TimeLimits { age: max_age, request: request_timeout, draining, .. } = *limits;
         let upstream_is_short = limits.upstream_is_waited_for || limits.upstream_is_nearly_full;
-        self.sessions.borrow_mut().retain(|_, session| {
+        self.sessions.borrow_mut().retain(|session| {
             let Some(session) = session.upgrade() else { return false };
             let idle = now.since(session.last_activity.get());
             let is_pressed =
@@ -222,7 +218,7 @@ impl SessionTable {
 
     /// Makes every idle session give its upstream connection back, if it can do without.
     pub fn return_idle(&self) {
-        for session in self.sessions.borrow().values().filter_map(Weak::upgrade) {
+        for session in self.sessions.borrow().iter().filter_map(Weak::upgrade) {
             if session.phase.get() == Phase::IdleAttached && session.command.get().is_none() {
                 session.tell(Command::Detach);
             }
@@ -230,7 +226,7 @@ impl SessionTable {
     }
 
     pub fn close_all(&self) {
-        for session in self.sessions.borrow().values().filter_map(Weak::upgrade) {
+        for session in self.sessions.borrow().iter().filter_map(Weak::upgrade) {
             session.tell(Command::Close);
         }
     }

@@ -364,7 +364,7 @@ impl Open {
             let request = &octets[at..at + peek.total];
             if peek.op == op::ABANDON_REQUEST {
                 let abandoned = self.multiplexer.abandon(queue, request, &peek);
-                queue.in_flight.set(queue.in_flight.get() - usize::from(abandoned));
+                queue.in_flight.set(queue.in_flight.get() - u32::from(abandoned));
             } else if self.has_room() {
                 self.multiplexer.request(queue.clone(), request, &peek, &mut self.requests);
                 queue.in_flight.set(queue.in_flight.get() + 1);

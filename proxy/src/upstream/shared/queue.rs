@@ -36,7 +36,7 @@ pub struct ChannelQueue {
     /// Requests that wait until the directory has answered others.
     pub waiting: RefCell<Vec<u8>>,
     /// The number of requests on the connection whose answers have not arrived completely.
-    pub in_flight: Cell<usize>,
+    pub in_flight: Cell<u32>,
     pub interruption: Cell<Option<Interruption>>,
     /// The requests that end the session's open paged searches.
     pub endings: Cell<Box<[Vec<u8>]>>,
@@ -45,7 +45,7 @@ pub struct ChannelQueue {
     answers: RefCell<Vec<u8>>,
     /// The number of octets in `answers` that the session has read.
     read: Cell<usize>,
-    session: RefCell<Waker>,
+    session: Cell<Option<Waker>>,
     backlog: Rc<Backlog>,
     is_listed: Cell<bool>,
 }
@@ -81,7 +81,7 @@ impl ChannelQueue {
             paused: Cell::new(None),
             answers: RefCell::default(),
             read: Cell::new(0),
-            session: RefCell::new(Waker::noop().clone()),
+            session: Cell::new(None),
             backlog,
             is_listed: Cell::new(false),
         })
@@ -93,11 +93,12 @@ impl ChannelQueue {
     }
 
     pub fn register(&self, cx: &Context<'_>) {
-        self.session.borrow_mut().clone_from(cx.waker());
+        let known = self.session.take().filter(|known| known.will_wake(cx.waker()));
+        self.session.set(known.or_else(|| Some(cx.waker().clone())));
     }
 
     pub fn wake(&self) {
-        self.session.borrow().wake_by_ref();
+        self.session.set(self.session.take().inspect(Waker::wake_by_ref));
     }
 
     pub fn unread(&self) -> usize {
@@ -130,7 +131,7 @@ impl ChannelQueue {
     }
 
     pub fn deliver(self: &Rc<Self>, piece: &Piece<'_>) {
-        self.in_flight.set(self.in_flight.get() - usize::from(piece.is_last));
+        self.in_flight.set(self.in_flight.get() - u32::from(piece.is_last));
         if self.interruption.get().is_some() {
             return;
         }
