@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Hold, Match};
+use bindproxy_directory::{Behaviour, Hold, Match, message};
 use bindproxy_tests::conversation::pipelined;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
@@ -79,6 +79,17 @@ fn with_many_entries_for_the_root_dse() {
     client.send(&request::message(1, &search(BOB)));
     assert_eq!(client.frame().values("uid"), [b"bob"]);
     assert!(client.frame().is_final());
+}
+
+#[test]
+fn with_a_reference_before_the_root_dse() {
+    let directory = directory();
+    let reference = [&[0x73, 11, 4, 9][..], b"ldap://a/"].concat();
+    let answer = vec![reference, message::search_entry("", &[]), message::result(0x65, 0, b"", b"", b"")];
+    directory.script(|script| script.when(Match::search().named(""), Behaviour::Operations(answer)));
+    let proxy = in_front_of(&directory, "").start();
+    assert_eq!(proxy.endpoint().connect().bind(ALICE, ALICE_PASSWORD), 0);
+    assert_eq!(proxy.metric("bindproxy_upstream_up", &[]), 1.0);
 }
 
 /// Active Directory writes every length with four octets more than it needs.

@@ -17,7 +17,7 @@ use super::target::mark::CheckMark;
 use super::target::permits::Permit;
 use super::targets::Targets;
 use crate::codec::search::Entry;
-use crate::codec::{build, code, oid, op, result};
+use crate::codec::{build, code, oid};
 use crate::metrics::ConnectFailure;
 
 const MESSAGE_ID: u32 = 1;
@@ -110,27 +110,21 @@ pub async fn connect_for_client(
 /// Reads the rootDSE, and notes what it tells about the server. No other request may be outstanding on `connection`.
 async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Duration) -> Result<RootDse, CheckError> {
     let request = mark.root_search(MESSAGE_ID, "supportedControl");
-    let (first, peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
-    if op::is_intermediate(peek.op) {
-        // Whatever stayed on the connection would reach the client that gets it next.
-        let rest = async {
-            while op::is_intermediate(connection.next_message().await?.1.op) {}
-            Ok::<_, ExchangeError>(())
-        };
-        tokio::time::timeout(limit, rest).await.map_err(|_| ExchangeError::Timeout(limit))??;
-    }
-    let read = if peek.op == op::SEARCH_RESULT_ENTRY {
-        let root = Entry::parse(&first).unwrap_or_default();
-        // Access rules may hide only the attribute.
-        let is_hidden = root.values("supportedControl").is_empty();
-        let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
-        RootDse::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
-    } else {
-        match result::code_of(&first, &peek) {
-            Some(code::LOOP_DETECT) => return Err(CheckError::LeadsBack),
-            Some(found) if found != code::UNAVAILABLE && found != code::BUSY => RootDse::Hidden,
-            found => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
+    let mut root = None;
+    let keep_first = |entry: &[u8]| {
+        root.get_or_insert_with(|| Entry::parse(entry).unwrap_or_default());
+    };
+    let result = connection.search(&request, MESSAGE_ID, limit, keep_first).await?;
+    let read = match (root, result) {
+        (Some(root), _) => {
+            // Access rules may hide only the attribute.
+            let is_hidden = root.values("supportedControl").is_empty();
+            let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
+            RootDse::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
         }
+        (None, Some(code::LOOP_DETECT)) => return Err(CheckError::LeadsBack),
+        (None, Some(found)) if found != code::UNAVAILABLE && found != code::BUSY => RootDse::Hidden,
+        (None, found) => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
     };
     let (password_policy, active_directory) = match read {
         RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),

@@ -172,12 +172,33 @@ impl UpstreamConnection {
     /// Finds out whether the connection still leads to the directory. Any result proves that.
     pub(super) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
         let request = build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0);
-        let deadline = self.clock.now().after(limit);
-        let (_, mut answer) = self.exchange(&request, OWN_MESSAGE_ID, limit).await?;
-        while op::is_intermediate(answer.op) {
-            (_, answer) = self.exchange(&[], OWN_MESSAGE_ID, self.clock.now().until(deadline)).await?;
-        }
-        Ok(())
+        self.search(&request, OWN_MESSAGE_ID, limit, |_| {}).await.map(drop)
+    }
+
+    /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer
+    /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
+    ///
+    /// # Errors
+    /// The connection is never lent again.
+    pub(super) async fn search(
+        &mut self,
+        request: &[u8],
+        message_id: u32,
+        limit: Duration,
+        mut on_entry: impl FnMut(&[u8]),
+    ) -> Result<Option<u32>, ExchangeError> {
+        let answering = async {
+            let (mut message, mut peek) = self.exchange(request, message_id, limit).await?;
+            while op::is_intermediate(peek.op) {
+                if peek.op == op::SEARCH_RESULT_ENTRY {
+                    on_entry(&message);
+                }
+                (message, peek) = self.exchange(&[], message_id, limit).await?;
+            }
+            Ok(result::code_of(&message, &peek))
+        };
+        let answered = tokio::time::timeout(limit, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)));
+        answered.inspect_err(|_| self.taint())
     }
 
     /// Appends received octets to `unread`. `Ready(Ok(0))` is the end of the stream.
@@ -194,7 +215,7 @@ impl UpstreamConnection {
     }
 
     /// Returns the next complete message from the directory.
-    pub async fn next_message(&mut self) -> Result<(Vec<u8>, Peek), ExchangeError> {
+    async fn next_message(&mut self) -> Result<(Vec<u8>, Peek), ExchangeError> {
         loop {
             if let Some(peek) = frame::peek(&self.unread, MAX_WHOLE_ANSWER_BYTES)?
                 && self.unread.len() >= peek.total

@@ -31,7 +31,7 @@ use crate::account::{AccountState, Directory, DirectoryTime, Gap, Lockout, ROUND
 use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::search::{Entry, Search};
-use crate::codec::{build, code, op, result};
+use crate::codec::{build, code};
 use crate::config::{DirectoryLogin, Loaded, RequestPasswordPolicy, SoftLockout};
 use crate::metrics::{AccountRead, AccountReads, Metrics};
 
@@ -506,26 +506,15 @@ impl Reader {
         seconds: u32,
         deadline: Tick,
     ) -> Result<Answer, ReadError> {
-        let limit = self.left(deadline);
-        let answering = async {
-            let request = build::search(MESSAGE_ID, search, seconds);
-            let (mut message, mut peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
-            let mut entries = Vec::new();
-            while peek.op != op::SEARCH_RESULT_DONE {
-                if entries.len() < MOST_ENTRIES {
-                    entries.extend(Entry::parse(&message));
-                }
-                (message, peek) = connection.next_message().await?;
+        let request = build::search(MESSAGE_ID, search, seconds);
+        let mut entries = Vec::new();
+        let keep = |entry: &[u8]| {
+            if entries.len() < MOST_ENTRIES {
+                entries.extend(Entry::parse(entry));
             }
-            let code = result::code_of(&message, &peek).unwrap_or(code::PROTOCOL_ERROR);
-            Ok::<_, ExchangeError>(Answer { code, entries })
         };
-        let answer = tokio::time::timeout(limit, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)));
-        if answer.is_err() {
-            // The rest of the answer may still arrive.
-            connection.taint();
-        }
-        Ok(answer?)
+        let code = connection.search(&request, MESSAGE_ID, self.left(deadline), keep).await?;
+        Ok(Answer { code: code.unwrap_or(code::PROTOCOL_ERROR), entries })
     }
 
     async fn take<'s>(
