@@ -1,0 +1,73 @@
+//! The reasons for which an account cannot be read.
+
+use thiserror::Error;
+
+use super::access::{Access, AccessReason};
+use super::refusal::Refusal;
+use crate::account::Unreadable;
+use crate::upstream::connection::ExchangeError;
+
+/// Why the state of an account is not known. Binds go on without it.
+#[derive(Debug, Error)]
+pub enum ReadError {
+    #[error("the directory has no account of this name")]
+    NotFound,
+    /// The password is not sent again, because that could lock the reading account.
+    #[error("{0}")]
+    CredentialsRefused(Refusal),
+    /// The directory lets it in, but answers none of its searches.
+    #[error(
+        "the password of directory.bindDN must be changed; change it as that account, and write the new one into \
+         directory.passwordFile"
+    )]
+    MustChange,
+    #[error("{cause}; {advice}")]
+    NoRights { cause: Unreadable, advice: String },
+    #[error("only OpenLDAP, 389 Directory Server, FreeIPA and Active Directory tell the state of accounts")]
+    UnknownDirectory,
+    #[error("this is AD LDS, whose accounts cannot be read; remove directory and softLockout, and write lockoutPolicy")]
+    Lightweight,
+    #[error("the directory refuses anonymous clients; write directory.bindDN and directory.passwordFile")]
+    AnonymousRefused,
+    #[error("the directory answered with result {0}")]
+    Failed(u32),
+    #[error("a moment ago, the directory could not be asked about itself")]
+    NotSurveyed,
+    #[error("other reads took all of the time")]
+    Busy,
+    #[error(transparent)]
+    Exchange(#[from] ExchangeError),
+}
+
+impl ReadError {
+    /// Returns true if the same read may succeed in a moment.
+    #[must_use]
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) => true,
+            Self::NotFound
+            | Self::CredentialsRefused(_)
+            | Self::MustChange
+            | Self::NoRights { .. }
+            | Self::UnknownDirectory
+            | Self::Lightweight
+            | Self::AnonymousRefused => false,
+        }
+    }
+
+    /// Returns the reason for readers without a token. It contains no names, and is the same for every attempt.
+    pub(super) fn access(&self) -> Access {
+        let (reason, message) = match self {
+            Self::CredentialsRefused(_) | Self::MustChange => (AccessReason::CredentialsRefused, self.to_string()),
+            Self::NoRights { cause, advice: _ } => (AccessReason::NoRights, cause.to_string()),
+            Self::AnonymousRefused => (AccessReason::NoRights, self.to_string()),
+            Self::NotFound | Self::UnknownDirectory | Self::Lightweight | Self::Failed(_) => {
+                (AccessReason::Failed, self.to_string())
+            }
+            Self::NotSurveyed | Self::Busy | Self::Exchange(_) => {
+                (AccessReason::Failed, "the directory did not answer a search for accounts".to_owned())
+            }
+        };
+        Access { reason, message: Some(message) }
+    }
+}

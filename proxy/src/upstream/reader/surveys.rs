@@ -1,0 +1,137 @@
+//! Asks each server about itself, and keeps what it answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::access::{Access, READER};
+use super::inquiry::Inquiry;
+use super::inspection::Depth;
+use super::{OTHER, ReadError, Reader};
+use crate::account::{Directory, DirectoryTime, survey};
+use crate::clock::Tick;
+use crate::codec::code;
+use crate::codec::search::Search;
+use crate::upstream::connection::UpstreamConnection;
+
+/// The result of the last survey of an upstream.
+#[derive(Clone)]
+pub(super) enum Survey {
+    Known(Arc<Directory>),
+    Failed { at: Tick, access: Access, is_unknown_kind: bool },
+}
+
+/// A failed survey is repeated after this time.
+const SURVEY_RETRY: Duration = Duration::from_secs(10);
+
+impl Reader {
+    /// Forgets the surveys of servers that are gone.
+    pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
+        self.surveys.lock().retain(|server, _| is_kept(server));
+        self.witnesses.retain_servers(is_kept);
+    }
+
+    /// Waits until a read has shown something that the next survey should look at.
+    pub async fn news(&self) {
+        self.witnesses.news.notified().await;
+    }
+
+    /// Returns what the last survey found out about an upstream.
+    #[must_use]
+    pub fn directory(&self, upstream: &str) -> Option<Arc<Directory>> {
+        match self.surveys.lock().get(upstream)? {
+            Survey::Known(directory) => Some(directory.clone()),
+            Survey::Failed { .. } => None,
+        }
+    }
+
+    /// Returns what the last survey found out about the access to accounts, with [`READER`] in place of the reading
+    /// account's name, or `None` if there was none yet.
+    #[must_use]
+    pub fn open_access(&self, upstream: &str) -> Option<Access> {
+        Some(match self.surveys.lock().get(upstream)? {
+            Survey::Known(directory) => {
+                Access::to(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
+            }
+            Survey::Failed { access, .. } => access.clone(),
+        })
+    }
+
+    /// Returns the access to the accounts of `directory`, for its administrators.
+    #[must_use]
+    pub fn access_to(&self, directory: &Directory) -> Access {
+        Access::to(directory, self.name(), self.soft_lockout.as_ref())
+    }
+
+    /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.
+    ///
+    /// # Errors
+    /// As for [`Self::read`].
+    pub async fn survey(
+        &self,
+        connection: &mut UpstreamConnection,
+        limit: Duration,
+    ) -> Result<Arc<Directory>, ReadError> {
+        self.survey_until(connection, Depth::Full, self.deadline(limit)).await
+    }
+
+    /// Lets one session ask while the others wait for its answer.
+    pub(super) async fn survey_once(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: Tick,
+    ) -> Result<Arc<Directory>, ReadError> {
+        let _turn = self.take(&self.surveying, deadline).await?;
+        let last = self.surveys.lock().get(&connection.target.name).cloned();
+        match last {
+            Some(Survey::Known(directory)) => Ok(directory),
+            Some(Survey::Failed { at, access: _, is_unknown_kind }) if self.clock.now().since(at) < SURVEY_RETRY => {
+                Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
+            }
+            Some(Survey::Failed { .. }) | None => self.survey_until(connection, Depth::Brief, deadline).await,
+        }
+    }
+
+    async fn survey_until(
+        &self,
+        connection: &mut UpstreamConnection,
+        depth: Depth,
+        deadline: Tick,
+    ) -> Result<Arc<Directory>, ReadError> {
+        let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
+        let survey = match &asked {
+            Ok(directory) => Survey::Known(directory.clone()),
+            Err(error) => Survey::Failed {
+                at: self.clock.now(),
+                access: error.access(),
+                is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
+            },
+        };
+        let mut surveys = self.surveys.lock();
+        // A full survey may have ended meanwhile, and it knows more.
+        if let (Depth::Brief, Some(Survey::Known(directory))) = (depth, surveys.get(&connection.target.name)) {
+            return Ok(directory.clone());
+        }
+        surveys.insert(connection.target.name.clone(), survey);
+        asked
+    }
+
+    async fn ask_about_itself(
+        &self,
+        connection: &mut UpstreamConnection,
+        depth: Depth,
+        deadline: Tick,
+    ) -> Result<Directory, ReadError> {
+        self.log_in(connection, deadline).await?;
+        let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
+        let answer = self.search(connection, Search::of_entry("", survey::ROOT), deadline).await?;
+        let root = answer.entries.first().ok_or(match answer.code {
+            code @ (code::BUSY | code::UNAVAILABLE | OTHER) => ReadError::Failed(code),
+            _ => ReadError::UnknownDirectory,
+        })?;
+        let unknown = if survey::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
+        let directory = Arc::new(survey::begin(root, &self.configured, asked_at).ok_or(unknown)?);
+        let mut inquiry = Inquiry { reader: self, connection, deadline, directory };
+        inquiry.inspect(root, depth).await?;
+        Ok(Arc::unwrap_or_clone(inquiry.directory))
+    }
+}
