@@ -9,22 +9,22 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use zeroize::Zeroizing;
 
 use crate::account::StateMark;
-use crate::account::decide::{self, Retention};
+use crate::account::decide;
 use crate::clock::Tick;
 
-use super::effect::{Effect, PurgeCause};
+use super::effect::Effect;
 use super::explain::{Explanation, NameQuery};
-use super::fact::{Origin, Stamp};
-use super::flight::{Conclusion, Decision, Lease, Release};
+use super::fact::Origin;
+use super::flight::{Decision, Lease};
 use super::intern::Interner;
 use super::key::{Credential, Keys, LdapVersion, NameKey, NameKeys};
 use super::name_hash_cache::NameHashCache;
-use super::record::{AccountFact, Event, Holder, Records, What};
-use super::rules::{Class, VerdictRules};
-use super::shard::{Inherited, Right, SWEEP_BATCH, Shard, Wrong};
+use super::record::Records;
+use super::rules::VerdictRules;
+use super::shard::{SWEEP_BATCH, Shard};
 use super::source::Source;
-use super::trust::{Turn, Upstreams};
-use super::ttl::{Past, Servers, Ttls};
+use super::trust::Upstreams;
+use super::ttl::{Servers, Ttls};
 use super::verdict::Verdict;
 
 /// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
@@ -61,52 +61,11 @@ impl Policy {
     }
 }
 
-#[derive(Debug)]
-pub enum Outcome {
-    Verdict {
-        verdict: Verdict,
-        /// The configured name of the server that answered.
-        upstream: Arc<str>,
-    },
-    /// Nothing was sent, or no answer arrived.
-    Fault,
-}
-
-/// The result of settling a lease.
-#[derive(Debug)]
-#[must_use = "waiters stay parked until they are told"]
-pub struct Settled<W> {
-    /// The meaning of the directory's answer. `None` after a fault.
-    pub class: Option<Class>,
-    /// The outcome to send to peers where binds wait for this attempt.
-    pub conclusion: Conclusion,
-    /// The waiting binds that can continue.
-    pub released: Vec<(W, Release)>,
-    pub effects: Vec<Effect>,
-}
-
 /// A failure that is valid until the account changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remembered {
     pub verdict: Arc<Verdict>,
     pub failure: decide::Remembered,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FlushScope<'a> {
-    All,
-    /// The name as a client sends it.
-    Name(&'a [u8]),
-    /// The short hash that logs show. Matches the first name with stored failures.
-    Short(u32),
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Flushed {
-    /// Number of live entries removed.
-    pub removed: usize,
-    /// The purges to send to peers.
-    pub effects: Vec<Effect>,
 }
 
 /// Fill level of the store, and counters since its creation.
@@ -140,7 +99,7 @@ pub struct BindCache<W> {
     pub(super) policy: ArcSwap<Policy>,
     pub(super) verdicts: Mutex<Interner>,
     pub(super) records: RwLock<Records>,
-    upstreams: Upstreams,
+    pub(super) upstreams: Upstreams,
     /// This node's [`Origin`], for the stamps of its attempts.
     origin: AtomicU32,
     by_previous: AtomicBool,
@@ -352,152 +311,6 @@ impl<W> BindCache<W> {
         self.shard(name).entries.attempts_within(name, window, &ttls, now)
     }
 
-    /// Learns from the outcome of an attempt, and releases the binds that wait for it.
-    pub fn settle(&self, lease: Lease, outcome: Outcome, now: Tick) -> Settled<W> {
-        self.settle_by_state(lease, outcome, Retention::AsWithoutState, now)
-    }
-
-    /// Like [`Self::settle`]. If the directory refused the password, `retention` says for how long to remember that.
-    pub fn settle_by_state(&self, lease: Lease, outcome: Outcome, retention: Retention, now: Tick) -> Settled<W> {
-        let Outcome::Verdict { verdict, upstream } = outcome else {
-            return self.conclude(lease, Conclusion::Fault, now);
-        };
-        let verdict = Arc::new(verdict);
-        let policy = self.policy.load();
-        let ttls = policy.ttls();
-        let class = match (policy.rules.classify(&verdict), retention) {
-            (Class::WrongPassword | Class::WrongPasswordShort, Retention::Nothing) => Class::NotAboutPassword,
-            (Class::WrongPassword, Retention::Briefly) => Class::WrongPasswordShort,
-            (class, _) => class,
-        };
-        let effects = match class {
-            Class::WrongPassword | Class::WrongPasswordShort => {
-                self.learn_wrong(&lease, (class, retention), &verdict, &upstream, &ttls, now)
-            }
-            Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
-            Class::NotAboutPassword => Vec::new(),
-        };
-        let conclusion = Conclusion::of(class, verdict);
-        let released = self.let_go(&lease, &conclusion, now);
-        Settled { class: Some(class), conclusion, released, effects }
-    }
-
-    /// Releases the binds that wait for an attempt.
-    pub(super) fn let_go(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
-        match conclusion {
-            Conclusion::Verdict(verdict) => self.shard(&lease.name()).release(lease, verdict),
-            Conclusion::Success => self.shard(&lease.name()).release_to_bind(lease, now),
-            Conclusion::Fault => self.fault(lease, now),
-        }
-    }
-
-    fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, ttls: &Ttls, now: Tick) -> Vec<Effect> {
-        let Credential { name, digest, previous } = lease.credential;
-        let effect = |name, digest, Right { removed, told }| match class {
-            Class::Success => Effect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
-            _ => Effect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
-        };
-        let mut effects = Vec::new();
-        if let Some((name, digest)) = previous {
-            let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
-            if right.removed || right.told {
-                effects.push(effect(name, digest, right));
-            }
-        }
-        let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
-        effects.push(effect(name, digest, right));
-        if let Some(Turn::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
-            effects.push(Effect::UpstreamTrusted { upstream: Arc::clone(upstream) });
-        }
-        effects
-    }
-
-    fn learn_wrong(
-        &self,
-        lease: &Lease,
-        (class, retention): (Class, Retention),
-        verdict: &Arc<Verdict>,
-        upstream: &Arc<str>,
-        ttls: &Ttls,
-        now: Tick,
-    ) -> Vec<Effect> {
-        let Credential { name, digest: _, previous } = lease.credential;
-        let stamp = Stamp::new(lease.sent_at, self.origin());
-        let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
-        let wrong = Wrong { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
-        let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
-            self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
-        });
-        let interned = self.verdicts.lock().intern(verdict);
-        let mut effects = match &interned {
-            Err(reason) => vec![Effect::NotRecorded { name, reason: *reason }],
-            Ok(verdict) => self.shard(&name).learn(lease, &Wrong { verdict, ..wrong }, inherited, now),
-        };
-        if let Some((name, digest)) = previous {
-            if effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })) {
-                effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, ttls));
-            } else if inherited.last_good {
-                effects.push(Effect::LastGoodEnded { name });
-            }
-        }
-        // A former password and a used one-time code are refused for a good reason.
-        let is_explained = lease.is_one_time || retention.is_explained_by_state();
-        self.judge(upstream, (name, is_explained), &mut effects, ttls, now);
-        effects
-    }
-
-    /// Returns whether the failures of a directory server are remembered for a short time only.
-    #[must_use]
-    pub fn distrusts(&self, server: &str) -> bool {
-        self.upstreams.is_distrusted(server)
-    }
-
-    /// Forgets the trust in directory servers that are gone.
-    pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
-        self.upstreams.retain(is_kept);
-    }
-
-    /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
-    fn judge(
-        &self,
-        upstream: &Arc<str>,
-        (name, is_explained): (NameKey, bool),
-        effects: &mut Vec<Effect>,
-        ttls: &Ttls,
-        now: Tick,
-    ) {
-        let (mut believed, mut was_good) = (false, false);
-        for effect in effects.iter() {
-            match effect {
-                Effect::Learned { life, .. } => believed = *life > ttls.first_ttl,
-                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !is_explained,
-                _ => {}
-            }
-        }
-        let distrusted = self.upstreams.with(upstream, |trust| {
-            if believed {
-                trust.believed(name, now);
-            }
-            let blows = was_good && trust.refused_a_good_one(name, now) == Some(Turn::Distrusted);
-            blows.then(|| trust.take_believed_within(ttls.ttl, now))
-        });
-        if let Some(names) = distrusted {
-            effects.push(Effect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
-            effects.extend(self.purge(names, PurgeCause::UpstreamDistrusted, now).effects);
-        }
-    }
-
-    /// Releases waiting binds after a fault. Their answer may have arrived meanwhile, under either hashing key.
-    pub(super) fn fault(&self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
-        let previous = lease.credential.previous;
-        let known = previous.and_then(|(name, digest)| self.shard(&name).entries.peek(&name, &digest, now));
-        let mut shard = self.shard(&lease.credential.name);
-        match known {
-            Some(verdict) => shard.release(lease, &verdict),
-            None => shard.fault(lease, now),
-        }
-    }
-
     /// Returns the key that identifies a name in effects, logs and reports.
     #[must_use]
     pub fn name_key(&self, name: &[u8]) -> NameKey {
@@ -514,64 +327,9 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
-    /// now.
-    pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<Effect> {
-        self.purge(self.keys_of(name), PurgeCause::PasswordChanged, now).effects
-    }
-
-    /// Purges failures on request.
-    pub fn flush(&self, scope: FlushScope<'_>, now: Tick) -> Flushed {
-        match scope {
-            FlushScope::Name(name) => self.purge(self.keys_of(name), PurgeCause::Flush, now),
-            FlushScope::Short(short) => {
-                let found = self.shards[self.shard_of(short)].lock().entries.find_short(short);
-                self.purge(found, PurgeCause::Flush, now)
-            }
-            FlushScope::All => {
-                let policy = self.policy.load();
-                let until = Past::at(now.after(policy.forgiveness));
-                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
-                let life = policy.max_ttl;
-                let effect = Effect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, life };
-                Flushed { removed, effects: vec![effect] }
-            }
-        }
-    }
-
-    fn keys_of(&self, name: &[u8]) -> impl Iterator<Item = NameKey> + use<W> {
+    pub(super) fn keys_of(&self, name: &[u8]) -> impl Iterator<Item = NameKey> + use<W> {
         let NameKeys { current, previous } = self.name_keys(name);
         std::iter::once(current).chain(previous)
-    }
-
-    /// Purges the names, and all others of their accounts.
-    fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
-        let policy = self.policy.load();
-        let until = now.after(policy.forgiveness);
-        let mut flushed = Flushed { removed: 0, effects: Vec::new() };
-        let mut names: Vec<NameKey> = names.into_iter().collect();
-        let mut records = self.records.write();
-        for place in 0..names.len() {
-            let Some((holder @ Holder::Account(_), record)) = records.of_name(names[place]) else { continue };
-            for other in record.names() {
-                names.extend((!names.contains(&other)).then_some(other));
-            }
-            let pardon = AccountFact { holder, event: Event { at: until, what: What::Pardoned } };
-            flushed.effects.extend(records.add(&pardon, now).then_some(Effect::Recorded(pardon)));
-        }
-        drop(records);
-        for name in names {
-            let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
-            flushed.removed += removed;
-            flushed.effects.push(Effect::Purged {
-                name: Some(name),
-                except: None,
-                cause,
-                removed,
-                life: policy.max_ttl,
-            });
-        }
-        flushed
     }
 
     /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a
@@ -646,7 +404,7 @@ impl<W> BindCache<W> {
         self.shards[self.shard_of(name.short())].lock()
     }
 
-    fn shard_of(&self, short: u32) -> usize {
+    pub(super) fn shard_of(&self, short: u32) -> usize {
         short as usize & (self.shards.len() - 1)
     }
 }

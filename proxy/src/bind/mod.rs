@@ -16,9 +16,11 @@ pub(crate) mod key;
 mod merge;
 mod name_hash_cache;
 mod name_table;
+mod purge;
 pub mod record;
 mod replicate;
 pub(crate) mod rules;
+mod settle;
 mod shard;
 mod slab;
 mod source;
@@ -29,9 +31,7 @@ mod trust;
 mod ttl;
 pub mod verdict;
 
-pub use cache::{
-    BindCache, FLUSH_COUNTS, FlushScope, Flushed, Outcome, Policy, Remembered, SWEEP_SLOTS, Settled, Stats,
-};
+pub use cache::{BindCache, FLUSH_COUNTS, Policy, Remembered, SWEEP_SLOTS, Stats};
 pub use effect::{Effect, NotRecorded, PurgeCause, Telling};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
@@ -41,8 +41,10 @@ pub use key::{
     PasswordTags, ShortHash,
 };
 pub use name_hash_cache::NameHashCache;
+pub use purge::{FlushScope, Flushed};
 pub use replicate::{Compared, Export};
 pub use rules::{Class, VerdictRules};
+pub use settle::{Outcome, Settled};
 pub use source::Source;
 pub use tree::Tree;
 pub use ttl::{Past, Servers};

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use crate::clock::Tick;
 
-use super::cache::{BindCache, Settled};
+use super::cache::BindCache;
 use super::effect::{Effect, PurgeCause};
 use super::entries::Entry;
 use super::fact::{Fact, FailureFact, NameFacts};
 use super::flight::{Conclusion, Lease};
 use super::key::{Credential, Digest, NameKey};
 use super::record::AccountFact;
+use super::settle::Settled;
 use super::shard::Merged;
 use super::tree::{self, Selection, Tree};
 use super::ttl::Past;
