@@ -15,8 +15,8 @@ const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// The process needs 9 MB. Up to 14 peers may have 4 MiB each waiting to be sent. The long requests of clients that have
-/// not logged in take up to 12 MiB.
+/// The process needs 12 MB. Up to 14 peers may have 4 MiB each waiting to be sent. The long requests of clients that
+/// have not logged in take up to 12 MiB.
 const PROCESS: u64 = 128 * MIB;
 /// A failed bind takes 101 bytes. As many names may be remembered with their last good password.
 const ENTRY: u64 = 256;
