@@ -86,7 +86,9 @@ fn with_a_reference_before_the_root_dse() {
     let directory = directory();
     let reference = [&[0x73, 11, 4, 9][..], b"ldap://a/"].concat();
     let answer = vec![reference, message::search_entry("", &[]), message::result(0x65, 0, b"", b"", b"")];
-    directory.script(|script| script.when(Match::search().named(""), Behaviour::Operations(answer)));
+    directory.script(|script| {
+        script.when(Match::search().named(""), Behaviour::Operations(answer));
+    });
     let proxy = in_front_of(&directory, "").start();
     assert_eq!(proxy.endpoint().connect().bind(ALICE, ALICE_PASSWORD), 0);
     assert_eq!(proxy.metric("bindproxy_upstream_up", &[]), 1.0);
