@@ -31,6 +31,8 @@ impl Setting {
             ("nsslapd-pwpolicy-local", "on"),
         ];
         front::replace(&mut server.admin(), "cn=config", &policy);
+        // The reading account's own entry does not show that accounts can be read, and this test may be the first.
+        server.add_user(&format!("beside-{reader}"), "right");
         let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
         setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &setting.reader));
         setting.add_rule("cn=config", &grant::configuration_rule(&setting.reader));
