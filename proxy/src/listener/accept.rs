@@ -3,15 +3,14 @@
 //! One worker accepts and passes each connection to the worker with the fewest sessions. SO_REUSEPORT would spread few
 //! long-lived connections unevenly, and unix sockets do not have it.
 
-use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::Poll;
 use std::time::Duration;
 
+use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
 
 use super::admission::{Admission, AdmissionLimits};
@@ -23,19 +22,39 @@ use crate::limit_log::Limit;
 use crate::metrics::CloseReason;
 use crate::net::descriptors;
 use crate::session::listener::ListenerContext;
-use crate::worker::{Message, Worker};
+use crate::worker::{Job, Message, Shared, Worker};
 
 /// Pause after an error such as "too many open files". Accepting again at once would only fail again.
 const PAUSE_AFTER_FAULT: Duration = Duration::from_millis(100);
 
-/// Accepts connections on `worker` until the process drains.
-pub fn start(worker: &Rc<Worker>, socket: BoundSocket, listener: Arc<ListenerContext>, admission: Admission) {
-    let accepting = run(worker.clone(), socket, listener.clone(), admission);
-    tokio::task::spawn_local(async move {
-        if let Err(error) = accepting.await {
-            tracing::error!(listener = %listener.name, %error, "a listener stopped");
-        }
-    });
+/// Counts as one of [`Shared::open_listeners`] until it is dropped.
+struct Open(Arc<Shared>);
+
+impl Open {
+    fn new(shared: &Arc<Shared>) -> Self {
+        shared.open_listeners.fetch_add(1, Ordering::Relaxed);
+        Self(shared.clone())
+    }
+}
+
+impl Drop for Open {
+    fn drop(&mut self) {
+        self.0.open_listeners.fetch_sub(1, Ordering::Release);
+    }
+}
+
+/// Returns the job that accepts connections on a worker until the process drains.
+pub fn job(shared: &Arc<Shared>, socket: BoundSocket, listener: Arc<ListenerContext>, admission: Admission) -> Job {
+    let open = Open::new(shared);
+    Box::new(move |worker| {
+        let accepting = run(worker.clone(), socket, listener.clone(), admission);
+        tokio::task::spawn_local(async move {
+            let _open = open;
+            if let Err(error) = accepting.await {
+                tracing::error!(listener = %listener.name, %error, "a listener stopped");
+            }
+        });
+    })
 }
 
 async fn run(
@@ -45,12 +64,9 @@ async fn run(
     admission: Admission,
 ) -> io::Result<()> {
     let mut stop = pin!(worker.stop_accepting.notified());
-    // The process may have begun to drain since this job was sent.
-    if worker.shared.status.is_draining() {
-        return Ok(());
-    }
     let socket = Socket::register(socket)?;
-    loop {
+    // The process may have begun to drain before `stop` existed.
+    while !worker.shared.status.is_draining() {
         tokio::select! {
             () = &mut stop => break,
             accepted = socket.accept() => match accepted {
@@ -61,12 +77,8 @@ async fn run(
     }
     // Closing the socket resets the clients that still wait in its queue.
     for _ in 0..BACKLOG {
-        let mut accepting = pin!(socket.accept());
-        // Without waiting, so that the socket closes before any client is told to go.
-        match poll_fn(|cx| Poll::Ready(accepting.as_mut().poll(cx))).await {
-            Poll::Ready(Ok(accepted)) => place(&worker, accepted, &listener, &admission),
-            Poll::Ready(Err(_)) | Poll::Pending => break,
-        }
+        let Ok(accepted) = socket.accept_queued() else { break };
+        place(&worker, accepted, &listener, &admission);
     }
     Ok(())
 }
@@ -92,6 +104,19 @@ impl Socket {
                 AcceptedSocket::Tcp(stream.into_std()?, peer.ip())
             }
             Self::Unix(socket) => AcceptedSocket::Unix(socket.accept().await?.0.into_std()?, None),
+        })
+    }
+
+    /// Asks the kernel without waiting. The event loop may not have noticed a client in the queue yet.
+    fn accept_queued(&self) -> io::Result<AcceptedSocket> {
+        let (stream, peer) = match self {
+            Self::Tcp(socket) => SockRef::from(socket).accept()?,
+            Self::Unix(socket) => SockRef::from(socket).accept()?,
+        };
+        stream.set_nonblocking(true)?;
+        Ok(match peer.as_socket() {
+            Some(peer) => AcceptedSocket::Tcp(stream.into(), peer.ip()),
+            None => AcceptedSocket::Unix(stream.into(), None),
         })
     }
 }
@@ -145,4 +170,40 @@ fn turn_away(socket: AcceptedSocket, listener: &ListenerContext) {
         AcceptedSocket::Tcp(mut stream, _) => io::Write::write(&mut stream, &notice),
         AcceptedSocket::Unix(mut stream, _) => io::Write::write(&mut stream, &notice),
     };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::worker::tests::worker;
+
+    #[test]
+    fn a_listener_is_open_until_the_clients_in_its_queue_count_as_sessions() {
+        let options = tokio::runtime::LocalOptions::default();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build_local(options).unwrap();
+        runtime.block_on(async {
+            let worker = worker();
+            let listener = Arc::new(ListenerContext {
+                name: "ldap".into(),
+                tls: ListenerTls::Disabled,
+                require_tls: false,
+                cache_mode: None,
+                proxy_protocol: None,
+                relay: None,
+                metrics: worker.shared.metrics.listener("ldap"),
+            });
+            let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let address = socket.local_addr().unwrap();
+            let _clients = [(); 20].map(|()| std::net::TcpStream::connect(address).unwrap());
+            let job = job(&worker.shared, BoundSocket::Tcp(socket, address), listener, Admission::default());
+            worker.shared.status.set_draining();
+            assert!(worker.shared.has_open_listener());
+            job(&worker);
+            while worker.shared.has_open_listener() {
+                tokio::task::yield_now().await;
+            }
+            assert_eq!(worker.load.load(Ordering::Relaxed), 20);
+        });
+    }
 }

@@ -8,7 +8,7 @@ use super::drain_times::DrainTimes;
 use crate::worker::Order;
 
 const DRAIN_POLL: Duration = Duration::from_millis(20);
-const GOODBYE_POLL: Duration = Duration::from_millis(2);
+const SHORT_POLL: Duration = Duration::from_millis(2);
 
 impl Server {
     /// Drains the process within `timeout`: reports "not ready", closes the listeners, sends everything that was
@@ -26,6 +26,9 @@ impl Server {
         // Before clients are disconnected: they reconnect to other members, which would otherwise ask the directory
         // about failed binds that only this member knows.
         self.hand_over(times.hand_over);
+        while self.shared.has_open_listener() && self.shared.clock.now() < deadline {
+            std::thread::sleep(SHORT_POLL);
+        }
         self.shared.order_all(&Order::Drain);
         while self.open_sessions() > 0 && self.shared.clock.now() < deadline {
             std::thread::sleep(DRAIN_POLL);
@@ -77,7 +80,7 @@ impl Server {
         cluster.leave();
         let deadline = self.shared.clock.now().after(limit);
         while !cluster.has_left() && self.shared.clock.now() < deadline {
-            std::thread::sleep(GOODBYE_POLL);
+            std::thread::sleep(SHORT_POLL);
         }
         if !cluster.has_left() {
             tracing::warn!("not every member received everything in time; they synchronise among themselves");

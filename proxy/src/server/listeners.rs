@@ -11,7 +11,7 @@ use crate::listener::admission::Admission;
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};
 use crate::relay::Relays;
 use crate::session::listener::ListenerContext;
-use crate::worker::{Job, Message, Shared};
+use crate::worker::{Message, Shared};
 
 /// Opens the listeners after this time even if the cluster thread has not reported a join. It normally gives up joining
 /// and reports after ten seconds.
@@ -49,15 +49,14 @@ pub(super) struct Opening {
 }
 
 /// Opens the listeners and distributes them over the running workers.
-pub(super) fn open_listeners(shared: &Shared, opening: Opening) -> Result<(), BindError> {
+pub(super) fn open_listeners(shared: &Arc<Shared>, opening: Opening) -> Result<(), BindError> {
     let workers = shared.workers.get().map(Vec::as_slice).unwrap_or_default();
     let admission = Admission::default();
     for (index, (socket, listener)) in opening.sockets.into_iter().zip(&opening.listeners).enumerate() {
         bind_sockets::listen(index, &socket)?;
         let (listener, admission) = (listener_context(shared, listener, &opening.relays), admission.clone());
         if let Some(worker) = workers.get(index % workers.len().max(1)) {
-            let open: Job = Box::new(move |worker| accept::start(worker, socket, listener, admission));
-            let _ = worker.inbox.send(Message::Job(open));
+            let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission)));
         }
     }
     shared.status.set_listening();

@@ -53,6 +53,8 @@ pub struct Shared {
     pub retirement: Retirement,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
     pub(crate) strangers_requests: Arc<RequestBudget>,
+    /// Listeners that may still have clients in their queue, which no worker counts as sessions.
+    pub(crate) open_listeners: AtomicU32,
     /// Set once, when all workers have been created.
     pub workers: OnceLock<Vec<WorkerHandle>>,
 }
@@ -111,6 +113,7 @@ impl Shared {
             retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
             logged_in_requests: RequestBudget::new(LOGGED_IN_BYTES),
             strangers_requests: RequestBudget::new(STRANGERS_BYTES),
+            open_listeners: AtomicU32::new(0),
             workers: OnceLock::new(),
         })
     }
@@ -118,6 +121,10 @@ impl Shared {
     /// Gives the search cache its rules and its key.
     pub fn configure_searches(&self, config: &Config, keys: &Keys) {
         self.searches.configure(config.search_cache.as_ref().and_then(|cache| RuleSet::new(cache, keys)));
+    }
+
+    pub(crate) fn has_open_listener(&self) -> bool {
+        self.open_listeners.load(Ordering::Acquire) > 0
     }
 
     /// Sends `order` to every worker except `sender`.
