@@ -11,6 +11,8 @@ use crate::files::{check, documents, furnish, write};
 use crate::schema::entries;
 
 const EXAMPLES: &str = "deploy/examples";
+/// A part of a configuration, and files for other programs.
+const NO_CONFIGURATIONS: [&str; 3] = ["/cluster/base.yaml", "/argocd/", "/prometheus/"];
 
 #[test]
 fn configurations_pass_check() {
@@ -28,7 +30,7 @@ fn configurations_pass_check() {
                         configurations.push(vec![path]);
                     }
                 }
-            } else if name.ends_with(".yaml") && !name.ends_with("/cluster/base.yaml") {
+            } else if name.ends_with(".yaml") && !NO_CONFIGURATIONS.iter().any(|part| name.contains(part)) {
                 configurations.push(vec![path]);
             }
         }

@@ -1,11 +1,12 @@
 //! What a release has written: the frames between members, and the files in `proxy/tests/golden/COMMIT`.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
 use bindproxy::cluster::wire;
 use bindproxy_tests::process;
-use bindproxy_tests::releases::{self, repository};
+use bindproxy_tests::releases::{self, Release, repository};
 
 use crate::hashes;
 
@@ -13,8 +14,30 @@ use crate::hashes;
 const FIRST: &str = "a7f345f";
 const GOLDEN: &str = "proxy/tests/golden";
 
-pub(crate) fn path(file: &str) -> PathBuf {
-    repository().join(GOLDEN).join(FIRST).join(file)
+/// Names a new folder, into which the tests write the fixtures of a new release: see CONTRIBUTING.md.
+const RECORD_VARIABLE: &str = "BINDPROXY_RECORD";
+
+/// Returns the text of a fixture for each release.
+pub(crate) fn of_each_release(file: &str) -> Vec<(Release, String)> {
+    let read = |release: Release| {
+        let path = repository().join(GOLDEN).join(release.to_string()).join(file);
+        (release, std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display())))
+    };
+    releases::since(FIRST).into_iter().map(read).collect()
+}
+
+/// Returns the folder for the fixtures of a new release, if they are being recorded.
+pub(crate) fn recording() -> Option<PathBuf> {
+    let folder = repository().join(GOLDEN).join(std::env::var_os(RECORD_VARIABLE)?);
+    std::fs::create_dir_all(&folder).unwrap();
+    Some(folder)
+}
+
+pub(crate) fn record(file: &str, contents: &[u8]) {
+    if let Some(folder) = recording() {
+        let mut file = std::fs::File::create_new(folder.join(file)).expect("a recorded file is never replaced");
+        file.write_all(contents).unwrap();
+    }
 }
 
 /// The tests of the wire hold the files of this build against the messages that they stand for.
@@ -33,10 +56,13 @@ fn the_frames_of_each_release_decode_and_are_those_of_this_build() {
 }
 
 #[test]
-fn hashes_and_owners_are_those_of_the_release() {
-    let (known, answers) = (std::fs::read_to_string(path("hashes.txt")).unwrap(), hashes::answers());
-    let lost: Vec<_> = known.lines().filter(|known| !answers.lines().any(|answer| answer == *known)).collect();
-    assert!(lost.is_empty(), "members and state files of {FIRST} have other answers than this build: {lost:#?}");
+fn hashes_and_owners_are_those_of_each_release() {
+    let answers = hashes::answers();
+    record("hashes.txt", answers.as_bytes());
+    for (release, known) in of_each_release("hashes.txt") {
+        let lost: Vec<_> = known.lines().filter(|known| !answers.lines().any(|answer| answer == *known)).collect();
+        assert!(lost.is_empty(), "members and state files of {release} have other answers than this build: {lost:#?}");
+    }
 }
 
 #[test]

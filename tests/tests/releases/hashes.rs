@@ -1,12 +1,14 @@
 //! Everything that members of different releases must compute alike, for fixed inputs.
 
 use std::fmt::Write as _;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use bindproxy::account::{Directory, DirectoryTime, Kind, read};
+use bindproxy::account::{AccountId, Directory, DirectoryTime, Kind, StateMark, read};
+use bindproxy::bind::record::{Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
 use bindproxy::bind::{
-    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, Past,
-    Policy, Servers, Stamp, Success, Verdict, VerdictRules,
+    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, PasswordTag, Past,
+    Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
 use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
@@ -19,6 +21,9 @@ use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
 use bindproxy::upstream::target::mark::CheckMark;
 
 const KEY: [u8; 32] = *b"0123456789abcdefghijklmnopqrstuv";
+const TTL: Duration = Duration::from_secs(900);
+const NOW: Tick = Tick(100_000);
+const HOLDER: Holder = Holder::Account(AccountId(*b"0123456789abcdef"));
 
 fn hex(octets: &[u8]) -> String {
     octets.iter().map(|octet| format!("{octet:02x}")).collect()
@@ -36,6 +41,11 @@ fn names() -> Vec<String> {
         "uid=jürgen,dc=example",
         "Alice@Corp.Example",
         "CORP\\alice",
+        "CN=Özlem Kaya,OU=Éducation,DC=example",
+        "CN=Иван Петров,DC=example",
+        "cn=ΣΟΦΙΑ,dc=example",
+        "cn=Ann  Lee,dc=example",
+        " ann@corp.example ",
     ];
     written.map(str::to_owned).into_iter().chain([format!("uid={},dc=example", "long".repeat(80))]).collect()
 }
@@ -58,6 +68,9 @@ pub(crate) fn answers() -> String {
         for name in names() {
             let key = keys.name_keys(name.as_bytes()).current;
             say(format!("name {name:.50}, folding {fold_names}"), format!("{} {key:?}", hex(&key.0)));
+            let digest = keys.credential(LdapVersion::V3, name.as_bytes(), b"secret").digest;
+            let lot = NameHash::of(name.as_bytes()).number_for(UpstreamHash::of("dc1"));
+            say(format!("login and affinity of {name:.50}, folding {fold_names}"), format!("{} {lot}", hex(&digest.0)));
         }
     }
     for password in (0..8).map(|number| "pässword".repeat(1 + number * number)) {
@@ -93,6 +106,10 @@ pub(crate) fn answers() -> String {
         say(format!("account of {kind:?} with {attributes:?}"), account(kind, attributes));
     }
     say("tree".to_owned(), tree());
+    say("password of an account".to_owned(), cache().password_tags(HOLDER, b"secret").current.0.to_string());
+    say("server".to_owned(), ServerTag::of("dc1").0.to_string());
+    say("source".to_owned(), Source::from(IpAddr::from([192, 0, 2, 7])).tag().0.to_string());
+    say("tree of a record".to_owned(), tree_of_record());
     lines
 }
 
@@ -104,23 +121,26 @@ fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
     format!("{} {}", hex(&state.account.0), state.credential.bits())
 }
 
-/// Members whose trees differ for the same facts would never stop comparing them.
-fn tree() -> String {
-    let ttl = Duration::from_secs(900);
+fn cache() -> BindCache<u64> {
     let policy = Policy {
-        ttl,
-        max_ttl: ttl,
-        first_ttl: ttl,
+        ttl: TTL,
+        max_ttl: TTL,
+        first_ttl: TTL,
         servers: Servers::One,
         forgiveness: Duration::ZERO,
         rules: VerdictRules::new(&config::Verdicts::default()),
         keys: keys(true),
     };
-    let (cache, now) = (BindCache::<u64>::new(1_000, policy), Tick(100_000));
+    BindCache::new(1_000, policy)
+}
+
+/// Members whose trees differ for the same facts would never stop comparing them.
+fn tree() -> String {
+    let (cache, now) = (cache(), NOW);
     let answer = build::bind_response(1, 49, "");
     let verdict = Verdict::from_response(&answer, &frame::peek(&answer, 100).unwrap().unwrap()).unwrap();
     let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
-    let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(ttl), verdict.into());
+    let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(TTL), verdict.into());
     cache.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
     let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: Past::at(Tick(at)) };
     let facts = NameFacts {
@@ -132,7 +152,31 @@ fn tree() -> String {
         others_except: PasswordDigest::NONE,
     };
     cache.merge(&Fact::Name(facts), now);
-    let tree = cache.tree(now, now);
+    sums(&cache)
+}
+
+fn tree_of_record() -> String {
+    let (cache, name, mark) = (cache(), login("alice").name, StateMark::NO_ACCOUNT);
+    let presented = Presented { password: PasswordTag(2), source: SourceTag(3), mark: Some(mark), is_old: true };
+    let (holds, shown_by) = (Holds::UntilChange, Some(ServerTag(4)));
+    for what in [
+        What::LoggedInAs(name),
+        What::Named(name),
+        What::Right { password: PasswordTag(1), mark: Some(mark) },
+        What::Wrong(Wrong { presented, holds, until: NOW, level: 1, spent: 2, shown_by }),
+        What::HeldBack(presented),
+        What::HoldBegan { spent: 2 },
+        What::ChangedUnseen(mark),
+        What::Pardoned,
+        What::Changed(mark),
+    ] {
+        cache.note(HOLDER, what, Tick(50_000));
+    }
+    sums(&cache)
+}
+
+fn sums(cache: &BindCache<u64>) -> String {
+    let tree = cache.tree(NOW, NOW);
     let leaves: Vec<_> = (0..=u16::MAX).filter(|leaf| tree.leaf(*leaf) != 0).collect();
     format!("{} on the leaves {leaves:?}", tree.root())
 }

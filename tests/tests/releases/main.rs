@@ -15,4 +15,5 @@ mod routes;
 mod schema;
 mod schemas;
 mod slow;
+mod state_file;
 mod stateful_set;

@@ -16,9 +16,6 @@ use serde_json::{Map, Value, json};
 
 use crate::fixtures;
 
-/// Names a file for the answers, to record those of a new release: see CONTRIBUTING.md.
-const RECORD_VARIABLE: &str = "BINDPROXY_RECORD_ROUTES";
-
 pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path) -> [Proxy; 2] {
     let own = binary();
     let authority = Authority::new(files.path());
@@ -111,13 +108,11 @@ fn lost(known: &Value, now: &Value, place: &str) -> Vec<String> {
 }
 
 #[test]
-fn each_route_answers_all_that_the_release_answered() {
+fn each_route_answers_all_that_each_release_answered() {
     let Some(answers) = answers().map(Value::Object) else { return };
-    if let Some(file) = std::env::var_os(RECORD_VARIABLE) {
-        let mut file = std::fs::File::create_new(file).expect("a recorded file is never replaced");
-        serde_json::to_writer_pretty(&mut file, &answers).unwrap();
+    fixtures::record("routes.json", &serde_json::to_vec_pretty(&answers).unwrap());
+    for (release, known) in fixtures::of_each_release("routes.json") {
+        let lost = lost(&serde_json::from_str(&known).unwrap(), &answers, "");
+        assert!(lost.is_empty(), "{release}: {lost:#?}");
     }
-    let known = serde_json::from_slice(&std::fs::read(fixtures::path("routes.json")).unwrap()).unwrap();
-    let lost = lost(&known, &answers, "");
-    assert!(lost.is_empty(), "{lost:#?}");
 }

@@ -77,8 +77,16 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 }
 
 #[test]
-fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
-    let (Some(release), Some(slapd)) = (releases::previous(), Slapd::start(&Settings::default())) else { return };
+fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
+    explain_beside("a7f345f", "can log in. One device still sends an old password.");
+    // This one shares the records of accounts, so both members know that the budget is short.
+    let short = "may need two tries: after 1 failure, bindproxy holds back a new password until it is sent again after a pause.";
+    explain_beside("d4ffb41", short);
+}
+
+fn explain_beside(commit: &str, finding: &str) {
+    let release = releases::since(commit).into_iter().next();
+    let (Some(release), Some(slapd)) = (release, Slapd::start(&Settings::default())) else { return };
     let [old_here, old_there] = ["here", "there"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("mixed");
     let members = two_members(&slapd, &files, &release.binary());
@@ -92,6 +100,7 @@ fn explain_gathers_from_a_member_of_the_previous_release_and_answers_it() {
     }
     for (member, who) in members.iter().zip(["there", "here"]) {
         let explained = explain(member, who);
-        assert_eq!(explained["sentence"], format!("{who} can log in. One device still sends an old password."));
+        assert_eq!(explained["sentence"], format!("{who} {finding}"));
+        assert_eq!(explained["devices"].as_array().map(Vec::len), Some(1), "{release}: {explained}");
     }
 }

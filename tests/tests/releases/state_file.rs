@@ -1,0 +1,41 @@
+//! The state file of a site with names in several scripts, as this build writes it.
+//!
+//! The same story writes the fixture of each release, which the tests of `server::state_file` open.
+
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::PATIENCE;
+
+use crate::fixtures;
+
+const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=\n";
+
+#[test]
+fn a_restart_keeps_the_good_and_the_wrong_password_of_a_name_in_each_script() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let names = ["Olga", "Özlem", "Иван Петров", "Ann  Lee"].map(|user| slapd.add_user(user, "right"));
+    let files = Scratch::new("state");
+    let (key, state) = (files.write("hash.key", KEY), files.join("state"));
+    let configuration = Configuration::in_front_of(&slapd.endpoint())
+        .section("cache", &format!("keyFile: {}, stateFile: {}", key.display(), state.display()))
+        .section("directory", "")
+        .section("softLockout", "reserve: 2");
+
+    let mut proxy = configuration.start();
+    for name in &names {
+        assert_eq!(["right", "stale", "guess"].map(|password| login(&proxy.endpoint(), name, password)), [0, 49, 49]);
+    }
+    proxy.terminate();
+    assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+    fixtures::record("scripts.key", KEY.as_bytes());
+    fixtures::record("scripts.state", &std::fs::read(&state).unwrap());
+
+    let proxy = configuration.start();
+    for name in &names {
+        let before = slapd.binds(name);
+        assert_eq!(["stale", "right"].map(|password| login(&proxy.endpoint(), name, password)), [49, 0], "{name}");
+        assert_eq!(slapd.binds(name) - before, 1, "{name}");
+    }
+}
