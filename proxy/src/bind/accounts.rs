@@ -22,9 +22,9 @@ impl<W> BindCache<W> {
 
     /// Returns the record to which the name of this attempt has led before.
     #[must_use]
-    pub fn record_of(&self, Credential { name, digest: _, previous }: &Credential) -> Option<(Holder, Arc<Record>)> {
+    pub fn record_of(&self, credential: &Credential) -> Option<(Holder, Arc<Record>)> {
         let records = self.records.read();
-        let found = records.of_name(*name).or_else(|| records.of_name(previous.as_ref()?.0));
+        let found = credential.name_keys().all().find_map(|name| records.of_name(name));
         found.map(|(holder, record)| (holder, Arc::clone(record)))
     }
 
@@ -68,7 +68,7 @@ impl<W> BindCache<W> {
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
     pub fn adopt(
         &self,
-        &Credential { name, digest, previous: _ }: &Credential,
+        &Credential { name, digest, previous: _, twins: _ }: &Credential,
         (at, wrong): (Tick, Wrong),
         state: Option<StateMark>,
         verdict: &Arc<Verdict>,

@@ -103,6 +103,7 @@ pub struct BindCache<W> {
     /// This node's [`Origin`], for the stamps of its attempts.
     origin: AtomicU32,
     by_previous: AtomicBool,
+    pub(super) by_ascii_folding: AtomicBool,
 }
 
 impl<W> BindCache<W> {
@@ -122,6 +123,7 @@ impl<W> BindCache<W> {
             upstreams: Upstreams::default(),
             origin: AtomicU32::new(0),
             by_previous: AtomicBool::new(false),
+            by_ascii_folding: AtomicBool::new(false),
         }
     }
 
@@ -189,12 +191,31 @@ impl<W> BindCache<W> {
     }
 
     fn in_order(&self, credential: Credential) -> Credential {
-        match credential.previous {
-            Some((name, digest)) if self.is_by_previous() => {
-                Credential { name, digest, previous: Some((credential.name, credential.digest)) }
-            }
-            _ => credential,
+        let Credential { name, digest, previous, twins } = credential;
+        let ((name, digest), previous, twins) = self.common_first((name, digest), previous, twins);
+        Credential { name, digest, previous, twins }
+    }
+
+    /// Moves the hashes that all members compute to the first place.
+    fn common_first<H>(
+        &self,
+        mut first: H,
+        mut previous: Option<H>,
+        mut twins: [Option<H>; 2],
+    ) -> (H, Option<H>, [Option<H>; 2]) {
+        if let [Some(twin), previous_twin] = &mut twins
+            && self.by_ascii_folding.load(Ordering::Relaxed)
+        {
+            std::mem::swap(&mut first, twin);
+            std::mem::swap(&mut previous, previous_twin);
         }
+        if let Some(previous) = &mut previous
+            && self.is_by_previous()
+        {
+            std::mem::swap(&mut first, previous);
+            twins.swap(0, 1);
+        }
+        (first, previous, twins)
     }
 
     /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
@@ -236,7 +257,7 @@ impl<W> BindCache<W> {
         is_same: impl FnOnce(StateMark) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
-        let Credential { name, digest, previous } = *credential;
+        let Credential { name, digest, previous, twins: _ } = *credential;
         let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_| None, now);
         let answer = previous.and_then(by_previous);
         let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, is_same, now));
@@ -277,7 +298,7 @@ impl<W> BindCache<W> {
     /// Returns whether this is the password with which the name last logged in.
     #[must_use]
     pub fn is_last_good(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous } = *credential;
+        let Credential { name, digest, previous, twins: _ } = *credential;
         let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
         is((name, digest)) || previous.is_some_and(is)
     }
@@ -285,7 +306,7 @@ impl<W> BindCache<W> {
     /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
     #[must_use]
     pub fn was_right(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous } = *credential;
+        let Credential { name, digest, previous, twins: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right(&name, &digest);
         was((name, digest)) || previous.is_some_and(was)
     }
@@ -320,16 +341,9 @@ impl<W> BindCache<W> {
     /// Returns the keys of a name under the current and, during a rotation, the previous hashing key.
     #[must_use]
     pub fn name_keys(&self, name: &[u8]) -> NameKeys {
-        let NameKeys { current, previous } = self.policy.load().keys.name_keys(name);
-        match previous {
-            Some(previous) if self.is_by_previous() => NameKeys { current: previous, previous: Some(current) },
-            previous => NameKeys { current, previous },
-        }
-    }
-
-    pub(super) fn keys_of(&self, name: &[u8]) -> impl Iterator<Item = NameKey> + use<W> {
-        let NameKeys { current, previous } = self.name_keys(name);
-        std::iter::once(current).chain(previous)
+        let NameKeys { current, previous, twins } = self.policy.load().keys.name_keys(name);
+        let (current, previous, twins) = self.common_first(current, previous, twins);
+        NameKeys { current, previous, twins }
     }
 
     /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a
@@ -376,7 +390,7 @@ impl<W> BindCache<W> {
     pub fn explain(&self, query: NameQuery<'_>, now: Tick) -> Option<Explanation> {
         match query {
             NameQuery::Name(name) => {
-                let keys: Vec<NameKey> = self.keys_of(name).collect();
+                let keys: Vec<NameKey> = self.name_keys(name).all().collect();
                 self.explain(NameQuery::Keys(&keys), now)
             }
             NameQuery::Keys(keys) => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::account::StateMark;
 
-use super::fact::Stamp;
+use super::fact::{Fact, Stamp};
 use super::key::{Digest, NameKey, PasswordDigest};
 use super::record::{AccountFact, What};
 use super::verdict::Verdict;
@@ -53,6 +53,8 @@ pub enum Effect {
     },
     /// The record of an account has a new event.
     Recorded(AccountFact),
+    /// What was known under one folding of a name is now known under the other one too.
+    Copied(Box<Fact>),
     /// The last good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
     /// An upstream rejected known good passwords of several names at once. From now on its failures are remembered for
@@ -102,7 +104,8 @@ impl Effect {
                 }
             }
             Self::Recorded(fact) if fact.event.what == What::Pardoned => Telling::Always,
-            Self::Learned { .. } | Self::Recorded(_) => Telling::IfRoom,
+            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Telling::Always,
+            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Telling::IfRoom,
             Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => Telling::Never,
         }
     }
@@ -118,6 +121,7 @@ impl Effect {
             Self::Learned { .. }
             | Self::NotRecorded { .. }
             | Self::Recorded(_)
+            | Self::Copied(_)
             | Self::UpstreamDistrusted { .. }
             | Self::UpstreamTrusted { .. }
             | Self::Succeeded { told: false, .. }

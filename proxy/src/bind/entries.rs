@@ -403,6 +403,7 @@ impl Entries {
             .filter_map(|slot| self.slab.get(slot))
             .map(|entry| EntryExplanation {
                 digest: entry.digest,
+                stamp: entry.stamp,
                 age: entry.recorded.since(now),
                 remaining: now.until(entry.expires),
                 level: entry.level,

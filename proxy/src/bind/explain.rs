@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::fact::Stamp;
 use super::key::{Digest, NameKey};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,10 +32,16 @@ impl Explanation {
         entries.is_empty() && last_good.is_none() && *in_flight == 0
     }
 
-    /// Adds the entries that are stored under the previous hashing key.
+    /// Adds the entries that are stored under another key of the name. The copy of a failure counts as that failure.
     pub(super) fn merged(mut self, older: Self) -> Self {
         let Self { name: _, entries, last_good, in_flight } = older;
-        self.entries.extend(entries);
+        let known = self.entries.len();
+        for entry in entries {
+            match self.entries[..known].iter_mut().find(|original| original.stamp == entry.stamp) {
+                Some(original) => original.add_hits_of(&entry),
+                None => self.entries.push(entry),
+            }
+        }
         self.last_good = self.last_good.or(last_good);
         self.in_flight += in_flight;
         self
@@ -45,6 +52,8 @@ impl Explanation {
 pub struct EntryExplanation {
     /// Identifies the password, so that reports of several peers about one failure can be merged. Never shown to users.
     pub digest: Digest,
+    /// Identifies the attempt that failed.
+    pub stamp: Stamp,
     /// Time since the failure was recorded, to within 256 ms.
     pub age: Duration,
     /// Remaining TTL; zero if the entry is dormant.
@@ -59,4 +68,11 @@ pub struct EntryExplanation {
     pub code: u32,
     /// Diagnostic message of the stored answer, with invalid UTF-8 replaced.
     pub diagnostic: String,
+}
+
+impl EntryExplanation {
+    fn add_hits_of(&mut self, copy: &Self) {
+        self.hits = self.hits.saturating_add(copy.hits);
+        self.last_hit = self.last_hit.into_iter().chain(copy.last_hit).min();
+    }
 }

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use zeroize::{Zeroize, Zeroizing};
 
-use super::name_hash_cache::NameHashCache;
+use super::name_hash_cache::{NameHashCache, NameHashes};
 use super::spelling::Spelling;
 use crate::codec::name::FoldedName;
 
@@ -201,13 +201,22 @@ pub struct Credential {
     pub digest: Digest,
     /// Both hashes under the previous hashing key, while that is still accepted.
     pub previous: Option<(NameKey, Digest)>,
+    /// The two pairs above under the other folding of names, if that makes a difference. See `twins.rs`.
+    pub twins: [Option<(NameKey, Digest)>; 2],
 }
 
 impl Credential {
     /// Creates the credential of a peer's attempt, of which only these hashes are known.
     #[must_use]
     pub fn of(name: NameKey, digest: Digest) -> Self {
-        Self { name, digest, previous: None }
+        Self { name, digest, previous: None, twins: [None; 2] }
+    }
+
+    /// Returns all keys under which its name may be known.
+    #[must_use]
+    pub fn name_keys(&self) -> NameKeys {
+        let name_of = |pair: Option<(NameKey, Digest)>| pair.map(|(name, _)| name);
+        NameKeys { current: self.name, previous: name_of(self.previous), twins: self.twins.map(name_of) }
     }
 }
 
@@ -216,6 +225,20 @@ impl Credential {
 pub struct NameKeys {
     pub current: NameKey,
     pub previous: Option<NameKey>,
+    /// The same two under the other folding of names, if that makes a difference.
+    pub twins: [Option<NameKey>; 2],
+}
+
+impl NameKeys {
+    /// Returns all of them, the current one first.
+    pub fn all(self) -> impl Iterator<Item = NameKey> {
+        std::iter::once(self.current).chain(self.previous).chain(self.twins.into_iter().flatten())
+    }
+
+    #[must_use]
+    pub fn has(self, name: NameKey) -> bool {
+        self.all().any(|own| own == name)
+    }
 }
 
 /// The hashing keys in use.
@@ -267,9 +290,14 @@ impl Keys {
     #[must_use]
     pub fn credential(&self, version: LdapVersion, name: &[u8], password: &[u8]) -> Credential {
         self.with_folded(name, |name| {
-            let (current, digest) = self.current.credential(version, name, password);
-            let previous = self.previous.as_ref().map(|generation| generation.credential(version, name, password));
-            Credential { name: current, digest, previous }
+            let under =
+                |generation: &Generation| generation.credential(version, &generation.name_hashes(name), password);
+            let (current, previous) = (under(&self.current), self.previous.as_ref().map(under));
+            Credential {
+                previous: previous.map(|previous| (previous.name, previous.digest)),
+                twins: [current.twins[0], previous.and_then(|previous| previous.twins[0])],
+                ..current
+            }
         })
     }
 
@@ -285,16 +313,21 @@ impl Keys {
         if self.previous.is_some() {
             return self.credential(version, name, password);
         }
-        let hash = memo.hash_of(name, self.id, || self.with_folded(name, |name| self.current.name_hash(name)));
-        let digest = self.current.digest(version, &hash, password);
-        Credential { name: NameKey(first_half(&hash)), digest, previous: None }
+        let hashes = memo.hashes_of(name, self.id, || self.with_folded(name, |name| self.current.name_hashes(name)));
+        self.current.credential(version, &hashes, password)
     }
 
     #[must_use]
     pub fn name_keys(&self, name: &[u8]) -> NameKeys {
-        self.with_folded(name, |name| NameKeys {
-            current: NameKey(first_half(&self.current.name_hash(name))),
-            previous: self.previous.as_ref().map(|generation| NameKey(first_half(&generation.name_hash(name)))),
+        self.with_folded(name, |name| {
+            let current = self.current.name_hashes(name);
+            let previous = self.previous.as_ref().map(|generation| generation.name_hashes(name));
+            let key = |hash: [u8; 32]| NameKey(first_half(&hash));
+            NameKeys {
+                current: key(current.folded),
+                previous: previous.map(|previous| key(previous.folded)),
+                twins: [current.ascii_folded.map(key), previous.and_then(|previous| previous.ascii_folded).map(key)],
+            }
         })
     }
 
@@ -335,18 +368,18 @@ impl Generation {
         }
     }
 
-    /// The first half is the [`NameKey`], and all of it goes into the digests of the name's passwords.
-    fn name_hash(&self, name: &Spelling<'_>) -> [u8; 32] {
-        let mut hash = hash_parts(&self.names, &[], &name.certain);
+    fn name_hashes(&self, name: &Spelling<'_>) -> NameHashes {
+        let mut folded = hash_parts(&self.names, &[], &name.certain);
         if let Some(likely) = &name.likely {
-            hash[..16].copy_from_slice(&hash_parts(&self.names, &[], likely)[..16]);
+            folded[..16].copy_from_slice(&hash_parts(&self.names, &[], likely)[..16]);
         }
-        hash
+        NameHashes { folded, ascii_folded: name.ascii_folded.map(|name| hash_parts(&self.names, &[], name)) }
     }
 
-    fn credential(&self, version: LdapVersion, name: &Spelling<'_>, password: &[u8]) -> (NameKey, Digest) {
-        let name = self.name_hash(name);
-        (NameKey(first_half(&name)), self.digest(version, &name, password))
+    fn credential(&self, version: LdapVersion, name: &NameHashes, password: &[u8]) -> Credential {
+        let pair = |hash: &[u8; 32]| (NameKey(first_half(hash)), self.digest(version, hash, password));
+        let (key, digest) = pair(&name.folded);
+        Credential { name: key, digest, previous: None, twins: [name.ascii_folded.as_ref().map(pair), None] }
     }
 
     fn digest(&self, version: LdapVersion, name_hash: &[u8; 32], password: &[u8]) -> Digest {
@@ -454,6 +487,7 @@ mod tests {
         let key = HashKey::from_bytes([1; 32]);
         let keys = Keys::new(&key, None, false);
         assert_ne!(keys.name_keys(b"CN=a"), keys.name_keys(b"cn=a"));
+        assert_eq!(keys.name_keys("cn=Ö  z".as_bytes()).twins, [None; 2]);
     }
 
     #[test]

@@ -29,6 +29,7 @@ pub mod sprays;
 mod tree;
 mod trust;
 mod ttl;
+mod twins;
 pub mod verdict;
 
 pub use cache::{BindCache, FLUSH_COUNTS, Policy, Remembered, SWEEP_SLOTS, Stats};

@@ -3,10 +3,18 @@
 //! Folding and hashing the name is two thirds of the cost of recognising a cached bind. Each core has its own cache, so
 //! no lock is needed. It holds names and their keyed hashes, never anything derived from a password.
 
-/// Number of slots; each holds the latest name that maps to it. A full cache takes about 110 KB per core.
+/// Number of slots; each holds the latest name that maps to it. A full cache takes about 150 KB per core.
 const SLOTS: usize = 1_024;
 /// Longest name in octets that is cached.
 const MAX_NAME: usize = 128;
+
+/// The hashes of a name under both foldings. The first half of each is a key of the name, and all of it goes into the
+/// digests of the name's passwords.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct NameHashes {
+    pub(super) folded: [u8; 32],
+    pub(super) ascii_folded: Option<[u8; 32]>,
+}
 
 #[derive(Debug, Default)]
 pub struct NameHashCache {
@@ -18,12 +26,17 @@ pub struct NameHashCache {
 #[derive(Clone, Debug)]
 struct Remembered {
     name: Box<[u8]>,
-    hash: [u8; 32],
+    hashes: NameHashes,
 }
 
 impl NameHashCache {
-    /// Returns the cached hash of `name`, or calls `compute` and caches the result.
-    pub(super) fn hash_of(&mut self, name: &[u8], generation: u64, compute: impl FnOnce() -> [u8; 32]) -> [u8; 32] {
+    /// Returns the cached hashes of `name`, or calls `compute` and caches the result.
+    pub(super) fn hashes_of(
+        &mut self,
+        name: &[u8],
+        generation: u64,
+        compute: impl FnOnce() -> NameHashes,
+    ) -> NameHashes {
         if name.len() > MAX_NAME {
             return compute();
         }
@@ -34,11 +47,11 @@ impl NameHashCache {
         }
         let slot = &mut self.slots[slot_of(name)];
         match slot {
-            Some(remembered) if *remembered.name == *name => remembered.hash,
+            Some(remembered) if *remembered.name == *name => remembered.hashes,
             Some(_) | None => {
-                let hash = compute();
-                *slot = Some(Remembered { name: name.into(), hash });
-                hash
+                let hashes = compute();
+                *slot = Some(Remembered { name: name.into(), hashes });
+                hashes
             }
         }
     }
@@ -65,10 +78,11 @@ mod tests {
         let mut memo = NameHashCache::default();
         let computed = std::cell::Cell::new(0_u8);
         let mut ask = |name: &[u8], generation| {
-            memo.hash_of(name, generation, || {
+            let compute = || {
                 computed.set(computed.get() + 1);
-                [computed.get(); 32]
-            })
+                NameHashes { folded: [computed.get(); 32], ascii_folded: None }
+            };
+            memo.hashes_of(name, generation, compute).folded
         };
         assert_eq!(ask(b"uid=alice", 1), [1; 32]);
         assert_eq!(ask(b"uid=alice", 1), [1; 32]);

@@ -237,6 +237,11 @@ impl NameTable {
         }
     }
 
+    /// Returns the facts about the name that peers know too.
+    pub(super) fn told(&self, name: &NameKey) -> Option<NameFacts> {
+        self.get(name).map(|known| known.facts)
+    }
+
     /// Returns all facts about the name for peers, including a success that was held back.
     pub(super) fn tell(&mut self, name: &NameKey) -> Option<NameFacts> {
         self.get_mut(name).map(|known| *known.unfold())

@@ -4,7 +4,7 @@ use crate::clock::Tick;
 
 use super::cache::BindCache;
 use super::effect::{Effect, PurgeCause};
-use super::key::NameKey;
+use super::key::{NameKey, NameKeys};
 use super::record::{AccountFact, Event, Holder, What};
 use super::ttl::Past;
 
@@ -29,13 +29,13 @@ impl<W> BindCache<W> {
     /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
     /// now.
     pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<Effect> {
-        self.purge(self.keys_of(name), PurgeCause::PasswordChanged, now).effects
+        self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
 
     /// Purges failures on request.
     pub fn flush(&self, scope: FlushScope<'_>, now: Tick) -> Flushed {
         match scope {
-            FlushScope::Name(name) => self.purge(self.keys_of(name), PurgeCause::Flush, now),
+            FlushScope::Name(name) => self.purge_name(name, PurgeCause::Flush, now),
             FlushScope::Short(short) => {
                 let found = self.shards[self.shard_of(short)].lock().entries.find_short(short);
                 self.purge(found, PurgeCause::Flush, now)
@@ -49,6 +49,16 @@ impl<W> BindCache<W> {
                 Flushed { removed, effects: vec![effect] }
             }
         }
+    }
+
+    fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
+        let NameKeys { current, previous, twins } = self.name_keys(name);
+        let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
+        // They hold copies of the same failures.
+        let of_twins = self.purge(twins.into_iter().flatten(), cause, now);
+        flushed.removed = flushed.removed.max(of_twins.removed);
+        flushed.effects.extend(of_twins.effects);
+        flushed
     }
 
     /// Purges the names, and all others of their accounts.

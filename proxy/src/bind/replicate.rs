@@ -92,6 +92,7 @@ impl<W> BindCache<W> {
                 Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }))
             }
             Effect::Recorded(fact) => Some(Fact::Account(fact)),
+            Effect::Copied(ref fact) => Some(Fact::clone(fact)),
             Effect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
             ref other => other.name_to_tell().and_then(|name| self.name_facts(&name)).map(Fact::Name),
         }
@@ -126,7 +127,7 @@ impl<W> BindCache<W> {
     /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
     #[must_use]
     pub fn heard_of(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
-        let Credential { name, digest, previous } = *credential;
+        let Credential { name, digest, previous, twins: _ } = *credential;
         let heard = |(name, digest)| self.shard(&name).entries.peek(&name, &digest, now);
         heard((name, digest)).or_else(|| previous.and_then(heard))
     }
@@ -138,7 +139,7 @@ impl<W> BindCache<W> {
     /// would try it once.
     #[must_use]
     pub fn was_right_a_moment_ago(&self, credential: &Credential, now: Tick) -> bool {
-        let Credential { name, digest, previous } = *credential;
+        let Credential { name, digest, previous, twins: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, A_MOMENT, now);
         was((name, digest)) || previous.is_some_and(was)
     }

@@ -59,13 +59,14 @@ impl<W> BindCache<W> {
             (Class::WrongPassword, Retention::Briefly) => Class::WrongPasswordShort,
             (class, _) => class,
         };
-        let effects = match class {
+        let mut effects = match class {
             Class::WrongPassword | Class::WrongPasswordShort => {
                 self.learn_wrong(&lease, (class, retention), &verdict, &upstream, &ttls, now)
             }
             Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
             Class::NotAboutPassword => Vec::new(),
         };
+        effects.extend(self.align_twins(&lease.credential, now));
         let conclusion = Conclusion::of(class, verdict);
         let released = self.let_go(&lease, &conclusion, now);
         Settled { class: Some(class), conclusion, released, effects }
@@ -81,7 +82,7 @@ impl<W> BindCache<W> {
     }
 
     fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, ttls: &Ttls, now: Tick) -> Vec<Effect> {
-        let Credential { name, digest, previous } = lease.credential;
+        let Credential { name, digest, previous, twins: _ } = lease.credential;
         let effect = |name, digest, Right { removed, told }| match class {
             Class::Success => Effect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
             _ => Effect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
@@ -110,7 +111,7 @@ impl<W> BindCache<W> {
         ttls: &Ttls,
         now: Tick,
     ) -> Vec<Effect> {
-        let Credential { name, digest: _, previous } = lease.credential;
+        let Credential { name, digest: _, previous, twins: _ } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
         let wrong = Wrong { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };

@@ -115,7 +115,7 @@ impl<W> Shard<W> {
     /// one forwards its bind.
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.land(lease) else { return Vec::new() };
-        let Credential { name, digest, previous: _ } = &lease.credential;
+        let Credential { name, digest, previous: _, twins: _ } = &lease.credential;
         if let Some(verdict) = self.entries.peek(name, digest, now) {
             let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(&verdict)));
             return flight.waiters.into_iter().map(answer).collect();
@@ -126,7 +126,7 @@ impl<W> Shard<W> {
 
     /// Records that the password of `lease` is wrong.
     pub(super) fn learn(&mut self, lease: &Lease, wrong: &Wrong<'_>, inherited: Inherited, now: Tick) -> Vec<Effect> {
-        let Credential { name, digest, previous: _ } = lease.credential;
+        let Credential { name, digest, previous: _, twins: _ } = lease.credential;
         let &Wrong { verdict, short, state, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];

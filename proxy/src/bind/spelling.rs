@@ -4,18 +4,20 @@ use std::borrow::Cow;
 
 use crate::codec::name::FoldedName;
 
-/// The two forms in which a name is hashed.
+/// The forms in which a name is hashed.
 pub(super) struct Spelling<'a> {
     /// The same for names that every directory takes for one account. A failure is repeated only to this form.
     pub(super) certain: Cow<'a, [u8]>,
     /// Without surplus spaces, if it has any. Directories disagree about them, so a failure with them may be that of an
     /// unknown name with the right password. A flush or a new password still has to reach it.
     pub(super) likely: Option<Vec<u8>>,
+    /// As [`FoldedName`] leaves it, if that is not the only form. The release a7f345f hashes this one.
+    pub(super) ascii_folded: Option<&'a [u8]>,
 }
 
 impl<'a> Spelling<'a> {
     pub(super) fn as_sent(name: &'a [u8]) -> Self {
-        Self { certain: name.into(), likely: None }
+        Self { certain: name.into(), likely: None, ascii_folded: None }
     }
 
     pub(super) fn folded(name: &'a FoldedName) -> Self {
@@ -27,7 +29,8 @@ impl<'a> Spelling<'a> {
         let likely = words()
             .any(<[u8]>::is_empty)
             .then(|| words().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(&b' '));
-        Self { certain, likely }
+        let ascii_folded = (likely.is_some() || *certain != *name).then_some(name);
+        Self { certain, likely, ascii_folded }
     }
 }
 
@@ -47,7 +50,7 @@ mod tests {
 
     fn forms(name: &str) -> (String, Option<String>) {
         let folded = FoldedName::new(name.as_bytes());
-        let Spelling { certain, likely } = Spelling::folded(&folded);
+        let Spelling { certain, likely, ascii_folded: _ } = Spelling::folded(&folded);
         (String::from_utf8(certain.into()).unwrap(), likely.map(|likely| String::from_utf8(likely).unwrap()))
     }
 

@@ -90,6 +90,7 @@ mod tests {
             name: NameKey(half(0)),
             digest: Digest(half(16)),
             previous: Some((NameKey(half(8)), Digest(half(4)))),
+            twins: [None; 2],
         }
     }
 
@@ -140,8 +141,8 @@ mod tests {
         // `previous`.
         let new = credential(7);
         let (name, digest) = new.previous.unwrap();
-        let old = Credential { name, digest, previous: None };
-        let rolled = Credential { name, digest, previous: Some((new.name, new.digest)) };
+        let old = Credential::of(name, digest);
+        let rolled = Credential { previous: Some((new.name, new.digest)), ..old };
         let keys = KeyIds { current: KeyId(1), previous: None };
         let behind = Owners::new(NodeId(9), [NodeId(1), NodeId(2)], keys, false);
         let ahead = view(1, &[2, 9], true);

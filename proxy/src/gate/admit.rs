@@ -240,8 +240,7 @@ impl<'a, W> Admit<'a, W> {
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
-        let Credential { name, digest: _, previous } = self.bind.credential;
-        record.logins().any(|other| other != name && previous.is_none_or(|(previous, _)| other != previous))
+        record.logins().any(|name| !self.bind.credential.name_keys().has(name))
     }
 
     /// Returns true if the password was right, and nothing says that it has been changed.

@@ -113,7 +113,7 @@ impl Forwarded {
         let Answered { cache, accounts, credential, after, now, .. } = answered;
         let Subject { holder, record, password } = subject;
         let has_failed = is_right && record.wrong(password).is_some();
-        let others = record.names().filter(|name| has_failed && *name != credential.name);
+        let others = record.names().filter(|name| has_failed && !credential.name_keys().has(*name));
         let mut effects: Vec<Effect> = others.map(|name| cache.end_failures(&name, self.sent_at)).collect();
         // A record that somebody holds is copied when it changes.
         drop(record);

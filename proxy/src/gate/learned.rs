@@ -27,7 +27,7 @@ pub(super) fn show(metrics: &Metrics, effects: &[Effect], origin: Origin) {
             Effect::Succeeded { removed, .. } | Effect::PasswordWasRight { removed, .. } => {
                 cache.removed(Removal::SuccessSeen, u64::from(*removed));
             }
-            Effect::Recorded(_) => {}
+            Effect::Recorded(_) | Effect::Copied(_) => {}
             Effect::LastGoodEnded { name } => {
                 tracing::debug!(name = %ShortHash(name.short()), "the last good password is no longer valid");
             }

@@ -139,6 +139,7 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Entry {
+        self.learned(self.cache.align_twins(credential, self.time.of(now)));
         let is_same = self.is_same_state(credential, check_after, self.time.of(now));
         let mut waiting = None;
         let decision =

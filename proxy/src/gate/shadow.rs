@@ -22,6 +22,7 @@ impl Gate {
         check_after: Option<Duration>,
         now: Tick,
     ) -> Attempt {
+        self.learned(self.cache.align_twins(credential, self.time.of(now)));
         let is_same = self.is_same_state(credential, check_after, self.time.of(now));
         let (is_known, lease) = self.cache.decide_in_shadow(credential, source, is_same, self.time.of(now));
         self.metrics.cache_lookup(is_known);

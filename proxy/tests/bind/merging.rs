@@ -369,7 +369,7 @@ impl Pair {
 
     /// Nobody is refused by what a fact that this member has makes worthless.
     fn check_answer(&self, at: usize, credential: &Credential) -> Result<(), TestCaseError> {
-        let Credential { name, digest, previous: _ } = credential;
+        let Credential { name, digest, previous: _, twins: _ } = credential;
         let Some(fact) = self.caches[at].failure(name, digest, self.now) else {
             return Err(TestCaseError::fail("an answer out of nothing"));
         };

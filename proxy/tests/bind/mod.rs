@@ -11,5 +11,6 @@ mod peers;
 mod purges;
 mod rotation;
 mod threads;
+mod twins;
 mod versions;
 mod world;

@@ -405,6 +405,7 @@ impl Simulation {
                 | Effect::Succeeded { .. }
                 | Effect::PasswordWasRight { .. }
                 | Effect::Recorded(_)
+                | Effect::Copied(_)
                 | Effect::LastGoodEnded { .. } => {}
             }
         }

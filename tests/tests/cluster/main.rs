@@ -21,6 +21,7 @@ mod password_change;
 mod reading_account;
 mod releases;
 mod rolling;
+mod rolling_accounts;
 mod rotation;
 mod search_cache;
 mod secrecy;

@@ -169,23 +169,25 @@ fn a_stop_that_cannot_write_fails_and_leaves_the_previous_file() {
 }
 
 mod slow {
-    use bindproxy_tests::releases::{self, Release};
+    use bindproxy_tests::releases;
 
     use super::*;
 
     #[test]
-    fn the_previous_release_and_this_build_read_each_other() {
-        let (Some(slapd), Some(previous)) = (Slapd::shared(), releases::previous().map(Release::binary)) else {
-            return;
-        };
-        let (site, mut names) = (Site::new(slapd), Vec::new());
-        for program in [previous.clone(), binary(), previous, binary()] {
-            names.push(slapd.add_user(&format!("state-of-releases-{}", names.len()), "right"));
-            let mut proxy = site.configuration.clone().program(&program).start();
-            assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
-            proxy.terminate();
-            assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+    fn each_release_and_this_build_read_each_other() {
+        let Some(slapd) = Slapd::shared() else { return };
+        for release in releases::since("a7f345f") {
+            let (site, mut names) = (Site::new(slapd), Vec::new());
+            for program in [release.binary(), binary(), release.binary(), binary()] {
+                for user in ["olga", "Özlem", "Иван", "ann  lee"] {
+                    names.push(slapd.add_user(&format!("{user}-state-{release}-{}", names.len()), "right"));
+                }
+                let mut proxy = site.configuration.clone().program(&program).start();
+                assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
+                proxy.terminate();
+                assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+            }
+            assert_eq!(names.iter().map(|name| slapd.binds(name)).collect::<Vec<_>>(), [1; 16], "{release}");
         }
-        assert_eq!(names.iter().map(|name| slapd.binds(name)).collect::<Vec<_>>(), [1; 4]);
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bindproxy::account::{AccountId, Directory, DirectoryTime, Kind, StateMark, read};
 use bindproxy::bind::record::{Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
 use bindproxy::bind::{
-    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest, PasswordTag, Past,
-    Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
+    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest,
+    PasswordTag, Past, Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
 use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};

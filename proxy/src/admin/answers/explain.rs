@@ -138,13 +138,11 @@ impl Api {
     /// earlier version read only a few.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
-        let keys = names.iter().map(|name| gate.cache.name_keys(name.as_bytes()));
-        let (current, previous): (Vec<_>, Vec<_>) =
-            keys.map(|NameKeys { current, previous }| (current, previous)).unzip();
+        let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache.name_keys(name.as_bytes())).collect();
         let record = id.map(|id| gate.cache.record(Holder::Account(id))).unwrap_or_default();
         let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
         let mut known = HashSet::new();
-        let all = current.into_iter().chain(previous.into_iter().flatten()).chain(aliases);
+        let all = keys.iter().map(|keys| keys.current).chain(keys.iter().flat_map(|keys| keys.all())).chain(aliases);
         Sought { keys: all.filter(|key| known.insert(*key)).take(MOST_KEYS).collect(), id }
     }
 }

@@ -148,7 +148,7 @@ impl Node {
         name: NameKey,
         digest: Digest,
     ) {
-        let credential = Credential { name, digest, previous: None };
+        let credential = Credential::of(name, digest);
         let full = self.leases.granted.len() + self.leases.parked.len() >= MAX_GRANTS;
         if full || self.standing != Standing::Joined || !self.settings.keys.accepts(key) {
             return self.say(step, vec![link], Message::Answer { ask, answer: LeaseAnswer::Unable });

@@ -321,6 +321,10 @@ impl Node {
         };
         let by_previous = self.members.iter().any(lags);
         step.cache.set_by_previous(by_previous);
+        // The only release without records of accounts is also the only one that folds less.
+        let folds_less =
+            |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
+        step.cache.set_by_ascii_folding(self.members.iter().any(folds_less));
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, by_previous);
         step.effects.push(Effect::OwnersChanged);
     }

@@ -188,7 +188,7 @@ fn made_up(number: u32) -> Credential {
         octets[8..].copy_from_slice(&mix(seed + 1).to_le_bytes());
         octets
     };
-    Credential { name: NameKey(wide(1)), digest: Digest(wide(3)), previous: None }
+    Credential::of(NameKey(wide(1)), Digest(wide(3)))
 }
 
 /// Maps the numbers below [`ENTRIES`] to a scattered order, so that the CPU caches do not help.

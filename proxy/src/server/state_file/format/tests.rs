@@ -1,5 +1,7 @@
+use std::time::Duration;
+
 use super::*;
-use crate::bind::{Credential, Past, Success};
+use crate::bind::{BindCache, Credential, Past, Policy, Servers, Success, VerdictRules};
 
 const NOW: Tick = Tick(1_000_000);
 const KEY: &[u8; 32] = &[1; 32];
@@ -102,4 +104,57 @@ fn the_file_of_the_first_release_with_one_opens_whole() {
     );
     assert!(facts.iter().any(|fact| matches!(fact, Fact::FlushedAll(at) if at.tick().is_some_and(lately))));
     assert_eq!(facts.len(), 4);
+}
+
+/// Returns a store with all facts of a file that the test `state_file` of the suite `releases` has recorded.
+fn restored(key: &[u8], contents: &[u8]) -> (BindCache<()>, Vec<Fact>) {
+    let key = *crate::config::HashKey::from_file_contents(key).unwrap().expose();
+    let ttl = Duration::from_secs(900);
+    let policy = Policy {
+        ttl,
+        max_ttl: ttl,
+        first_ttl: ttl,
+        servers: Servers::One,
+        forgiveness: Duration::ZERO,
+        rules: VerdictRules::new(&crate::config::Verdicts::default()),
+        keys: Keys::new(&HashKey::from_bytes(key), None, true),
+    };
+    let (cache, facts) = (BindCache::new(1_000, policy), open(contents, &[&key], RECORDED).unwrap());
+    assert!(facts.iter().all(|fact| cache.merge(fact, RECORDED).changed));
+    (cache, facts)
+}
+
+/// Just after the files `scripts.state` were written.
+const RECORDED: Tick = Tick(1_798_319_770_200 - 1_767_225_600_000);
+
+#[test]
+fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
+    macro_rules! of {
+        ($release:literal) => {
+            restored(
+                include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.key")),
+                include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.state")),
+            )
+        };
+    }
+    for (has_records, (cache, facts)) in [(false, of!("a7f345f")), (true, of!("d4ffb41"))] {
+        assert_eq!(cache.export(0, 1_000, RECORDED).facts.len(), facts.len());
+        for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
+            let login = |password: &str| {
+                let name = format!("uid={user},ou=people,dc=example,dc=org");
+                let login = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+                cache.align_twins(&login, RECORDED);
+                login
+            };
+            assert!(cache.is_last_good(&login("right")), "{user}");
+            assert!(cache.heard_of(&login("stale"), RECORDED).is_some(), "{user}");
+            let record = cache.record_of(&login("right"));
+            assert_eq!(record.is_some(), has_records, "{user}");
+            if let Some((holder, record)) = record {
+                let tags = |password: &str| cache.password_tags(holder, password.as_bytes());
+                assert!(record.right(tags("right")).is_some() && record.wrong(tags("stale")).is_some(), "{user}");
+                assert!(record.held_back().any(|(_, held)| tags("guess").has(held.password)), "{user}");
+            }
+        }
+    }
 }

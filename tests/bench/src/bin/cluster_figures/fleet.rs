@@ -194,7 +194,7 @@ pub(crate) fn attempt(number: u64) -> Credential {
         octets[8..].copy_from_slice(&mix(seed + 1).to_le_bytes());
         octets
     };
-    Credential { name: NameKey(wide(1)), digest: Digest(wide(3)), previous: None }
+    Credential::of(NameKey(wide(1)), Digest(wide(3)))
 }
 
 fn nobody_waits() -> Waiter {
