@@ -180,6 +180,25 @@ impl<W> BindCache<W> {
         self.in_order(self.policy.load().keys.credential(version, name, password))
     }
 
+    /// Gives an attempt that has outlasted a change of the hashing key its hashes under the new one, so that it sees and
+    /// forgives what was learned since. `hash` must hash its name and password anew. Returns false if it lacked nothing.
+    pub fn rehash(&self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
+        let Some(Credential { name, digest, previous: Some(previous), twins: [twin, previous_twin] }) =
+            self.policy.load().keys.has_previous().then(hash).flatten()
+        else {
+            return false;
+        };
+        // Its own hashes stay first, because its waiters are filed under them.
+        let own = &mut lease.credential;
+        let (other, twins) = match (own.name, own.digest) {
+            hashes if hashes == (name, digest) => (previous, [twin, previous_twin]),
+            hashes if hashes == previous => ((name, digest), [previous_twin, twin]),
+            _ => return false,
+        };
+        own.twins = twins;
+        own.previous.replace(other) != Some(other)
+    }
+
     /// Sets whether new entries are hashed with the previous key. This is necessary while a peer does not have the
     /// current key, because purges from that peer would not match the entries otherwise.
     pub fn set_by_previous(&self, by_previous: bool) {

@@ -285,6 +285,10 @@ impl Keys {
         (self.id, self.previous_id)
     }
 
+    pub(super) fn has_previous(&self) -> bool {
+        self.previous.is_some()
+    }
+
     /// Hashes the credential of one attempt. Allocates only for names of more than 256 octets and passwords of more
     /// than 128.
     #[must_use]

@@ -50,6 +50,14 @@ impl Attempt {
         self.report = Some(report);
     }
 
+    /// Hashes the attempt anew if the hashing key has changed since it began, see [`crate::bind::BindCache::rehash`].
+    pub fn rehash(&mut self, hash: impl FnOnce() -> Option<Credential>) -> bool {
+        let Some(lease) = &mut self.lease else { return false };
+        let has_changed = self.gate.cache.rehash(lease, hash);
+        self.credential = *lease.credential();
+        has_changed
+    }
+
     /// Shows the attempt its password, which it does not keep.
     pub fn inspect(&mut self, password: &[u8]) {
         if let Some(lease) = &mut self.lease {

@@ -202,6 +202,17 @@ impl Gate {
         }
     }
 
+    /// Answers a bind that has waited while the hashing key changed, if its failure is known under the new key.
+    pub fn after_key_change(&self, outcome: WaitOutcome, hash: impl FnOnce() -> Option<Credential>) -> WaitOutcome {
+        let WaitOutcome::Go(mut attempt) = outcome else { return outcome };
+        if attempt.rehash(hash)
+            && let Some(verdict) = self.cache.heard_of(attempt.credential(), self.time.now())
+        {
+            return answered_elsewhere(*attempt, verdict);
+        }
+        WaitOutcome::Go(attempt)
+    }
+
     /// Returns the cluster if another member owns the name and must be asked before the directory.
     fn owner_to_ask(&self, attempt: &Attempt) -> Option<&Arc<ClusterHandle>> {
         let credential = attempt.credential();

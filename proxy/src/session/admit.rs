@@ -7,7 +7,7 @@ use super::bind_controls::password_with_controls;
 use super::forward_bind::{Answer, Unanswered};
 use crate::account::AccountId;
 use crate::bind::sprays::{Login, Tried};
-use crate::bind::{NameKey, Outcome, Verdict};
+use crate::bind::{Credential, LdapVersion, NameKey, Outcome, Verdict};
 use crate::codec::bind::Bind;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::codec::code;
@@ -132,6 +132,7 @@ impl Session {
         let is_refused = verdict.as_ref().is_some_and(|verdict| verdict.code() == code::INVALID_CREDENTIALS);
         let needs_read = verdict.as_ref().is_some_and(|verdict: &Verdict| forwarded.needs_read(verdict));
         let after = if needs_read { Box::pin(self.read_after(bind, &forwarded)).await } else { None };
+        attempt.rehash(|| self.credential_of(bind));
         let has_locked = forwarded.has_locked(after.as_ref());
         let is_usual_login = forwarded.is_usual() && verdict.as_ref().is_some_and(|it| it.code() == code::SUCCESS);
         let password = if is_usual_login { Password::AsSent(&[]) } else { Password::of(bind) };
@@ -161,6 +162,11 @@ impl Session {
                 gate.record_lockout(credential.name);
             }
         }
+    }
+
+    pub(super) fn credential_of(&self, bind: &Bind) -> Option<Credential> {
+        let version = LdapVersion::from_number(bind.version())?;
+        Some(self.worker.shared.gate.cache.credential(version, bind.name(), Password::of(bind).octets()))
     }
 
     /// Tells `spraying` what a bind has shown about its password.

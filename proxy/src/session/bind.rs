@@ -109,7 +109,8 @@ impl Session {
         }
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         let gate = self.worker.shared.gate.clone();
-        match gate.wait(turn, limit).await {
+        let outcome = gate.wait(turn, limit).await;
+        match gate.after_key_change(outcome, || self.credential_of(bind)) {
             WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(*attempt)).await,
             WaitOutcome::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
             WaitOutcome::Failed(no_turn) => self.answer_without_turn(bind, no_turn),

@@ -1,6 +1,6 @@
 //! A new hashing key while entries made with the old one are alive.
 
-use bindproxy::bind::{Decision, HashKey, Keys, NameQuery, Policy};
+use bindproxy::bind::{Credential, Decision, HashKey, Keys, LdapVersion, NameQuery, Policy};
 
 use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, policy, released};
 
@@ -88,4 +88,16 @@ fn a_failure_from_before_the_rotation_does_not_outlive_a_success_after_it() {
     world.succeed("cn=a", "p");
     let _ = world.answer(solo.remove(0).1, 49, WRONG);
     assert_eq!(world.succeed("cn=a", "p"), Seen::Upstream);
+}
+
+#[test]
+fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
+    let mut world = World::new();
+    let mut success = world.lead("cn=a", "p");
+    world.cache.set_policy(rotated());
+
+    let anew = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
+    assert_eq!([(); 2].map(|()| world.cache.rehash(&mut success, || Some(anew))), [true, false]);
+    let _ = world.answer(success, 0, "");
+    assert!(world.cache.is_last_good(&Credential::of(anew.name, anew.digest)));
 }

@@ -5,8 +5,8 @@ use std::collections::{BinaryHeap, HashMap};
 use std::time::Duration;
 
 use bindproxy::bind::{
-    BindCache, Class, Credential, Decision, Effect, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome, Policy,
-    PurgeCause, Release, Servers, Source, Verdict, VerdictRules,
+    BindCache, Class, Conclusion, Credential, Decision, Effect, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome,
+    Policy, PurgeCause, Release, Servers, Source, Verdict, VerdictRules,
 };
 use bindproxy::clock::Tick;
 use bindproxy::codec::{build, frame};
@@ -382,7 +382,10 @@ impl Simulation {
     }
 
     fn settle(&mut self, id: u64, check: Option<Check>) -> Result<(), String> {
-        let Some((lease, attempt)) = self.leases.remove(&id) else { return Err("settled twice".into()) };
+        let Some((mut lease, attempt)) = self.leases.remove(&id) else { return Err("settled twice".into()) };
+        if check.is_some() {
+            self.rehash(&mut lease, attempt.pair);
+        }
         let upstream = if self.rotates { format!("dc{}", attempt.pair.0) } else { "dc".to_owned() };
         let outcome = check.map_or(Outcome::Fault, |check| Outcome::Verdict {
             verdict: verdict(self.directory.words(check)),
@@ -459,8 +462,19 @@ impl Simulation {
                 }
                 settled.released.into_iter().try_for_each(|(waiter, release)| self.release(waiter, release, None, by))
             }
-            Release::Forward(lease) => self.send(lease, pair),
+            Release::Forward(mut lease) => {
+                let heard = self.rehash(&mut lease, pair).then(|| self.cache.heard_of(lease.credential(), self.now));
+                let Some(verdict) = heard.flatten() else { return self.send(lease, pair) };
+                self.oracle.told_from_store(pair, self.now)?;
+                let settled = self.cache.conclude(lease, Conclusion::Verdict(verdict), self.now);
+                settled.released.into_iter().try_for_each(|(waiter, release)| self.release(waiter, release, None, by))
+            }
         }
+    }
+
+    fn rehash(&mut self, lease: &mut Lease, pair: Pair) -> bool {
+        let credential = self.credential(pair);
+        self.cache.rehash(lease, || Some(credential))
     }
 
     fn finish(&mut self) -> Result<(), String> {

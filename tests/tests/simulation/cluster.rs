@@ -62,6 +62,11 @@ fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other()
 }
 
 #[test]
+fn a_success_that_outlasts_a_change_of_the_key_forgives_under_the_new_one() {
+    run(20_261_226_902_798, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -30,6 +30,11 @@ fn promises_hold_for_every_seed() {
 }
 
 #[test]
+fn a_bind_that_waited_through_a_change_of_the_key_knows_the_failures_under_the_new_one() {
+    run(20_261_226_903_198).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run() {
     assert_eq!(run(42), run(42));
     assert_ne!(run(42), run(43));

@@ -201,9 +201,11 @@ impl World {
     }
 
     /// An attempt that waited for the owner may go on, unless its failure was heard of meanwhile.
-    fn go_on(&mut self, slot: usize, session: u64, lease: Lease, granted: Option<AskId>) -> Result<(), String> {
+    fn go_on(&mut self, slot: usize, session: u64, mut lease: Lease, granted: Option<AskId>) -> Result<(), String> {
         let tick = self.tick(slot);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
+        let pair = process.sessions.get(&session).map(|state| state.pair);
+        process.cache.rehash(&mut lease, || pair.map(|pair| credential(process, pair)));
         let Some(verdict) = process.cache.heard_of(lease.credential(), tick) else {
             return self.send(slot, session, lease, granted);
         };
@@ -298,7 +300,7 @@ impl World {
     pub(super) fn answer(&mut self, slot: usize, attempt: u64, check: Option<Check>) -> Result<(), String> {
         let tick = self.tick(slot);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
-        let Some(Upstream { session, lease, granted }) = process.upstream.remove(&attempt) else {
+        let Some(Upstream { session, mut lease, granted }) = process.upstream.remove(&attempt) else {
             return Err(format!("attempt {attempt} is answered twice"));
         };
         if self.fault == Some(Fault::LeasesAreForgotten) && attempt.is_multiple_of(16) {
@@ -311,6 +313,7 @@ impl World {
         });
         self.report.faults += u64::from(check.is_none());
         let pair = self.model.attempt(attempt).map_or((0, 0), |attempt| attempt.pair);
+        process.cache.rehash(&mut lease, || check.map(|_| credential(process, pair)));
         let Settled { class, conclusion, released, effects } = process.cache.settle(lease, outcome, tick);
         let run = process.run;
         self.note(|| format!("run {run} (node {slot}): attempt {attempt} is over: {check:?} {effects:?}"));
