@@ -104,6 +104,15 @@ impl<W> BindCache<W> {
         self.shard(name).names.tell(name)
     }
 
+    /// Returns the purges of the last `time` that void attempts of this name.
+    #[must_use]
+    pub fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
+        let shard = self.shard(name);
+        let of_name = shard.names.told(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));
+        let of_all = Some(shard.names.flushed_all()).filter(|flushed| flushed.within(time, now));
+        of_name.map(Fact::Name).into_iter().chain(of_all.map(Fact::FlushedAll)).collect()
+    }
+
     /// Returns a failed bind for peers, or `None` if it is too old to count.
     #[must_use]
     pub fn failure(&self, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {

@@ -67,6 +67,11 @@ fn a_success_that_outlasts_a_change_of_the_key_forgives_under_the_new_one() {
 }
 
 #[test]
+fn no_bind_waits_at_the_owner_for_an_attempt_that_its_own_member_knows_to_be_void() {
+    run(20_261_226_907_794, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -78,6 +78,11 @@ impl Node {
                     let shared = self.owners.shared(credential);
                     let asked = Asked { owner, digest: shared.digest, granted: false, forgiven: false };
                     self.leases.asked.insert(ask, asked);
+                    // An owner that has missed a purge would let the session wait for an attempt from before it.
+                    let facts = step.cache.recent_purges(&shared.name, self.settings.lease_life, step.now);
+                    if !facts.is_empty() {
+                        self.say(step, vec![link], Message::Facts { sent: step.now, facts });
+                    }
                     let message = Message::Ask { ask, key: shared.key, name: shared.name, digest: shared.digest };
                     return self.say(step, vec![link], message);
                 }
