@@ -29,25 +29,32 @@ impl Reading {
     }
 
     pub fn before(directory: &Endpoint, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
+        let configuration = Configuration::in_front_of(directory);
+        let configuration = sections.iter().fold(configuration, |all, (name, fields)| all.section(name, fields));
+        Self::configured(configuration, reader, password)
+    }
+
+    pub fn configured(configuration: Configuration, reader: &str, password: &str) -> Self {
         let files = Scratch::new("reader");
         let [name, password] = [("directory.name", reader), ("directory.password", password)]
             .map(|(file, text)| files.write(file, format!("{text}\n")).display().to_string());
         let section = format!("bindDNFile: {name}, passwordFile: {password}");
-        let configuration = Configuration::in_front_of(directory);
-        let configuration = configuration.section("directory", &section);
-        let configuration = sections.iter().fold(configuration, |all, (name, fields)| all.section(name, fields));
-        Self { proxy: configuration.start(), files }
+        Self { proxy: configuration.section("directory", &section).start(), files }
     }
 
     /// What `/statusz` says about the access to accounts.
     pub fn access(&self) -> Value {
-        self.upstream()["accounts"].clone()
+        self.access_at(0)
     }
 
-    fn upstream(&self) -> Value {
+    pub fn access_at(&self, upstream: usize) -> Value {
+        self.upstream(upstream)["accounts"].clone()
+    }
+
+    fn upstream(&self, number: usize) -> Value {
         let (_, body) = self.proxy.get("/statusz").expect("an answer");
         let status: Value = serde_json::from_str(&body).expect("JSON");
-        status["upstreams"][0].clone()
+        status["upstreams"][number].clone()
     }
 
     pub fn has_access(&self) -> bool {
@@ -64,7 +71,7 @@ impl Reading {
     /// Waits for the first survey, and returns what `/statusz` says about lockouts then.
     pub fn safety(&self) -> Value {
         wait::until_true("the survey", PATIENCE, || self.proxy.log().contains("the state of accounts can"));
-        self.upstream()["lockout"].clone()
+        self.upstream(0)["lockout"].clone()
     }
 
     /// Sends so many different wrong passwords.

@@ -35,6 +35,8 @@ pub struct Settings {
     /// `TLSVerifyClient demand`: no TLS without a certificate of the client.
     pub demands_certificates: bool,
     pub entries: String,
+    /// Starts without any entry, as a replica that was rebuilt, until [`Slapd::fill`].
+    pub is_empty: bool,
     /// Access rules in place of those that let everybody read everything.
     pub access: Vec<String>,
     /// Lines of `slapd.conf` that do not belong to the database.
@@ -96,13 +98,22 @@ impl Slapd {
             scratch.write(&format!("{SASL}/slapd.conf"), options);
         }
         let seed = scratch.write("seed.ldif", format!("{SEED}\n{}", settings.entries));
-        process::run(Command::new("/usr/sbin/slapadd").args(["-q", "-f"]).arg(&configuration).arg("-l").arg(seed));
+        if !settings.is_empty {
+            process::run(Command::new("/usr/sbin/slapadd").args(["-q", "-f"]).arg(&configuration).arg("-l").arg(seed));
+        }
 
         let (address, secure_address) = (ports::free_address(), ports::free_address());
         let everywhere = settings.listens_everywhere;
         let process = launch(&scratch, address, secure_address, everywhere);
         watch.report("slapd started");
         Some(Self { process, scratch, address, secure_address, everywhere, authority })
+    }
+
+    /// Adds the entries with which an instance that is not empty starts.
+    pub fn fill(&self) {
+        let mut add = Command::new("ldapadd");
+        add.args(["-x", "-H", &self.endpoint().url(), "-D", ADMIN, "-w", ADMIN_PASSWORD, "-f"]);
+        process::run(add.arg(self.scratch.join("seed.ldif")));
     }
 
     /// Ends it at once: connecting is refused from then on.

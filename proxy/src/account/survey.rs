@@ -77,17 +77,7 @@ pub fn is_lightweight(root: &Entry) -> bool {
 /// Recognises the directory by its rootDSE. Returns `None` if it is none whose accounts can be read.
 #[must_use]
 pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> Option<Directory> {
-    let kind = if root.has_value("supportedCapabilities", ACTIVE_DIRECTORY) {
-        Kind::ActiveDirectory
-    } else if root.text("ipaDomainLevel").or(root.text("ipaTopologyPluginVersion")).is_some() {
-        Kind::FreeIpa
-    } else if root.has_value("vendorName", "389 Project") {
-        Kind::DirectoryServer389
-    } else if root.has_value("objectClass", "OpenLDAProotDSE") {
-        Kind::OpenLdap
-    } else {
-        return None;
-    };
+    let kind = kind(root)?;
     let mut directory = Directory {
         base_dns: if configured.base_dns.is_empty() { suffixes(root) } else { configured.base_dns.clone() },
         domain: Domain {
@@ -101,6 +91,20 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
     };
     set_clock(&mut directory, root.text("currentTime"), asked_at);
     Some(directory)
+}
+
+/// Recognises a directory by its rootDSE.
+#[must_use]
+pub fn kind(root: &Entry) -> Option<Kind> {
+    if root.has_value("supportedCapabilities", ACTIVE_DIRECTORY) {
+        Some(Kind::ActiveDirectory)
+    } else if root.text("ipaDomainLevel").or(root.text("ipaTopologyPluginVersion")).is_some() {
+        Some(Kind::FreeIpa)
+    } else if root.has_value("vendorName", "389 Project") {
+        Some(Kind::DirectoryServer389)
+    } else {
+        root.has_value("objectClass", "OpenLDAProotDSE").then_some(Kind::OpenLdap)
+    }
 }
 
 /// Returns true if there are configured bases, and none is within a naming context of the directory.

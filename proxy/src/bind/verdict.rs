@@ -164,6 +164,11 @@ impl Verdict {
     }
 
     #[must_use]
+    pub fn has_password_policy_control(&self) -> bool {
+        (self.controls_end as usize) < self.octets.len()
+    }
+
+    #[must_use]
     pub fn has_password_expired_control(&self) -> bool {
         self.password_expired_control
     }

@@ -19,7 +19,7 @@ pub struct Directory {
     #[serde(rename = "bindDNFile", skip_serializing_if = "Option::is_none")]
     pub bind_dn_file: Option<PathBuf>,
     /// File with the password of the account.
-    /// A refused password is not tried again until the file changes, unless the account was locked.
+    /// A refused password is tried again only if that cannot lock the account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_file: Option<PathBuf>,
     /// Where to search for accounts whose bind name is not a DN, and for password policies.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::admit::AccountLock;
-use super::{Attempt, Gate, WaitError, WaitFor, WaitOutcome, wait};
-use crate::bind::{Decision, LdapVersion, Source};
+use super::{Attempt, Gate, WaitError, WaitOutcome};
+use crate::bind::LdapVersion;
 use crate::clock::Tick;
 use crate::cluster::peers::{ClusterReport, MemberState, Peers as _};
 
@@ -34,14 +34,7 @@ impl Gate {
         };
         let name = [&b"\0account "[..], &holder.octets()].concat();
         let credential = self.cache.credential(LdapVersion::V3, &name, &password);
-        let mut waiting = None;
-        let decision = self.cache.decide(&credential, Source::local(), self.time.now(), || wait(&mut waiting));
-        let turn = match (decision, waiting) {
-            (Decision::Lead(lease), _) => WaitFor::Owner(Box::new(Attempt::new(self.clone(), lease))),
-            (Decision::Wait, Some(turn)) => WaitFor::Identical(turn),
-            (Decision::Wait, None) | (Decision::Answer(_), _) => return Err(WaitError::TimedOut),
-        };
-        match self.wait(turn, limit).await {
+        match self.take_turn(&credential, limit).await {
             WaitOutcome::Go(turn) => {
                 let report = self
                     .cluster

@@ -202,6 +202,19 @@ impl Gate {
         }
     }
 
+    /// Waits until no member makes an attempt of the proxy's own. It is no client's bind, so the metrics leave it out.
+    async fn take_turn(self: &Arc<Self>, credential: &Credential, limit: Duration) -> WaitOutcome {
+        let mut waiting = None;
+        let decision = self.cache.decide(credential, Source::local(), self.time.now(), || wait(&mut waiting));
+        let turn = match (decision, waiting) {
+            (Decision::Answer(verdict), _) => return WaitOutcome::Answer(verdict),
+            (Decision::Lead(lease), _) => WaitFor::Owner(Box::new(Attempt::new(self.clone(), lease))),
+            (Decision::Wait, Some(turn)) => WaitFor::Identical(turn),
+            (Decision::Wait, None) => return WaitOutcome::Failed(WaitError::TimedOut),
+        };
+        self.wait(turn, limit).await
+    }
+
     /// Answers a bind that has waited while the hashing key changed, if its failure is known under the new key.
     pub fn after_key_change(&self, outcome: WaitOutcome, hash: impl FnOnce() -> Option<Credential>) -> WaitOutcome {
         let WaitOutcome::Go(mut attempt) = outcome else { return outcome };

@@ -174,7 +174,7 @@ impl Server {
     }
 }
 
-/// Lets the members of the cluster try a new password of the reading account one after the other.
+/// Lets the members of the cluster try the password of the reading account one after the other.
 fn coordinate_reader(settings: &Settings, shared: &Shared) {
     if let Some(reader) = &settings.targets.reader {
         reader.coordinate(Arc::new(ReadingAccount(shared.gate.clone())));

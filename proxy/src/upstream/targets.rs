@@ -51,8 +51,8 @@ impl Targets {
             let old = previous.into_iter().flat_map(Self::upstreams).find(|old| old.configured.name == upstream.name);
             upstreams.push(Arc::new(Endpoints::build(upstream, loaded, metrics, old.map(Arc::as_ref))?));
         }
-        Ok(Arc::new(Self {
-            list: servers_of(&upstreams),
+        let targets = Self {
+            list: Vec::new(),
             upstreams,
             policy: config.upstream_policy.clone(),
             request_password_policy: config.cache.request_password_policy,
@@ -61,7 +61,19 @@ impl Targets {
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
             ttls: Ttls { ttl: config.cache.ttl_seconds.duration(), max_ttl: config.cache.max_ttl_seconds.duration() },
-        }))
+        };
+        Ok(targets.with_servers())
+    }
+
+    /// Lists the servers of all upstreams, and tells the reader which one comes first.
+    fn with_servers(mut self) -> Arc<Self> {
+        self.list = self.upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect();
+        if let Some(reader) = &self.reader {
+            let rank = |upstream: &&Arc<Endpoints>| (upstream.configured.weight == 0, upstream.configured.priority);
+            let best = self.upstreams.iter().min_by_key(rank).and_then(|upstream| upstream.iter().next());
+            reader.prefer(best.map(|target| target.name.clone()));
+        }
+        Arc::new(self)
     }
 
     /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
@@ -69,8 +81,7 @@ impl Targets {
     pub fn replacing(&self, before: &Arc<Endpoints>, after: Arc<Endpoints>) -> Option<Arc<Self>> {
         let mut next = self.clone();
         *next.upstreams.iter_mut().find(|upstream| Arc::ptr_eq(upstream, before))? = after;
-        next.list = servers_of(&next.upstreams);
-        Some(Arc::new(next))
+        Some(next.with_servers())
     }
 
     #[must_use]
@@ -207,8 +218,4 @@ impl Targets {
             Some(Origin::Other) => !self.list.is_empty() && self.list.iter().all(|target| target.state.leads_back()),
         }
     }
-}
-
-fn servers_of(upstreams: &[Arc<Endpoints>]) -> Vec<Arc<Target>> {
-    upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect()
 }

@@ -2,7 +2,9 @@
 
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::pod::Pod;
+use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait;
 use rustix::process::Signal;
 
@@ -37,4 +39,22 @@ fn one_member_tries_a_wrong_password() {
     lab.pod_mut(0).start();
     wait::until_true("a member that joins to know", SOON, || surveys(lab.pod(0), REFUSED) > told);
     assert_eq!((slapd().binds(&reader) - before, slapd().locked(&reader)), (1, false));
+}
+
+#[test]
+fn one_member_tries_a_password_that_was_changed_at_the_directory() {
+    let reader = slapd().add_user("rotated-reader", "right");
+    let files = Scratch::new("rotated-reader");
+    let fields = format!("bindDN: '{reader}', passwordFile: {}", files.write("directory.password", "right").display());
+    let lab = Lab::start(&strict_plan(3).section("directory", &fields));
+    let all_have = |result| lab.pods().iter().all(|pod| surveys(pod, result) > 0);
+    wait::until_true("each member to have logged in", SOON, || all_have("the state of accounts"));
+
+    slapd().modify(&reader, &[(Change::Replace, "userPassword", &[b"next"])]);
+    // The last success of the reading account proves its password for a second.
+    std::thread::sleep(std::time::Duration::from_millis(1_100));
+    for (number, pod) in lab.pods().iter().enumerate() {
+        assert_eq!(login(&pod.endpoint(), &slapd().add_user(&format!("rotated-{number}"), "right"), "right"), 0);
+    }
+    assert_eq!(slapd().failures(&reader), 1);
 }

@@ -22,6 +22,7 @@ mod outage;
 mod password_changes;
 mod password_checker;
 mod pools;
+mod reading_account;
 mod replicas;
 mod search_cache;
 mod search_cache_memory;

@@ -1,47 +1,41 @@
-//! Logs in the reading account, in such a way that a wrong password cannot lock it.
+//! Logs in the reading account where [`Attempts`] allows it.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use zeroize::Zeroizing;
 
-use super::first_login::{Refused, Report};
+use super::attempts::{Attempts, Group, Permit};
+use super::coordinator::{Refused, Report};
 use super::refusal::Refusal;
 use super::surveys::Survey;
 use super::{MESSAGE_ID, OTHER, ReadError, Reader};
-use crate::account::ROUNDING;
+use crate::account::{Directory, Kind, ROUNDING, survey};
+use crate::bind::Verdict;
 use crate::clock::{Clock, Tick};
 use crate::codec::bind::Bind;
 use crate::codec::code;
+use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::bound_as::ReaderId;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
-/// A directory counts no attempt while it says that the account is locked, and an administrator may end that any time.
-const LOCK_RETRY: Duration = Duration::from_secs(5);
+/// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.
+const REFUSAL_LIMIT: Duration = Duration::from_secs(3);
 
 /// The reading account with one password. A reload that changes neither keeps it.
 pub(super) struct Login {
     id: ReaderId,
     pub(super) account: DirectoryLogin,
-    refused: Mutex<Option<Barred>>,
+    pub(super) attempts: Mutex<Attempts>,
     /// Its own, because it outlives a reader.
     clock: Clock,
-    /// Set after the first login.
-    is_proven: AtomicBool,
-    /// One login at a time, so that a wrong password costs the account one failure.
-    turn: Semaphore,
-}
-
-/// A refusal of the reading account that stands.
-#[derive(Clone, Copy)]
-struct Barred {
-    refusal: Refusal,
-    at: Tick,
-    /// The time until the next attempt. `None`: there is none.
-    pause: Option<Duration>,
+    /// One for each [`Group`].
+    turns: [Semaphore; 2],
 }
 
 impl Login {
@@ -50,16 +44,29 @@ impl Login {
         Self {
             id: ReaderId(NEXT.fetch_add(1, Ordering::Relaxed)),
             account,
-            refused: Mutex::new(None),
+            attempts: Mutex::default(),
             clock: Clock::start(),
-            is_proven: AtomicBool::new(false),
-            turn: Semaphore::new(1),
+            turns: [Semaphore::new(1), Semaphore::new(1)],
         }
     }
 
-    fn bar(&self, refusal: Refusal, pause: Option<Duration>) -> ReadError {
-        *self.refused.lock() = Some(Barred { refusal, at: self.clock.now(), pause });
-        ReadError::CredentialsRefused(refusal)
+    /// Notes what a survey has shown about the time for which a failure counts.
+    pub(super) fn note_policy(&self, directory: &Directory) {
+        let time = directory.policy().and_then(|policy| Some(policy.lockout?.max(policy.window?) + ROUNDING));
+        self.attempts.lock().set_forgotten_after(time);
+    }
+
+    /// Returns true if the login may be sent without a turn.
+    fn is_free(&self, server: &str, group: Group) -> Result<bool, ReadError> {
+        match self.attempts.lock().permit(server, group, self.clock.now()) {
+            Permit::Free => Ok(true),
+            Permit::InTurn => Ok(false),
+            Permit::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
+        }
+    }
+
+    fn refused(&self, server: &Arc<str>, refusal: Refusal, counted_in: Option<Group>) -> Option<Refusal> {
+        self.attempts.lock().refused(server, refusal, counted_in, self.clock.now())
     }
 }
 
@@ -72,68 +79,116 @@ impl Reader {
         if connection.is_reader(login.id) {
             return Ok(());
         }
-        let _turn = self.take(&login.turn, deadline).await?;
-        let barred = *login.refused.lock();
-        if let Some(barred) =
-            barred.filter(|barred| barred.pause.is_none_or(|pause| login.clock.now().since(barred.at) < pause))
-        {
-            return Err(ReadError::CredentialsRefused(barred.refusal));
+        let server = connection.target.name.clone();
+        let group = self.group_of(&server);
+        if !login.is_free(&server, group)? {
+            let _turn = self.take(&login.turns[group as usize], deadline).await?;
+            if !login.is_free(&server, group)? {
+                let report = self.ask_members(login, &server, group, deadline).await?;
+                return self.send_login(connection, login, group, report, deadline).await;
+            }
         }
-        let report = self.ask_for_first_login(login, deadline).await?;
+        self.send_login(connection, login, group, None, deadline).await
+    }
+
+    fn group_of(&self, server: &str) -> Group {
+        if self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
+    }
+
+    /// Waits until this member of the cluster may try the password.
+    async fn ask_members(
+        &self,
+        login: &Login,
+        server: &Arc<str>,
+        group: Group,
+        deadline: Tick,
+    ) -> Result<Option<Report>, ReadError> {
+        let Some(coordinator) = self.coordinator.get() else { return Ok(None) };
+        let DirectoryLogin { name, password } = &login.account;
+        let attempt = Zeroizing::new([password.expose(), &login.attempts.lock().suffix(group)].concat());
+        match tokio::time::timeout(self.left(deadline), coordinator.ask(name, &attempt)).await {
+            Ok(Ok(report)) => Ok(Some(report)),
+            Ok(Err(Refused::Before(code))) => {
+                let refusal = Refusal::of(code, None);
+                login.refused(server, refusal, Some(group));
+                Err(ReadError::CredentialsRefused(refusal))
+            }
+            Ok(Err(Refused::Busy)) | Err(_) => Err(ReadError::Busy),
+        }
+    }
+
+    async fn send_login(
+        &self,
+        connection: &mut UpstreamConnection,
+        login: &Login,
+        group: Group,
+        report: Option<Report>,
+        deadline: Tick,
+    ) -> Result<(), ReadError> {
         let DirectoryLogin { name, password } = &login.account;
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
         // OpenLDAP tells a lock or an expiry only in this control.
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
         let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
-        let refusal = Refusal::of(result, verdict.as_ref());
-        // The right password of a locked account must not be remembered as wrong.
-        if let Some(report) = report.filter(|_| refusal.may_be_wrong_password()) {
-            report(connection.target.name.clone(), result);
-        }
+        let (server, refusal) = (connection.target.name.clone(), Refusal::of(result, verdict.as_ref()));
         match result {
             code::SUCCESS => {
-                login.is_proven.store(true, Ordering::Relaxed);
-                if login.refused.lock().take().is_some() {
+                if login.attempts.lock().accepted(&server, login.clock.now()).is_some() {
                     self.surveys.lock().retain(|_, survey| matches!(survey, Survey::Known(_)));
                     self.witnesses.news.notify_one();
                 }
-                if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) }
+                return if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) };
             }
             // These say nothing about the password.
-            code @ (code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | OTHER) => Err(ReadError::Failed(code)),
-            code => {
-                if barred.is_none_or(|barred| barred.refusal != refusal) {
-                    tracing::warn!(upstream = %connection.target.name, code, "the directory refuses the reading account");
-                }
-                let same = barred.filter(|barred| barred.refusal == refusal);
-                let pause =
-                    same.map_or_else(|| self.pause_after(refusal, login, &connection.target.name), |it| it.pause);
-                Err(login.bar(refusal, pause))
-            }
+            code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | OTHER => return Err(ReadError::Failed(result)),
+            _ => {}
         }
-    }
-
-    /// Returns the time after which a refused password can be tried again without any risk for the account.
-    fn pause_after(&self, refusal: Refusal, login: &Login, upstream: &str) -> Option<Duration> {
-        if refusal.is_lock() {
-            return Some(LOCK_RETRY);
+        // Before anything is awaited, so that no other session tries the password meanwhile.
+        if login.refused(&server, refusal, refusal.may_count().then_some(group)).is_none() {
+            tracing::warn!(upstream = %server, code = result, "the directory refuses the reading account");
         }
-        // A password that was right may have been changed since. Then its failures must never add up.
-        let may_be_lock = refusal.may_hide_lock() && login.is_proven.load(Ordering::Relaxed);
-        let policy = self.directory(upstream).filter(|_| may_be_lock)?.policy()?;
-        Some(policy.lockout?.max(policy.window?) + ROUNDING)
-    }
-
-    /// Waits until this member of the cluster may try the password, unless it was right before.
-    async fn ask_for_first_login(&self, login: &Login, deadline: Tick) -> Result<Option<Report>, ReadError> {
-        let Some(others) = self.first_login.get().filter(|_| !login.is_proven.load(Ordering::Relaxed)) else {
-            return Ok(None);
+        if !refusal.may_count() {
+            return Err(ReadError::CredentialsRefused(refusal));
+        }
+        let deadline = self.deadline(REFUSAL_LIMIT);
+        let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
+        if matches!(lacks_account, Ok(true)) {
+            let refusal = refusal.of_missing_account();
+            login.refused(&server, refusal, None);
+            return Err(ReadError::CredentialsRefused(refusal));
+        }
+        let report = match report {
+            Some(report) => Some(report),
+            None => self.ask_members(login, &server, group, deadline).await.ok().flatten(),
         };
-        let DirectoryLogin { name, password } = &login.account;
-        match tokio::time::timeout(self.left(deadline), others.ask(name, password.expose())).await {
-            Ok(Ok(report)) => Ok(Some(report)),
-            Ok(Err(Refused::Before(code))) => Err(login.bar(Refusal::of(code, None), None)),
-            Ok(Err(Refused::Busy)) | Err(_) => Err(ReadError::Busy),
+        if let Some(report) = report {
+            report(server, result);
         }
+        lacks_account?;
+        Err(ReadError::CredentialsRefused(refusal))
+    }
+
+    /// Returns true if a server that has refused `name` shows that it has no such entry, as an empty replica does.
+    async fn lacks_account(
+        &self,
+        connection: &mut UpstreamConnection,
+        name: &str,
+        verdict: Option<&Verdict>,
+        deadline: Tick,
+    ) -> Result<bool, ReadError> {
+        let root = self.search(connection, Search::of_entry("", survey::ROOT), deadline).await?;
+        let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), survey::kind);
+        let code = match kind {
+            Some(Kind::ActiveDirectory) | None => return Ok(false),
+            Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa) => {
+                self.search(connection, Search::of_entry(name, &["1.1"]), deadline).await?.code
+            }
+        };
+        if kind != Some(Kind::OpenLdap) {
+            return Ok(code == code::NO_SUCH_OBJECT);
+        }
+        // slapd also denies an entry that it hides, but it sends the policy control for every entry that it has.
+        let lacks_control = self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control());
+        Ok(lacks_control && matches!(code, code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM))
     }
 }

@@ -1,8 +1,9 @@
 //! Reads the state of accounts, on connections that also carry their binds.
 
 pub(crate) mod access;
+mod attempts;
+pub(crate) mod coordinator;
 mod error;
-pub(crate) mod first_login;
 mod inquiry;
 mod inspection;
 mod login;
@@ -18,8 +19,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use self::coordinator::Coordinator;
 pub use self::error::ReadError;
-use self::first_login::FirstLogin;
 use self::inquiry::Inquiry;
 use self::login::Login;
 use self::surveys::Survey;
@@ -47,8 +48,10 @@ const LEAST_TIME_LIMIT_SECONDS: u32 = 2;
 pub struct Reader {
     /// `None`: anonymous.
     login: Option<Arc<Login>>,
-    /// Asked before a password is tried for the first time. `None`: nobody else has it.
-    first_login: OnceLock<Arc<dyn FirstLogin>>,
+    /// `None`: nobody else has the password.
+    coordinator: OnceLock<Arc<dyn Coordinator>>,
+    /// The name of the server with the best priority.
+    preferred: Mutex<Option<Arc<str>>>,
     asks_for_policy: bool,
     configured: Configured,
     pub soft_lockout: Option<SoftLockout>,
@@ -80,7 +83,8 @@ impl Reader {
         });
         Some(Arc::new(Self {
             login,
-            first_login: OnceLock::new(),
+            coordinator: OnceLock::new(),
+            preferred: Mutex::default(),
             asks_for_policy: loaded.config.cache.request_password_policy != RequestPasswordPolicy::Never,
             configured: Configured {
                 base_dns: directory.base_dns.clone(),
@@ -96,9 +100,14 @@ impl Reader {
         }))
     }
 
-    /// Sets who is asked before a password of the reading account is tried for the first time.
-    pub fn coordinate(&self, first_login: Arc<dyn FirstLogin>) {
-        let _ = self.first_login.set(first_login);
+    /// Sets who is asked before a password of the reading account is tried that may be wrong.
+    pub fn coordinate(&self, coordinator: Arc<dyn Coordinator>) {
+        let _ = self.coordinator.set(coordinator);
+    }
+
+    /// Sets the server at which the password of the reading account has an attempt of its own.
+    pub(super) fn prefer(&self, server: Option<Arc<str>>) {
+        *self.preferred.lock() = server;
     }
 
     /// Reads the state of the account with this bind name, within `limit`.

@@ -76,18 +76,13 @@ impl Refusal {
         self.reason == Reason::MustChange
     }
 
-    pub(super) fn is_lock(self) -> bool {
-        self.reason == Reason::Locked
+    /// Returns true if the directory may have counted the attempt as a failure.
+    pub(super) fn may_count(self) -> bool {
+        matches!(self.reason, Reason::Untold | Reason::NameOrPassword)
     }
 
-    /// Returns true for the answer that OpenLDAP gives to a wrong password and to a locked account alike.
-    pub(super) fn may_hide_lock(self) -> bool {
-        self.reason == Reason::Untold
-    }
-
-    /// Returns true if another attempt with this password may count as a failure.
-    pub(super) fn may_be_wrong_password(self) -> bool {
-        matches!(self.reason, Reason::Untold | Reason::NameOrPassword | Reason::NoSuchAccount)
+    pub(super) fn of_missing_account(self) -> Self {
+        Self { reason: Reason::NoSuchAccount, ..self }
     }
 }
 
@@ -98,26 +93,20 @@ impl fmt::Display for Refusal {
         let (cause, remedy) = match self.reason {
             Reason::Untold => ("the name or the password is wrong, or the account is locked", CORRECT),
             Reason::NameOrPassword => ("the name or the password is wrong", CORRECT),
-            Reason::NoSuchAccount => ("no account has this name", "correct directory.bindDN"),
+            Reason::NoSuchAccount => {
+                ("no account has this name", "correct directory.bindDN, or wait until this server has its entries")
+            }
             Reason::Locked => ("the account is locked", "unlock it, or wait until the lock ends"),
-            Reason::Disabled => ("the account is disabled", "enable it and restart the proxy"),
-            Reason::AccountExpired => ("the account has expired", "extend it and restart the proxy"),
+            Reason::Disabled => ("the account is disabled", "enable it"),
+            Reason::AccountExpired => ("the account has expired", "extend it"),
             Reason::PasswordExpired => ("its password has expired", NEW_PASSWORD),
             Reason::MustChange => ("its password must be changed", NEW_PASSWORD),
-            Reason::NotNowOrHere => {
-                ("the account may not log in at this time or from this host", "allow that and restart the proxy")
-            }
-            Reason::NeedsTls => {
-                ("it takes passwords only over TLS", "write tls.mode at the upstream and restart the proxy")
-            }
-            Reason::Other => ("it gives no known reason", "read the directory's log, and restart the proxy afterwards"),
+            Reason::NotNowOrHere => ("the account may not log in at this time or from this host", "allow that"),
+            Reason::NeedsTls => ("it takes passwords only over TLS", "write tls.mode at the upstream"),
+            Reason::Other => ("it gives no known reason", "read the directory's log"),
         };
         let code = self.code;
-        let then = match self.reason {
-            Reason::Locked => "",
-            Reason::Untold => ", until then it is not tried again unless that cannot lock it",
-            _ => ", until then it is not tried again",
-        };
+        let then = if self.may_count() { ", until then it is not tried again unless that cannot lock it" } else { "" };
         write!(f, "the directory refuses directory.bindDN with result {code}: {cause}; {remedy}{then}")
     }
 }

@@ -7,7 +7,7 @@ use super::access::{Access, READER};
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
 use super::{OTHER, ReadError, Reader};
-use crate::account::{Directory, DirectoryTime, survey};
+use crate::account::{Directory, DirectoryTime, Kind, survey};
 use crate::clock::Tick;
 use crate::codec::code;
 use crate::codec::search::Search;
@@ -27,7 +27,17 @@ impl Reader {
     /// Forgets the surveys of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
+        if let Some(login) = &self.login {
+            login.attempts.lock().retain_servers(&is_kept);
+        }
         self.witnesses.retain_servers(is_kept);
+    }
+
+    pub(super) fn kind_of_any_server(&self) -> Option<Kind> {
+        self.surveys.lock().values().find_map(|survey| match survey {
+            Survey::Known(directory) => Some(directory.kind),
+            Survey::Failed { .. } => None,
+        })
     }
 
     /// Waits until a read has shown something that the next survey should look at.
@@ -98,6 +108,9 @@ impl Reader {
         deadline: Tick,
     ) -> Result<Arc<Directory>, ReadError> {
         let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
+        if let (Ok(directory), Some(login)) = (&asked, &self.login) {
+            login.note_policy(directory);
+        }
         let survey = match &asked {
             Ok(directory) => Survey::Known(directory.clone()),
             Err(error) => Survey::Failed {

@@ -1,0 +1,198 @@
+//! Decides where the password of the reading account may be tried, so that a wrong one cannot lock it. Pure.
+//!
+//! A refusal that no directory counts holds for its server, for a moment. One that may have counted holds for the
+//! server's [`Group`], because servers may share a counter.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::refusal::Refusal;
+use crate::clock::Tick;
+
+/// An administrator, or the replication, may remove the cause of a refusal at any time.
+const UNCOUNTED_RETRY: Duration = Duration::from_secs(5);
+/// After this long without a success the password may have been changed, and logins at the same time would all fail.
+const PROVEN_FOR: Duration = Duration::from_secs(1);
+
+/// Each group gets one attempt, so no standby can end the reads at the preferred server, nor the other way round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Group {
+    Preferred,
+    Others,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Permit {
+    /// Log in at once.
+    Free,
+    /// Log in when no other session and no other member does so in this group.
+    InTurn,
+    Refused(Refusal),
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Answer {
+    Accepted,
+    Uncounted(Refusal),
+    MayHaveCounted(Refusal, Group),
+    /// It may have counted, and the directory has forgotten it.
+    Ended(Refusal),
+}
+
+/// What the servers have answered to one password.
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    last: HashMap<Arc<str>, (Answer, Tick)>,
+    /// True once any server has accepted it.
+    is_proven: bool,
+    /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
+    forgotten_after: Option<Duration>,
+    /// For each group, how often a refusal that may have counted has ended.
+    retries: [u32; 2],
+}
+
+impl Attempts {
+    pub(super) fn permit(&mut self, server: &str, group: Group, now: Tick) -> Permit {
+        self.end_forgotten(group, now);
+        if let Some(refusal) = self.last.values().find_map(|(answer, _)| answer.counted_in(group)) {
+            return Permit::Refused(refusal);
+        }
+        match self.last.get(server) {
+            Some(&(Answer::Accepted, at)) if now.since(at) < PROVEN_FOR => Permit::Free,
+            Some(&(Answer::Uncounted(refusal), at)) if now.since(at) < UNCOUNTED_RETRY => Permit::Refused(refusal),
+            Some(_) | None => Permit::InTurn,
+        }
+    }
+
+    /// A password that was never right is not tried again. One that was may have met a lock or a replica that was behind.
+    fn end_forgotten(&mut self, group: Group, now: Tick) {
+        let Some(time) = self.forgotten_after.filter(|_| self.is_proven) else { return };
+        let counted = self.last.values().filter(|(answer, _)| answer.counted_in(group).is_some());
+        if counted.map(|(_, at)| *at).max().is_none_or(|latest| now.since(latest) < time) {
+            return;
+        }
+        for (answer, _) in self.last.values_mut() {
+            *answer = answer.counted_in(group).map_or(*answer, Answer::Ended);
+        }
+        self.retries[group as usize] += 1;
+    }
+
+    /// Returns what follows the password in the attempt that members agree on.
+    ///
+    /// The first attempt is the bare password, as in all releases. No later one is, because a client that shares the account
+    /// may be refused with the right password, and that must not end the reads.
+    pub(super) fn suffix(&self, group: Group) -> Vec<u8> {
+        if group == Group::Preferred && !self.is_proven {
+            return Vec::new();
+        }
+        [&[0, group as u8][..], &self.retries[group as usize].to_le_bytes()].concat()
+    }
+
+    /// Returns the refusal that this success ends.
+    pub(super) fn accepted(&mut self, server: &Arc<str>, now: Tick) -> Option<Refusal> {
+        // A login that was sent before the refusal says nothing about the time after it.
+        if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
+            return None;
+        }
+        self.is_proven = true;
+        self.note(server, Answer::Accepted, now)
+    }
+
+    /// Returns the server's refusal before this one. `counted_in` is `None` if no directory has counted it.
+    pub(super) fn refused(
+        &mut self,
+        server: &Arc<str>,
+        refusal: Refusal,
+        counted_in: Option<Group>,
+        now: Tick,
+    ) -> Option<Refusal> {
+        let answer = counted_in.map_or(Answer::Uncounted(refusal), |group| Answer::MayHaveCounted(refusal, group));
+        self.note(server, answer, now)
+    }
+
+    pub(super) fn set_forgotten_after(&mut self, time: Option<Duration>) {
+        self.forgotten_after = time;
+    }
+
+    /// Forgets the servers that are gone, unless their failure may still count at the others.
+    pub(super) fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.last.retain(|server, (answer, _)| is_kept(server) || matches!(answer, Answer::MayHaveCounted(..)));
+    }
+
+    fn note(&mut self, server: &Arc<str>, answer: Answer, now: Tick) -> Option<Refusal> {
+        match self.last.insert(Arc::clone(server), (answer, now))? {
+            (Answer::Accepted, _) => None,
+            (Answer::Uncounted(refusal) | Answer::MayHaveCounted(refusal, _) | Answer::Ended(refusal), _) => {
+                Some(refusal)
+            }
+        }
+    }
+}
+
+impl Answer {
+    fn counted_in(self, group: Group) -> Option<Refusal> {
+        match self {
+            Self::MayHaveCounted(refusal, own) if own == group => Some(refusal),
+            Self::MayHaveCounted(..) | Self::Accepted | Self::Uncounted(_) | Self::Ended(_) => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Group::{Others, Preferred};
+    use super::*;
+
+    fn wrong() -> Refusal {
+        Refusal::of(49, None)
+    }
+
+    #[test]
+    fn logins_take_turns_unless_the_server_has_just_accepted_the_password() {
+        let mut attempts = Attempts::default();
+        assert_eq!(attempts.permit("a", Preferred, Tick(0)), Permit::InTurn);
+        attempts.accepted(&"a".into(), Tick(0));
+        assert_eq!([999, 1_000].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
+        assert_eq!(attempts.permit("b", Others, Tick(1)), Permit::InTurn);
+    }
+
+    #[test]
+    fn an_uncounted_refusal_holds_for_its_server_and_ends() {
+        let mut attempts = Attempts::default();
+        attempts.refused(&"b".into(), wrong(), None, Tick(0));
+        assert_eq!(attempts.permit("c", Others, Tick(1)), Permit::InTurn);
+        let permits = [4_999, 5_000].map(|at| attempts.permit("b", Others, Tick(at)));
+        assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
+        assert_eq!(attempts.accepted(&"b".into(), Tick(5_001)), Some(wrong()));
+    }
+
+    #[test]
+    fn a_password_that_was_never_right_fails_once_in_each_group() {
+        let (mut attempts, mut failures) = (Attempts::default(), Vec::new());
+        attempts.set_forgotten_after(Some(Duration::from_secs(1)));
+        for hour in 0..3 {
+            for (server, group) in [("b", Others), ("a", Preferred), ("c", Others), ("d", Others)] {
+                if attempts.permit(server, group, Tick(hour * 3_600_000)) == Permit::InTurn {
+                    attempts.refused(&server.into(), wrong(), Some(group), Tick(hour * 3_600_000));
+                    failures.push(server);
+                }
+            }
+            attempts.retain_servers(|server| server != "b");
+        }
+        assert_eq!(failures, ["b", "a"]);
+    }
+
+    #[test]
+    fn a_password_that_is_right_elsewhere_is_tried_again_when_its_failure_is_forgotten() {
+        let mut attempts = Attempts::default();
+        attempts.refused(&"b".into(), wrong(), Some(Others), Tick(0));
+        attempts.accepted(&"a".into(), Tick(1));
+        let first = attempts.suffix(Others);
+        assert_eq!(attempts.permit("b", Others, Tick(900_000)), Permit::Refused(wrong()), "the policy is not known");
+        attempts.set_forgotten_after(Some(Duration::from_secs(1_000)));
+        let permits = [999_999, 1_000_000].map(|at| attempts.permit("b", Others, Tick(at)));
+        assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
+        assert_ne!(attempts.suffix(Others), first, "the members still remember the first attempt");
+    }
+}

@@ -1,0 +1,21 @@
+//! Permission to try the password of the reading account, which all members of a cluster have.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+/// Receives the upstream that refused the password, and its result.
+pub type Report = Box<dyn FnOnce(Arc<str>, u32) + Send>;
+pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Report, Refused>> + Send + 'a>>;
+
+pub trait Coordinator: Send + Sync {
+    /// Waits until no other member makes this attempt. `attempt` is the password, or is made of it.
+    fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8]) -> Asked<'a>;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refused {
+    /// A directory refused this attempt before, with this result.
+    Before(u32),
+    /// Others took too long.
+    Busy,
+}
