@@ -8,7 +8,7 @@ use kube::{Client, ResourceExt as _};
 use serde_json::json;
 
 use super::observation::{Observation, PodAnswer};
-use super::revisions::releases::{RELEASE, Release};
+use super::revisions::releases::{RELEASE, Release, Reported};
 use super::revisions::{mounted, text};
 use super::validated::ValidatedBindProxy;
 use crate::identity::FIELD_MANAGER;
@@ -21,19 +21,15 @@ pub async fn note_releases(client: &Client, validated: &ValidatedBindProxy, ours
         let name = config_map.name_any();
         let pods = ours.pods.iter().filter(|pod| pod.spec.as_ref().and_then(mounted) == Some(&name));
         let answers = pods.filter_map(|pod| observation.pods.iter().find(|seen| seen.name == pod.name_any()));
-        let reports: BTreeSet<(&str, &str)> = answers
+        let reports: BTreeSet<Reported<'_>> = answers
             .filter_map(|seen| match &seen.answer {
-                PodAnswer::Status(status) => Some((status.version.as_str(), status.config_hash.as_str())),
+                PodAnswer::Status(status) => {
+                    Some(Reported { config_schema: status.config_schema, hash: &status.config_hash })
+                }
                 PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
             })
             .collect();
-        let release_of = |(version, hash): (&str, &str)| {
-            // The usual case needs no parsing.
-            if version == env!("CARGO_PKG_VERSION") && hash == validated.configuration.hash.as_str() {
-                return Some(Release::Own);
-            }
-            Release::reporting(version, hash, text(config_map)?)
-        };
+        let release_of = |reported| Release::reporting(reported, text(config_map)?);
         // A tag can move, so pods with the same image may differ. One that is unknown may be the oldest.
         let Some(oldest) = reports.into_iter().map(release_of).min().flatten() else { continue };
         if Release::noted_on(config_map) == Some(oldest) {

@@ -15,6 +15,9 @@ pub use crate::upstream::target::fault::UpstreamReason;
 #[serde(rename_all = "camelCase")]
 pub struct PodStatus {
     pub version: String,
+    /// See [`crate::config::CONFIG_SCHEMA`]. Absent up to the release d4ffb41.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config_schema: Option<u32>,
     /// The hash of the active configuration, as in `/configz`.
     pub config_hash: String,
     /// The reason why the latest configuration was rejected, if it was, as in `/configz`.

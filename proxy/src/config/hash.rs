@@ -16,6 +16,9 @@ use super::{Config, RelayTlsMode, Seconds, UpstreamTlsMode, brief};
 #[serde(transparent)]
 pub struct ConfigHash(String);
 
+/// The number of releases before this one. It tells the operator which fields a pod knows.
+pub const CONFIG_SCHEMA: u32 = 3;
+
 /// 64 bits are enough to tell configurations apart. The hash does not protect against forgery.
 const SHOWN_BYTES: usize = 8;
 

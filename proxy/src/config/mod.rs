@@ -54,7 +54,7 @@ pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictP
 pub use cluster::{Cluster, Coordination, Discovery, Peers};
 pub use directory::{Directory, LockoutPolicy, People, SoftLockout, UnresolvedNames};
 pub use discover::Discover;
-pub use hash::ConfigHash;
+pub use hash::{CONFIG_SCHEMA, ConfigHash};
 pub use host_port::{HostPort, HostPortError};
 pub use layers::{Layers, names};
 pub use listener::{ClientCertificate, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls};

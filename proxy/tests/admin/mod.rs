@@ -75,6 +75,7 @@ impl AdminApi for BindCache {
     fn pod_status(&self) -> PodStatus {
         PodStatus {
             version: "0.1.0".to_owned(),
+            config_schema: None,
             config_hash: "abc123".to_owned(),
             config_error: None,
             config_error_since: None,

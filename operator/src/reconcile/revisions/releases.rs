@@ -1,11 +1,12 @@
 //! The release that pods run, and the fields of the configuration that it knows.
 //!
-//! The name of an image says nothing about its release. The hash that a pod reports for a known file does.
+//! The name of an image says nothing about its release. A pod reports the schema of its configuration, and the
+//! first releases are told apart by their hash of a known file.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use bindproxy::config::{self, ConfigHash};
+use bindproxy::config::{self, CONFIG_SCHEMA, ConfigHash};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
 use serde_json::Value;
@@ -13,10 +14,22 @@ use serde_json::Value;
 /// The annotation of a ConfigMap with the release of its pods. It also answers while no pod does.
 pub const RELEASE: &str = "bindproxy.io/release";
 
-/// The releases of [`ConfigHash::in_earlier_releases`], oldest first, each with the fields that it added. A line has a
-/// field and, for an enumeration, its values.
-const EARLIER: [(&str, &str); 2] =
-    [("e53b5ad", include_str!("fields/e53b5ad.txt")), ("a7f345f", include_str!("fields/a7f345f.txt"))];
+/// Oldest first, each with the fields that it added. A line has a field and, for an enumeration, its values.
+const EARLIER: [(&str, &str); CONFIG_SCHEMA as usize] = [
+    ("e53b5ad", include_str!("fields/e53b5ad.txt")),
+    ("a7f345f", include_str!("fields/a7f345f.txt")),
+    ("d4ffb41", include_str!("fields/d4ffb41.txt")),
+];
+
+/// The first releases do not report their schema.
+const RELEASES_WITHOUT_SCHEMA: usize = 3;
+
+/// What a pod says about its release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Reported<'a> {
+    pub config_schema: Option<u32>,
+    pub hash: &'a str,
+}
 
 /// Ordered by age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,17 +52,16 @@ impl Release {
         Self::named(config_map.annotations().get(RELEASE)?)
     }
 
-    /// Returns the release of a pod that reports this version and hash, or `None` if the pod does not run `text`.
-    pub fn reporting(version: &str, hash: &str, text: &str) -> Option<Self> {
-        let reviewed = config::review(text).ok()?;
-        // Releases without a tag share a version, and others may share a hash.
-        if version == env!("CARGO_PKG_VERSION") && reviewed.hash.as_str() == hash {
-            return Some(Self::Own);
+    /// Returns the release of a pod, or `None` if that does not tell its schema and does not run `text`.
+    pub fn reporting(Reported { config_schema, hash }: Reported<'_>, text: &str) -> Option<Self> {
+        if let Some(schema) = config_schema {
+            return Some(if schema < CONFIG_SCHEMA { Self::Earlier(schema as usize) } else { Self::Own });
         }
-        // Releases that reject the text have no hash, and they are the oldest.
-        let mut earlier =
-            ConfigHash::in_earlier_releases(&reviewed.config).into_iter().rev().zip((0..EARLIER.len()).rev());
-        earlier.find_map(|(known, position)| (known.as_str() == hash).then_some(Self::Earlier(position)))
+        let reviewed = config::review(text).ok()?;
+        // d4ffb41 hashes as this release does. Releases that reject the text have no hash, and they are the oldest.
+        let hashes = ConfigHash::in_earlier_releases(&reviewed.config).into_iter().chain([reviewed.hash]);
+        let mut silent = hashes.rev().zip((0..RELEASES_WITHOUT_SCHEMA).rev());
+        silent.find_map(|(known, position)| (known.as_str() == hash).then_some(Self::Earlier(position)))
     }
 
     /// Lists the fields of a configuration that this release rejects, as `path` or as `path: value`.

@@ -180,14 +180,16 @@ fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
 }
 
 #[test]
-fn the_hash_of_a_pod_tells_its_release() {
+fn the_schema_or_else_the_hash_of_a_pod_tells_its_release() {
     let configuration = proxy(&json!({})).configuration;
+    let release =
+        |config_schema, hash| Release::reporting(releases::Reported { config_schema, hash }, &configuration.text);
     let hashes = configuration.earlier_hashes.iter().chain([&configuration.hash]).map(config::ConfigHash::as_str);
-    let releases: Vec<_> = hashes
-        .chain(["other"])
-        .map(|hash| Release::reporting(env!("CARGO_PKG_VERSION"), hash, &configuration.text))
-        .collect();
-    assert_eq!(releases, [Release::named("e53b5ad"), Release::named("a7f345f"), Some(Release::Own), None]);
+    let releases: Vec<_> = hashes.chain(["other"]).map(|hash| release(None, hash)).collect();
+    assert_eq!(releases, ["e53b5ad", "a7f345f", "d4ffb41", "none"].map(Release::named));
+    for schema in [config::CONFIG_SCHEMA, config::CONFIG_SCHEMA + 1] {
+        assert_eq!(release(Some(schema), configuration.hash.as_str()), Some(Release::Own));
+    }
 }
 
 #[test]

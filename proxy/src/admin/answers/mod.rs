@@ -265,6 +265,7 @@ impl AdminApi for Api {
         });
         PodStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            config_schema: Some(crate::config::CONFIG_SCHEMA),
             config_hash: config.hash.clone(),
             config_error: config.error.clone(),
             config_error_since: config.error_since.clone(),

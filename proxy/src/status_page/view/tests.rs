@@ -133,6 +133,7 @@ fn status(name: &str) -> StatusReport {
 fn pod() -> PodStatus {
     PodStatus {
         version: "0.1.0".to_owned(),
+        config_schema: None,
         config_hash: "abc".to_owned(),
         config_error: None,
         config_error_since: None,

@@ -239,6 +239,7 @@ fn statusz(ordinal: usize, number: usize) -> PodStatus {
     let others = (0..number).filter(|other| *other != ordinal);
     PodStatus {
         version: "0.1.0".into(),
+        config_schema: None,
         config_hash: hash(&spec(3)).to_string(),
         config_error: None,
         config_error_since: None,
