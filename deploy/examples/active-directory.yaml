@@ -8,6 +8,7 @@ listeners:
 - name: ldap
   address: "[::]:389"
   tls: StartTLS
+  requireTLS: true
 - name: ldaps
   address: "[::]:636"
   tls: LDAPS

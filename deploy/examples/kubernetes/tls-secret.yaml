@@ -22,6 +22,7 @@ spec:
   - name: ldap
     port: 389
     tls: StartTLS
+    requireTLS: true
   serverTLS:
     secretRef:
       name: corp-ldaps

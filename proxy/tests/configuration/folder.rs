@@ -94,7 +94,7 @@ listeners:
 - {name: starttls, address: "127.0.0.1:3390", tls: StartTLS}
 - {name: ldaps, address: "[::]:3636", tls: LDAPS}
 - {name: local, socket: run/ldapi, mode: "0660"}
-- {name: lb, address: "0.0.0.0:3391", proxyProtocol: {mode: V2, trustedCIDRs: ["10.0.0.0/8", "2001:db8::/32"]}}
+- {name: lb, address: "0.0.0.0:3391", tls: LDAPS, proxyProtocol: {mode: V2, trustedCIDRs: ["10.0.0.0/8", "2001:db8::/32"]}}
 - {name: smtp, address: "127.0.0.1:2525", relay: mail}
 - {name: smtps, address: "127.0.0.1:4465", tls: TLS, relay: mail}
 serverTLS: {certificateFile: server.crt, keyFile: server.key, clientCAFile: ca.crt, clientCertificate: Optional}

@@ -133,3 +133,25 @@ fn an_expired_certificate_is_served_all_the_same() {
         "{found:?}"
     );
 }
+
+#[test]
+fn clear_text_from_other_machines_in_front_of_a_directory_with_tls() {
+    let folder = Folder::furnished();
+    let told = |listener: &str, upstream: &str| {
+        let text = format!(
+            "listeners: [{{name: a, {listener}}}, {{name: s, address: '[::]:636', tls: LDAPS}}]
+serverTLS: {{certificateFile: server.crt, keyFile: server.key}}
+upstreams: [{{name: dc1, host: localhost, {upstream}}}]"
+        );
+        folder.load(&text).unwrap().warnings.into_iter().map(|warning| warning.remedy).collect::<Vec<_>>()
+    };
+    for upstream in ["tls: {mode: LDAPS, caFile: ca.crt}", "tls: {mode: StartTLS, caFile: ca.crt}"] {
+        assert_eq!(told("address: '[::]:389', tls: StartTLS", upstream), ["write `requireTLS: true`"]);
+        assert_eq!(told("address: '192.0.2.1:389'", upstream).len(), 1);
+        assert_eq!(told("address: '[::]:389', tls: StartTLS, requireTLS: true", upstream), [""; 0]);
+        for local in ["address: '127.0.0.1:389'", "address: '[::1]:389'", "socket: ldapi"] {
+            assert_eq!(told(local, upstream), [""; 0], "{local}");
+        }
+    }
+    assert_eq!(told("address: '[::]:389'", "port: 389"), [""; 0]);
+}

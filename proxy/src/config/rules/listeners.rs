@@ -6,7 +6,10 @@ use std::net::SocketAddr;
 use super::{name, network, socket};
 use crate::config::problem::Report;
 use crate::config::tree::{element, quoted};
-use crate::config::{ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls};
+use crate::config::{
+    ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, Upstream,
+    UpstreamTlsMode,
+};
 
 /// Checks `listeners` and `serverTLS`, and that `admin.address` is not that of a listener.
 pub(super) fn check(config: &Config, report: &mut Report) {
@@ -35,6 +38,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             );
         }
         application(report, &path, listener);
+        clear_text(report, &path, listener, &config.upstreams);
         if let Some(proxy_protocol) = &listener.proxy_protocol {
             trust(report, &format!("{path}.proxyProtocol"), listener, proxy_protocol);
         }
@@ -119,6 +123,27 @@ fn application(report: &mut Report, path: &str, listener: &Listener) {
         (None, true) => require_tls(report, path, listener),
         (_, false) => {}
     }
+}
+
+/// Warns of a listener that undoes the TLS of the directory, which may itself refuse passwords in clear text.
+fn clear_text(report: &mut Report, path: &str, listener: &Listener, upstreams: &[Upstream]) {
+    let is_reached_by_others = listener.address.is_some_and(|address| !address.ip().to_canonical().is_loopback());
+    if !is_reached_by_others || listener.relay.is_some() || listener.require_tls {
+        return;
+    }
+    let Some(upstream) = upstreams.iter().find(|upstream| upstream.tls.mode != UpstreamTlsMode::Disabled) else {
+        return;
+    };
+    let remedy = match listener.tls {
+        ListenerTls::LDAPS | ListenerTls::TLS => return,
+        ListenerTls::StartTLS => "write `requireTLS: true`",
+        ListenerTls::Disabled => "write `tls: LDAPS`, or `tls: StartTLS` and `requireTLS: true`",
+    };
+    let cause = format!(
+        "it takes passwords in clear text from other machines, and {} cannot refuse them because it sees TLS",
+        upstream.name
+    );
+    report.warning(path, &["upstreams"], cause, remedy);
 }
 
 /// Checks that clients can use TLS where it is required.
