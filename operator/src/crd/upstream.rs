@@ -50,6 +50,10 @@ pub struct Upstream {
     /// Allow passwords to be sent to this server in clear text. Required for tls.mode Disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insecure_allow_cleartext: Option<bool>,
+    /// Let clients search and write without a login, although the server does not tell whether they then have the rights
+    /// of tls.clientCertificateSecretRef. Not needed for a server that answers "Who am I?".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub insecure_allow_anonymous: Option<bool>,
     /// TLS to this server. Default: LDAPS, verified with public certificate authorities.
     #[serde(default)]
     pub tls: UpstreamTls,

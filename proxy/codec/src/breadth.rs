@@ -18,6 +18,15 @@ pub fn is_lookup(mut operation: &[u8]) -> bool {
     fields.nth(1).is_some_and(|scope| scope.body == SCOPE_BASE) || fields.nth(4).is_some_and(is_narrow)
 }
 
+/// Returns whether an encoded SearchRequest reads the rootDSE and nothing else.
+#[must_use]
+pub fn is_root_dse(mut operation: &[u8]) -> bool {
+    let Ok(search) = element::take(&mut operation) else { return false };
+    let mut fields = element::each(search.body);
+    fields.next().is_some_and(|base| base.body.is_empty())
+        && fields.next().is_some_and(|scope| scope.body == SCOPE_BASE)
+}
+
 fn is_narrow(filter: Element<'_>) -> bool {
     let mut parts = element::each(filter.body);
     match filter.tag {

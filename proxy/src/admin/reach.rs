@@ -13,6 +13,7 @@ use crate::relay::Relays;
 use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
+use crate::upstream::connection::implicit_login::{UNPROVEN, UNPROVEN_REMEDY};
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::Permits;
@@ -124,6 +125,15 @@ async fn upstream(
         return vec![Finding::failed(place, &message)];
     }
     let mut findings = vec![Finding::good(place)];
+    if target.hides_login() {
+        let remedy = if targets.refuses_anonymous(target) {
+            format!("the proxy refuses such clients: {UNPROVEN_REMEDY}")
+        } else {
+            "insecureAllowAnonymous allows that".to_owned()
+        };
+        let about = format!("clients without a login at {}", target.name);
+        findings.push(Finding::warning(about, &format!("{UNPROVEN}; {remedy}")));
+    }
     let mut directory = None;
     if let (Some(reader), Some(permit)) = (&targets.reader, permits.try_take()) {
         let about = format!("accounts of {}", target.name);

@@ -48,6 +48,7 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         tls: encryption,
         has_own_identity: false,
         proven_harmless: AtomicBool::new(false),
+        hides_login: AtomicBool::new(false),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),
     });

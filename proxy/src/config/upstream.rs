@@ -41,6 +41,10 @@ pub struct Upstream {
     /// Allow passwords to be sent to this server in clear text. Not needed for a server on this host.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub insecure_allow_cleartext: bool,
+    /// Let clients search and write without a login, although the server does not tell whether they then have the rights
+    /// of `tls.certificateFile` or `socket`. Not needed for a server that answers "Who am I?".
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub insecure_allow_anonymous: bool,
 }
 
 impl Upstream {

@@ -19,6 +19,7 @@ pub mod forward_bind;
 mod large_request;
 pub mod listener;
 pub mod outstanding;
+mod own_identity;
 mod paging;
 pub mod pump;
 pub mod requests;
@@ -69,6 +70,8 @@ pub struct Session {
     address: Option<ClientAddress>,
     client: ClientSide,
     login: Login,
+    /// True if the last opaque bind was a success of a SASL mechanism other than ANONYMOUS.
+    has_sasl_name: bool,
     searches: Searches,
     operations: Operations,
     attached: Option<Attachment>,
@@ -144,6 +147,7 @@ impl Session {
             address: address.map(ClientAddress::new),
             client: ClientSide::new(client),
             login: Login::Anonymous,
+            has_sasl_name: false,
             searches: Searches::default(),
             operations: Operations::default(),
             attached: None,

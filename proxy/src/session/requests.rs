@@ -256,6 +256,9 @@ impl Session {
             self.awaits_answers = self.attached.is_some() && self.is_answering();
             return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
         }
+        if self.refuse_as_own_identity(request, peek, now) {
+            return Handled::Done;
+        }
         if class != Class::Shared {
             self.share_last();
             if edit::has_control(request, peek, oid::PAGED_RESULTS) {

@@ -8,6 +8,7 @@ use super::forward_bind::Unanswered;
 use super::state::Login;
 use crate::bind::Verdict;
 use crate::codec::bind::{Bind, Method};
+use crate::codec::bind_request::Authentication;
 use crate::codec::code;
 use crate::metrics::{BindDecision, BindResult};
 use crate::upstream::pool::CheckoutError;
@@ -25,6 +26,7 @@ impl Session {
         };
         let result = answer.verdict.as_ref().map(Verdict::code);
         let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
+        self.has_sasl_name = result == Some(code::SUCCESS) && names_somebody(bind);
         self.login = match (result, layer) {
             (Some(code::SASL_BIND_IN_PROGRESS), _) => Login::SaslUnderWay,
             (Some(code::SUCCESS), _) if begins_ntlm => Login::SaslUnderWay,
@@ -43,5 +45,12 @@ impl Session {
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
         self.count_bind(BindDecision::Sasl, outcome);
         self.client.queue().extend_from_slice(&answer.message);
+    }
+}
+
+fn names_somebody(bind: &Bind) -> bool {
+    match bind.parsed().map(|parsed| parsed.authentication) {
+        Some(Authentication::Sasl { mechanism }) => !mechanism.eq_ignore_ascii_case(b"ANONYMOUS"),
+        Some(Authentication::Simple(_) | Authentication::Other(_)) | None => false,
     }
 }

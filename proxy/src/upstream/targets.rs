@@ -188,6 +188,13 @@ impl Targets {
         })
     }
 
+    /// Returns whether clients that have not logged in are refused at `target`, because they might act as the proxy.
+    #[must_use]
+    pub fn refuses_anonymous(&self, target: &Target) -> bool {
+        let mut configured = self.upstreams.iter().map(|upstream| &upstream.configured);
+        target.hides_login() && !configured.any(|it| *it.name == *target.upstream && it.insecure_allow_anonymous)
+    }
+
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.
     #[must_use]
     pub fn adds_password_policy(&self, target: &Target) -> bool {

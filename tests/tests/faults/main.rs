@@ -16,6 +16,7 @@ mod limits;
 mod malformed_answers;
 mod orphans;
 mod outage;
+mod own_identity;
 mod proxy_protocol;
 mod queue;
 mod reload;

@@ -185,7 +185,17 @@ fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, Tr
 }
 
 fn upstream(from: &crd::Upstream) -> Result<config::Upstream, TryFromIntError> {
-    let crd::Upstream { name, host, discover, port, priority, weight, insecure_allow_cleartext, tls } = from;
+    let crd::Upstream {
+        name,
+        host,
+        discover,
+        port,
+        priority,
+        weight,
+        insecure_allow_cleartext,
+        insecure_allow_anonymous,
+        tls,
+    } = from;
     Ok(config::Upstream {
         name: name.clone(),
         host: host.clone(),
@@ -196,6 +206,7 @@ fn upstream(from: &crd::Upstream) -> Result<config::Upstream, TryFromIntError> {
         weight: u32::try_from(*weight)?,
         tls: client_tls(tls, &Server::upstream(from)),
         insecure_allow_cleartext: insecure_allow_cleartext.unwrap_or_default(),
+        insecure_allow_anonymous: insecure_allow_anonymous.unwrap_or_default(),
     })
 }
 

@@ -48,7 +48,13 @@ impl OwnIdentityError {
     }
 }
 
-/// Ends the login that came with a new connection. The first connection to a target proves that this worked.
+/// Says why clients without a login are refused at a target that hides whom it sees.
+pub const UNPROVEN: &str = "the directory does not answer \"Who am I?\", so a client that has not logged in might act \
+                            with the rights of the proxy's own certificate or socket";
+pub const UNPROVEN_REMEDY: &str = "let the client log in, or write insecureAllowAnonymous: true at the upstream";
+
+/// Ends the login that came with a new connection. The first connection to a target proves that this worked, and so does
+/// each further one until the directory has told whom it sees.
 ///
 /// # Errors
 /// Clients may not use the target.
@@ -59,20 +65,28 @@ pub async fn shed(connection: &mut UpstreamConnection, limit: Duration) -> Resul
     }
     // If the directory refuses anonymous binds, the connection can still serve binds.
     connection.become_anonymous(limit).await?;
-    if !target.is_proven_harmless() {
-        prove_harmless(connection, limit).await?;
+    let is_checked = target.is_proven_harmless();
+    if !is_checked || target.hides_login() {
+        target.set_hides_login(!shows_no_login(connection, limit).await?);
+    }
+    if !is_checked {
+        prove_password_check(connection, limit).await?;
         target.set_proven_harmless();
     }
     Ok(())
 }
 
-/// Verifies that the connection has no identity, and that the directory checks passwords on it.
-async fn prove_harmless(connection: &mut UpstreamConnection, limit: Duration) -> Result<(), OwnIdentityError> {
+/// Returns true if the directory says that the connection is anonymous, and false if it says nothing.
+async fn shows_no_login(connection: &mut UpstreamConnection, limit: Duration) -> Result<bool, OwnIdentityError> {
     let request = build::extended_request(MESSAGE_ID, oid::WHO_AM_I, None);
     let (answer, peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
     if let Some(name) = extended::response_value(&answer, &peek).filter(|name| !name.is_empty()) {
         return Err(OwnIdentityError::Stays { name: String::from_utf8_lossy(name).into_owned() });
     }
+    Ok(result::code_of(&answer, &peek) == Some(code::SUCCESS))
+}
+
+async fn prove_password_check(connection: &mut UpstreamConnection, limit: Duration) -> Result<(), OwnIdentityError> {
     let (name, password): (u64, u64) = rand::rng().random();
     let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-{name:016x}"), &password.to_be_bytes());
     let (answer, peek) = connection.bind(&bind, limit).await?;

@@ -115,6 +115,7 @@ impl Endpoints {
             hash: UpstreamHash::of(name),
             has_own_identity: self.configured.has_own_identity(),
             proven_harmless: AtomicBool::new(false),
+            hides_login: AtomicBool::new(false),
             endpoint,
             tls: self.tls_to(host)?,
             metrics: self.metrics.clone(),

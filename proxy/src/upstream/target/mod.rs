@@ -51,6 +51,8 @@ pub struct Target {
     /// Set once [`super::connection::implicit_login::shed`] has proved that clients do not inherit that identity. Reset when the
     /// target goes down.
     pub proven_harmless: AtomicBool,
+    /// Set while the directory does not tell whether an anonymous bind ends that identity.
+    pub hides_login: AtomicBool,
     pub metrics: UpstreamMetrics,
     /// The part that survives a reload.
     pub state: Arc<TargetState>,
@@ -339,6 +341,15 @@ impl Target {
     /// Records that an anonymous bind ends the proxy's own identity at the directory.
     pub fn set_proven_harmless(&self) {
         self.proven_harmless.store(true, Ordering::Relaxed);
+    }
+
+    #[must_use]
+    pub fn hides_login(&self) -> bool {
+        self.hides_login.load(Ordering::Relaxed)
+    }
+
+    pub fn set_hides_login(&self, hides_login: bool) {
+        self.hides_login.store(hides_login, Ordering::Relaxed);
     }
 
     /// Records the result of a connection made for a client. Ignored while the upstream leads back, because a

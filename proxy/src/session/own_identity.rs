@@ -1,0 +1,51 @@
+//! Keeps clients that have not logged in from acting with the proxy's own identity, where the directory does not show
+//! that they cannot.
+
+use std::time::Duration;
+
+use super::Session;
+use super::sharing::is_harmless;
+use super::state::Login;
+use crate::clock::Tick;
+use crate::codec::frame::Peek;
+use crate::codec::{breadth, build, code, op};
+use crate::log_throttle::LogThrottle;
+use crate::metrics::{Operation, RequestResult};
+use crate::upstream::connection::implicit_login::{UNPROVEN, UNPROVEN_REMEDY};
+
+static LOG: LogThrottle = LogThrottle::every(Duration::from_secs(60));
+
+impl Session {
+    /// Answers a request that may not go to the attached server, and returns true then.
+    pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek, now: Tick) -> bool {
+        let Some(target) = self.attached.as_ref().map(|attached| attached.target()) else { return false };
+        if !target.hides_login() || self.has_name() || reads_root_dse(request, peek) {
+            return false;
+        }
+        if !self.worker.with_settings(|settings| settings.targets.refuses_anonymous(target)) {
+            return false;
+        }
+        if LOG.is_due(now) {
+            tracing::warn!(source = %self.source, upstream = %target.name, "a request is refused: {UNPROVEN}; {UNPROVEN_REMEDY}");
+        }
+        let text = "the proxy allows this request only after a login";
+        let answer = build::fault_response(peek.message_id, peek.op, code::INSUFFICIENT_ACCESS_RIGHTS, text);
+        self.answer_between_messages(&answer.unwrap_or_default());
+        self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
+        true
+    }
+
+    /// Returns true if the directory has accepted a login that cannot be an anonymous one.
+    fn has_name(&self) -> bool {
+        match &self.login {
+            Login::Bound(name) | Login::Restricted(name) => !name.trim_ascii().is_empty(),
+            Login::Opaque | Login::OpaqueMaybeWrapped => self.has_sasl_name,
+            Login::Anonymous | Login::Unattached(_) | Login::SaslUnderWay => false,
+        }
+    }
+}
+
+/// Clients read the rootDSE before their login, to learn how to log in.
+fn reads_root_dse(request: &[u8], peek: &Peek) -> bool {
+    peek.op == op::SEARCH_REQUEST && is_harmless(request, peek) && breadth::is_root_dse(&request[peek.op_offset..])
+}

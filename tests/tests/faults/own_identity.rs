@@ -1,0 +1,91 @@
+//! A directory that knows the proxy by its certificate, and has no "Who am I?".
+
+use bindproxy::codec::op;
+use bindproxy_directory::script::ScriptedResult;
+use bindproxy_directory::{Behaviour, Directory, Match, Options, RunningDirectory};
+use bindproxy_tests::certificates::{self, Authority};
+use bindproxy_tests::ldap::{Connection, Endpoint, Security};
+use bindproxy_tests::ports;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::reading::check;
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::scratch::Scratch;
+
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, PATIENT, PEOPLE};
+
+struct Site {
+    directory: RunningDirectory,
+    proxy: Proxy,
+    _files: Scratch,
+}
+
+/// `who_am_i` is the result with which the directory refuses that question.
+fn site(who_am_i: u32, fields: &str) -> Site {
+    let files = Scratch::new("own-identity");
+    let signer = certificates::Signer::new("directory");
+    let ca_file = files.write("directory.crt", signer.pem());
+    let tls = Some(signer.sign(&certificates::server(&["localhost", "127.0.0.1"])).server_config());
+    let options =
+        Options { listen: ports::free_address(), listen_ldaps: Some(ports::free_address()), tls, ..Options::default() };
+    let directory = Directory::start_on_thread(options).unwrap();
+    directory.script(|script| {
+        script.when(Match::operation(op::EXTENDED_REQUEST), Behaviour::Result(ScriptedResult::code(who_am_i)));
+    });
+    let identity = Some(Authority::new(files.path()).client("client", "proxy"));
+    let ldaps = Endpoint::tcp(directory.ldaps_addr().unwrap()).secured(Security::Ldaps, &ca_file);
+    let upstream = Endpoint { identity, ..ldaps };
+    let proxy =
+        Configuration::default().upstream("cloud", &upstream, fields).section("upstreamPolicy", PATIENT).start();
+    Site { directory, proxy, _files: files }
+}
+
+/// Returns the result and the number of entries.
+fn search(client: &mut Connection, base: &str, scope: Scope) -> (u32, usize) {
+    let frames = client.call(&request::search(base, scope, &request::present("objectClass"), &[], 0));
+    (frames.last().unwrap().code(), frames.len() - 1)
+}
+
+#[test]
+fn a_client_gets_nothing_but_the_root_dse_without_a_login() {
+    for who_am_i in [2, 50, 53] {
+        let Site { directory, proxy, _files } = site(who_am_i, "");
+        directory.script(|script| {
+            script.times(1, Match::bind().with_password("no name"), Behaviour::Result(ScriptedResult::code(0)));
+        });
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(search(&mut client, "", Scope::Base), (0, 1));
+        assert_eq!(search(&mut client, PEOPLE, Scope::Subtree), (50, 0));
+        for (name, password) in [("", ""), (BOB, "wrong"), (BOB, ""), ("", "no name")] {
+            assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
+            assert_eq!(search(&mut client, ALICE, Scope::Base), (0, 1));
+            client.bind(name, password);
+            assert_eq!(search(&mut client, ALICE, Scope::Base), (50, 0), "after {name:?} with {password:?}");
+        }
+        assert_eq!(search(&mut client, "", Scope::Subtree), (50, 0));
+        for write in [request::delete(BOB), request::compare(BOB, "uid", "bob"), request::replace_password(BOB, "x")] {
+            assert_eq!(client.ask(&write).code(), 50);
+        }
+        assert_eq!(proxy.log().matches("insecureAllowAnonymous").count(), 1, "{}", proxy.log());
+        let (status, output) = check(&proxy);
+        assert!(status == Some(0) && output.contains("WARN  clients without a login at cloud"), "{output}");
+    }
+}
+
+#[test]
+fn sasl_anonymous_is_no_login() {
+    let Site { directory, proxy, _files } = site(2, "");
+    let mut client = proxy.endpoint().connect();
+    assert_eq!(search(&mut client, "", Scope::Base), (0, 1));
+    directory.script(|script| _ = script.when(Match::bind(), Behaviour::Result(ScriptedResult::code(0))));
+    for (mechanism, found) in [("ANONYMOUS", (50, 0)), ("PLAIN", (0, 1))] {
+        assert_eq!(client.ask(&request::bind_sasl(mechanism, Some(b"x"))).code(), 0);
+        assert_eq!(search(&mut client, ALICE, Scope::Base), found, "{mechanism}");
+    }
+}
+
+#[test]
+fn the_administrator_can_allow_it() {
+    let site = site(2, "insecureAllowAnonymous: true");
+    assert_eq!(search(&mut site.proxy.endpoint().connect(), ALICE, Scope::Base), (0, 1));
+    assert!(check(&site.proxy).1.contains("insecureAllowAnonymous allows that"));
+}
