@@ -1,6 +1,6 @@
 //! TLS to a server that the pods call: a directory server or the target of a relay.
 
-use bindproxy::config::TlsVersion;
+use bindproxy::config::{KeyExchange, TlsVersion};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,9 @@ pub struct ClientTls<Mode> {
     /// The oldest TLS version to accept.
     #[serde(default)]
     pub min_version: TlsVersion,
+    /// Write Classical if a firewall drops the first message of TLS because of its size. Default: PostQuantum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_exchange: Option<KeyExchange>,
     /// The name that the server's certificate must contain. Default: host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
@@ -36,8 +39,15 @@ pub struct ClientTls<Mode> {
 impl<Mode> ClientTls<Mode> {
     /// Lists the objects with certificates to trust, each with its field below `server`.
     pub(super) fn authorities(&self, server: &str) -> Vec<(String, &CaRef)> {
-        let Self { mode: _, min_version: _, server_name: _, ca, pinned_certificate, client_certificate_secret_ref: _ } =
-            self;
+        let Self {
+            mode: _,
+            min_version: _,
+            key_exchange: _,
+            server_name: _,
+            ca,
+            pinned_certificate,
+            client_certificate_secret_ref: _,
+        } = self;
         let named = [("ca", ca), ("pinnedCertificate", pinned_certificate)];
         named.into_iter().filter_map(|(field, from)| Some((format!("{server}.tls.{field}"), from.as_ref()?))).collect()
     }

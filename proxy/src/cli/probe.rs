@@ -86,7 +86,7 @@ fn encryption(place: &HostPort, start_tls: bool, ca: Option<&Path>) -> anyhow::R
     });
     Ok(TargetTls {
         start_tls,
-        config: tls::client_config(trust, TlsVersion::V12, None)?,
+        config: tls::client_config(trust, TlsVersion::V12, tls::KeyExchange::Classical, None)?,
         server_name: tls::server_name_of(&place.host)?,
     })
 }

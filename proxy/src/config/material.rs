@@ -217,7 +217,7 @@ impl Loading<'_> {
             // The rules report a certificate without a key, and a key without a certificate.
             (None, None) | (Some(_), None) | (None, Some(_)) => None,
         };
-        match tls::client_config(trust?, tls.min_version, identity) {
+        match tls::client_config(trust?, tls.min_version, tls.key_exchange, identity) {
             Ok(config) => Some(config),
             Err(error) => {
                 self.report.problem(path, &[], error.to_string(), error.remedy());

@@ -47,7 +47,7 @@ mod tree;
 mod upstream;
 pub(crate) mod watch;
 
-pub use crate::tls::TlsVersion;
+pub use crate::tls::{KeyExchange, TlsVersion};
 pub use audit::{Audit, AuditFormat, AuditOutput, SyslogServer};
 pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Discover, HOUR, RequestPasswordPolicy, Seconds, YEAR};
-use crate::tls::{self, ServerNameError, TlsVersion};
+use crate::tls::{self, KeyExchange, ServerNameError, TlsVersion};
 
 /// A directory server, or several that DNS lists. Set exactly one of `host`, `socket` and `discover`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -94,6 +94,9 @@ pub struct ClientTls<Mode> {
     /// The oldest TLS version to accept.
     #[serde(default)]
     pub min_version: TlsVersion,
+    /// Write `Classical` if a firewall drops the first message of TLS because of its size. Default: `PostQuantum`.
+    #[serde(default, skip_serializing_if = "KeyExchange::is_default")]
+    pub key_exchange: KeyExchange,
     /// PEM file: the client certificate of the proxy, if the server requires one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_file: Option<PathBuf>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, SupportedProtocolVersion};
+use rustls::{ClientConfig, NamedGroup, SupportedProtocolVersion};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,23 @@ pub enum TlsVersion {
     V13,
 }
 
+/// The key exchanges that the proxy offers to a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum KeyExchange {
+    /// X25519MLKEM768 first. The first message then takes two packets.
+    #[default]
+    PostQuantum,
+    /// Only X25519, P-256 and P-384. The first message fits into one packet.
+    Classical,
+}
+
+impl KeyExchange {
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// Sessions remembered for one upstream. A configuration dials one server, which is one entry; rustls keeps up to eight
 /// tickets in it.
 const REMEMBERED_SESSIONS: usize = 8;
@@ -31,6 +48,7 @@ const REMEMBERED_SESSIONS: usize = 8;
 pub fn client_config(
     trust: Trust,
     min_version: TlsVersion,
+    key_exchange: KeyExchange,
     identity: Option<Identity>,
 ) -> Result<Arc<ClientConfig>, MaterialError> {
     let setup = |error: &dyn std::fmt::Display| MaterialError::Setup(error.to_string());
@@ -38,7 +56,12 @@ pub fn client_config(
         TlsVersion::V12 => &[&rustls::version::TLS13, &rustls::version::TLS12],
         TlsVersion::V13 => &[&rustls::version::TLS13],
     };
-    let builder = ClientConfig::builder_with_provider(provider())
+    let mut provider = provider();
+    if key_exchange == KeyExchange::Classical {
+        let classical = [NamedGroup::X25519, NamedGroup::secp256r1, NamedGroup::secp384r1];
+        Arc::make_mut(&mut provider).kx_groups.retain(|group| classical.contains(&group.name()));
+    }
+    let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(versions)
         .map_err(|error| setup(&error))?
         .dangerous()

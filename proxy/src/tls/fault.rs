@@ -114,7 +114,10 @@ impl TlsFault {
             Self::NothingInCommon => return format!("{OFFER}, or write tls.certificateFile with tls.keyFile"),
             // Windows resets the connection where other servers send an alert.
             Self::Closed => return format!("give the server a certificate if it has none, or else {OFFER}"),
-            Self::NotTls | Self::Silent => "give the server a certificate and a key, and check its log",
+            Self::NotTls => "give the server a certificate and a key, and check its log",
+            Self::Silent => {
+                "give the server a certificate and a key, and check its log; behind a firewall, try tls.keyExchange: Classical"
+            }
             Self::Other(_) => "check the server's log, and what `openssl s_client` says about it",
         };
         remedy.to_owned()

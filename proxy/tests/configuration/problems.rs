@@ -95,7 +95,7 @@ upstreams:
 "#,
         &[
             "upstreams[0].tls.cafile: no such field; write `caFile`",
-            "upstreams[0].tls.verify: no such field; remove it, or write one of `caFile`, `certificateFile`, `keyFile`, `minVersion`, `mode`, `pinnedCertificateFile`, `serverName`",
+            "upstreams[0].tls.verify: no such field; remove it, or write one of `caFile`, `certificateFile`, `keyExchange`, `keyFile`, `minVersion`, `mode`, `pinnedCertificateFile`, `serverName`",
         ],
     );
 }

@@ -247,7 +247,15 @@ fn relay_target(relay: &crd::Relay, from: &crd::RelayTarget) -> Result<config::R
 }
 
 fn client_tls<Mode: Copy + Into<Used>, Used>(from: &crd::ClientTls<Mode>, server: &Server) -> config::ClientTls<Used> {
-    let crd::ClientTls { mode, min_version, server_name, ca, pinned_certificate, client_certificate_secret_ref } = from;
+    let crd::ClientTls {
+        mode,
+        min_version,
+        key_exchange,
+        server_name,
+        ca,
+        pinned_certificate,
+        client_certificate_secret_ref,
+    } = from;
     let (certificate_file, key_file) = client_certificate_secret_ref.as_ref().map(|_| server.client()).unzip();
     config::ClientTls {
         mode: (*mode).into(),
@@ -255,6 +263,7 @@ fn client_tls<Mode: Copy + Into<Used>, Used>(from: &crd::ClientTls<Mode>, server
         pinned_certificate_file: pinned_certificate.as_ref().map(|_| server.pinned()),
         server_name: server_name.clone(),
         min_version: *min_version,
+        key_exchange: key_exchange.unwrap_or_default(),
         certificate_file,
         key_file,
     }

@@ -198,15 +198,24 @@ fn host_line(host: &str) -> String {
     }
 }
 
-fn tls_fields<Mode>(tls: &ClientTls<Mode>) -> [(&'static str, bool); 6] {
-    let ClientTls { mode: _, ca_file, pinned_certificate_file, server_name, min_version, certificate_file, key_file } =
-        tls;
+fn tls_fields<Mode>(tls: &ClientTls<Mode>) -> [(&'static str, bool); 7] {
+    let ClientTls {
+        mode: _,
+        ca_file,
+        pinned_certificate_file,
+        server_name,
+        min_version,
+        key_exchange,
+        certificate_file,
+        key_file,
+    } = tls;
     [
         ("caFile", ca_file.is_some()),
         ("pinnedCertificateFile", pinned_certificate_file.is_some()),
         ("serverName", server_name.is_some()),
         // The default cannot be told from an absent field, and is harmless.
         ("minVersion", *min_version != TlsVersion::V12),
+        ("keyExchange", !key_exchange.is_default()),
         ("certificateFile", certificate_file.is_some()),
         ("keyFile", key_file.is_some()),
     ]
