@@ -29,7 +29,7 @@ impl NamedEntries {
             ("statusPage.login.flushers", login.and_then(|login| login.flushers.as_ref())),
         ];
         Self {
-            bases: config.directory.iter().flat_map(|directory| directory.base_dns.clone()).collect(),
+            bases: config.directory.iter().flat_map(crate::config::Directory::bases).collect(),
             filters: filters
                 .into_iter()
                 .filter_map(|(field, text)| Some((field, Filter::parse(text?).ok()?)))

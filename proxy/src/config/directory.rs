@@ -33,6 +33,14 @@ pub struct Directory {
     pub check_seconds: Seconds,
 }
 
+impl Directory {
+    /// Returns `baseDNs` without the items that are no DN, of which `check` warns.
+    #[must_use]
+    pub fn bases(&self) -> Vec<String> {
+        self.base_dns.iter().filter(|base| super::rules::is_base(base)).cloned().collect()
+    }
+}
+
 impl Default for Directory {
     fn default() -> Self {
         Self {

@@ -66,14 +66,6 @@ fn dns_that_are_none() {
     let folder = Folder::furnished();
     let frame = format!("{BASE}directory:\n  @@\n");
     pasted(&folder, &frame, "baseDNs: DC=example,DC=test", "baseDNs: ['DC=example,DC=test']");
-    mended(
-        &folder,
-        &frame,
-        "baseDNs: [corp.example]",
-        "write `'dc=corp,dc=example'`",
-        "baseDNs: ['dc=corp,dc=example']",
-    );
-    mended(&folder, &frame, "baseDNs: ['ldap://dc1/dc=corp']", "is not a DN", "baseDNs: ['<GUID=1234>']");
     let flow = format!("{BASE}directory: {{passwordFile: directory.password, @@}}\n");
     mended(&folder, &flow, "bindDN: cn=a,dc=b", "put the whole DN before it in quotes", "bindDN: 'cn=a,dc=b'");
     let warnings = |line: &str| folder.load(&frame.replace("@@", line)).unwrap().warnings;
@@ -82,6 +74,13 @@ fn dns_that_are_none() {
         "if it is one, write `baseDNs: ['DC=example,DC=test']`"
     );
     assert_eq!(warnings("baseDNs: [o=north, o=south]"), []);
+    assert_eq!(warnings("baseDNs: ['<GUID=1234>']"), []);
+    assert_eq!(warnings("baseDNs: [corp.example]")[0].remedy, "write `'dc=corp,dc=example'`");
+    for wrong in ["corp.example", "'ldap://dc1/dc=corp'", r#""ou=a\b,dc=corp""#] {
+        let loaded = folder.load(&frame.replace("@@", &format!("baseDNs: [{wrong}, 'dc=corp,dc=example']"))).unwrap();
+        assert!(loaded.warnings.len() == 1 && loaded.warnings[0].cause.ends_with("so it is ignored"), "{wrong}");
+        assert_eq!(loaded.config.directory.unwrap().bases(), ["dc=corp,dc=example"], "{wrong}");
+    }
 }
 
 #[test]

@@ -17,6 +17,7 @@ mod upstreams;
 mod verdicts;
 
 pub(super) use cluster::{is_cluster_name, node_name, peers_dns};
+pub(super) use names::is_base;
 
 use std::collections::HashSet;
 

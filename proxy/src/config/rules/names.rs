@@ -49,7 +49,7 @@ pub(super) fn bases(bases: &[String], report: &mut Report) {
         if base.trim().is_empty() {
             report.problem(path, &[], "the DN is empty", EXAMPLE);
         } else if let Some((cause, remedy)) = escaped(base) {
-            report.problem(path, &[], cause, remedy);
+            report.warning(path, &[], format!("{cause}, so it is ignored"), remedy);
         } else if !begins_like_a_dn(base) {
             let is_domain = base.split('.').all(|label| !label.is_empty() && label.chars().all(is_of_a_word));
             let remedy = if is_domain && base.contains('.') {
@@ -57,7 +57,7 @@ pub(super) fn bases(bases: &[String], report: &mut Report) {
             } else {
                 EXAMPLE.to_owned()
             };
-            report.problem(path, &[], format!("{} is not a DN", quoted(base)), remedy);
+            report.warning(path, &[], format!("{} is not a DN, so it is ignored", quoted(base)), remedy);
         }
     }
     let is_piece = |base: &String| !base.contains([',', '\n']) && begins_like_a_dn(base);
@@ -73,6 +73,10 @@ pub(super) fn bases(bases: &[String], report: &mut Report) {
             format!("if it is one, write `baseDNs: [{}]`", single_quoted(&bases.join(","))),
         );
     }
+}
+
+pub(in crate::config) fn is_base(text: &str) -> bool {
+    escaped(text).is_none() && begins_like_a_dn(text)
 }
 
 /// Only the directory can judge the rest. Active Directory also takes `<GUID=...>`.

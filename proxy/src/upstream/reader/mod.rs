@@ -87,7 +87,7 @@ impl Reader {
             preferred: Mutex::default(),
             asks_for_policy: loaded.config.cache.request_password_policy != RequestPasswordPolicy::Never,
             configured: Configured {
-                base_dns: directory.base_dns.clone(),
+                base_dns: directory.bases(),
                 lockout: loaded.config.lockout_policy.as_ref().map(Lockout::from),
             },
             soft_lockout: loaded.config.soft_lockout.clone(),
