@@ -27,6 +27,8 @@ pub struct Directory {
     pub readable: Result<(), Unreadable>,
     /// What the survey found missing for some account.
     pub gaps: BTreeSet<Gap>,
+    /// True if the survey found an account that hides which policy it names.
+    pub hides_references: bool,
     /// The attributes that were seen with a value. For others, the right to search them may come without that to read.
     pub shown: BTreeSet<&'static str>,
     /// True if the time of a password's change is known. 389 DS may tell only that of the entry.
@@ -66,6 +68,7 @@ impl Directory {
             expiry: Vec::new(),
             readable: Ok(()),
             gaps: BTreeSet::new(),
+            hides_references: false,
             shown: BTreeSet::new(),
             tracks_passwords: true,
             clock_ahead: 0,

@@ -52,6 +52,8 @@ pub(super) enum Reference<'e> {
     Usual,
     Named(&'e str),
     Hidden,
+    /// It is hidden, at a directory whose policies can all be listed.
+    OneOfListed,
 }
 
 /// The policy of one account.
@@ -127,9 +129,16 @@ impl Policies {
             (Reference::Usual, Usual::OneOfSeveral, Some(written)) => own(self.no_laxer_than_all(written), None),
             (Reference::Usual, Usual::OneOfSeveral, None) => Applied { may_be_stricter: false, ..assumed },
             (Reference::Usual, Usual::Unread, Some(written)) => own(written, None),
-            (Reference::Hidden, _, Some(written)) => own(strictest.unwrap_or(written), None),
-            (Reference::Usual | Reference::Hidden, _, None) => assumed,
+            (Reference::Hidden | Reference::OneOfListed, _, Some(written)) => own(strictest.unwrap_or(written), None),
+            (Reference::OneOfListed, Usual::Read(_) | Usual::OneOfSeveral, None) if self.has_read_all() => {
+                self.strictest().map_or(assumed, |lockout| own(lockout, None))
+            }
+            (Reference::Usual | Reference::Hidden | Reference::OneOfListed, _, None) => assumed,
         }
+    }
+
+    fn has_read_all(&self) -> bool {
+        self.named.values().all(Option::is_some)
     }
 
     /// A written policy that is none of the directory's, and locks later than each of them, cannot be the usual one.

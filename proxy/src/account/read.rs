@@ -99,7 +99,9 @@ pub fn unasked_policy<'e>(entry: &'e Entry, directory: &Directory) -> Option<&'e
     entry.text(reference(directory.kind)).filter(|dn| !policies.ignores_names && !policies.has(dn))
 }
 
-pub(super) fn reference(kind: Kind) -> &'static str {
+/// Returns the attribute in which an entry names its policy.
+#[must_use]
+pub fn reference(kind: Kind) -> &'static str {
     match kind {
         Kind::OpenLdap => openldap::REFERENCE,
         Kind::DirectoryServer389 => directory_server_389::REFERENCE,
@@ -184,6 +186,7 @@ fn applied(sight: Sight<'_>, directory: &Directory) -> Applied {
             directory.policies.get(dn).map_or(Reference::Usual, |_| Reference::Named(dn))
         }
         Some(dn) => Reference::Named(dn),
+        None if sight.hides(attribute) && directory.kind == Kind::OpenLdap => Reference::OneOfListed,
         None if sight.hides(attribute) => Reference::Hidden,
         None => Reference::Usual,
     };

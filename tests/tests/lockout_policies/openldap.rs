@@ -3,6 +3,7 @@
 use bindproxy::account::{Kind, grant};
 use bindproxy_tests::front;
 use bindproxy_tests::reading::{Reading, check};
+use bindproxy_tests::releases;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -40,7 +41,6 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
         ("pwdFailureTime", "search", "HiddenCounter", "hides how many failed binds"),
         ("pwdAccountLockedTime", "compare", "HiddenLock", "hides whether an account is locked"),
         ("pwdChangedTime", "none", "HiddenChange", "hides when the password"),
-        ("pwdPolicySubentry", "none", "HiddenPolicy", "hides a lockout policy"),
     ] {
         let Some((slapd, reader)) = with_rule(&format!("to attrs={attribute} by self read by * {right}")) else {
             return;
@@ -59,6 +59,40 @@ fn one_hidden_attribute_fails_the_check_and_is_never_called_safe() {
         assert_eq!(account["lockHidden"] == true, gap == "HiddenLock", "{account}");
         assert_eq!(account["failures"] == slapd.failures(&dn), gap != "HiddenCounter", "{account}");
     }
+}
+
+#[test]
+fn the_access_rule_of_each_release_protects_and_passes_the_check() {
+    for release in releases::since("a7f345f") {
+        let manual = release.files_in("docs").into_iter().filter(|page| page.ends_with(".md"));
+        let manual: String = manual.map(|page| release.file(&page)).collect();
+        let attributes = manual.lines().find(|line| line.starts_with("to attrs=entry,")).expect("the rule");
+        let rule = format!("{attributes} by dn.exact={} read by * break", Slapd::dn("reader"));
+        let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
+        let global = "access to dn.base=\"\" by * read";
+        let Some((slapd, reader)) = start(&Settings { access, global, ..Settings::default() }) else { return };
+        let strict = add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
+        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+        assert_eq!(reading.safety()["reason"], "Safe", "{release}");
+        reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+        let (status, output) = check(&reading.proxy);
+        assert_eq!(status, Some(0), "{release}: {output}");
+        let warns = output.contains("hides which policy") && output.contains(&grant::rule(Kind::OpenLdap, &reader));
+        assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
+        reading.guess(&strict, 12);
+        assert!(!slapd.locked(&strict) && slapd.failures(&strict) > 0, "{release}");
+    }
+}
+
+#[test]
+fn hidden_names_of_policies_fail_the_check_beside_a_policy_that_cannot_be_read() {
+    let hidden = ["to attrs=pwdPolicySubentry by * none", "to filter=(sn=closed) attrs=pwdLockout by * search", OPEN];
+    let settings = Settings { access: hidden.map(str::to_owned).to_vec(), ..Settings::default() };
+    let Some((slapd, reader)) = start(&settings) else { return };
+    add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
+    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    assert_eq!(reading.safety()["gap"], "HiddenPolicy");
+    assert_eq!(check(&reading.proxy).0, Some(1));
 }
 
 #[test]

@@ -99,7 +99,13 @@ fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option
     }
     let Some((settings, strictest)) = soft_lockout.zip(directory.policy()) else { return remarks };
     let (threshold, reserve) = (strictest.max_failures, strictest.reserve(settings.reserve));
-    if directory.policies.is_ambiguous() {
+    if directory.hides_references {
+        remarks.push(format!(
+            "the directory hides which policy an account names, so softLockout assumes a threshold of {threshold} for all, \
+             and misses a stricter policy that it cannot see; {}",
+            grant::advice(directory.kind, reader)
+        ));
+    } else if directory.policies.is_ambiguous() {
         remarks.push(format!(
             "the directory does not show which of its policies is the default, so softLockout assumes a threshold of \
              {threshold} for accounts that name none; write the default as lockoutPolicy"

@@ -137,6 +137,7 @@ impl Inquiry<'_> {
         let directory = Arc::make_mut(&mut self.directory);
         directory.readable = directory.readable.or(readable);
         directory.gaps.extend(gap);
+        directory.hides_references |= account.hidden.contains(&read::reference(directory.kind));
         Ok(gap)
     }
 }
