@@ -137,6 +137,12 @@ spec:
                                 required:
                                 - name
                                 type: object
+                              keyExchange:
+                                description: The key exchanges that the proxy offers to a server.
+                                enum:
+                                - PostQuantum
+                                - Classical
+                                type: string
                               minVersion:
                                 default: TLSv1.2
                                 description: The oldest TLS version to accept.
@@ -1873,6 +1879,12 @@ spec:
                                 required:
                                 - name
                                 type: object
+                              keyExchange:
+                                description: The key exchanges that the proxy offers to a server.
+                                enum:
+                                - PostQuantum
+                                - Classical
+                                type: string
                               minVersion:
                                 default: TLSv1.2
                                 description: The oldest TLS version to accept.
@@ -2631,6 +2643,11 @@ spec:
                       x-kubernetes-validations:
                       - message: "upstreams[].host must be a host name or an IP address and nothing else: write dc1.corp.example, with the port in port and ldaps:// as tls.mode LDAPS"
                         rule: isIP(self) || self.matches('^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?[.]?$')
+                    insecureAllowAnonymous:
+                      description: |-
+                        Let clients search and write without a login, although the server does not tell whether they then have the rights
+                        of tls.clientCertificateSecretRef. Not needed for a server that answers "Who am I?".
+                      type: boolean
                     insecureAllowCleartext:
                       description: >-
                         Allow passwords to be sent to this server in clear text. Required for tls.mode
@@ -2705,6 +2722,12 @@ spec:
                           required:
                           - name
                           type: object
+                        keyExchange:
+                          description: The key exchanges that the proxy offers to a server.
+                          enum:
+                          - PostQuantum
+                          - Classical
+                          type: string
                         minVersion:
                           default: TLSv1.2
                           description: The oldest TLS version to accept.
