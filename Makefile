@@ -18,9 +18,10 @@ ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# With a test among the targets, the libraries have the features that they have in `make test`, and are not built again.
 demo: ## a stale password hammers a directory, without and with the proxy (ONCE=1: end after the story)
 	@.ci/need cargo cc
-	@cargo build --locked --package bindproxy --bin bindproxy
+	@cargo build --locked --workspace --bin bindproxy --test directory
 	@exec target/debug/bindproxy demo $(if $(ONCE),--once)
 
 check: ## formatting, lints of Rust and of scripts, documentation, dependency policy
@@ -99,7 +100,7 @@ generate: ## refreshes what is made of the types: the schema, the CRD in both ch
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
 # With --workspace the dependencies have the same features as in `make test`, and are not built again.
-e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; ARGS)
+e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; KUBERNETES=1.34.3; ARGS)
 	@rm -f target/ci/$@.phases; mkdir -p target/ci; \
 	down=; \
 	trap '[ -z "$$down" ] || $(TIMED) "cluster down" tests/cluster/down.sh; .ci/timed --report target/ci/$@.phases' EXIT; \
