@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs of a cluster from their Go modules, into the cache; what is there already is not built again.
+# For another version of Kubernetes than that of the modules (paths.sh), it and both Helms come from conda-forge.
 #
 #   build.sh [GROUP...]      these groups, or all: kubernetes kubectl coredns helm helm3 pause definitions
 #   build.sh --path PROGRAM  prints where the program is, or will be, and builds nothing
@@ -30,6 +31,12 @@ declare -A programs=(
   [definitions]="podmonitors.yaml=${monitoring}_podmonitors.yaml servicemonitors.yaml=${monitoring}_servicemonitors.yaml
     prometheusrules.yaml=${monitoring}_prometheusrules.yaml
     certificates.yaml=github.com/cert-manager/cert-manager:deploy/crds/cert-manager.io_certificates.yaml"
+)
+
+declare -A package=()
+[ "$kubernetes_version" = "$built_kubernetes" ] || package=(
+  [kubernetes]="kubernetes-server=$kubernetes_version" [kubectl]="kubernetes-client=$kubernetes_version"
+  [helm]=kubernetes-helm=4.2.0 [helm3]=kubernetes-helm=3.19.0
 )
 
 # The version of a module that a group's go.mod requires.
@@ -67,6 +74,10 @@ linker_flags() {
 
 folder() {
   local key
+  if [ -n "${package[$1]:-}" ]; then
+    echo "$cache/tools/$1-${package[$1]#*=}"
+    return
+  fi
   key=$({
     echo "${programs[$1]}" "$(linker_flags "$1")"
     cd "$scripts/modules/${module[$1]}"
@@ -98,6 +109,19 @@ take() {
   done
 }
 
+# The programs find their libraries in the environment, so that stays where it was made.
+install() {
+  local group=$1 environment entry
+  environment=$(folder "$group").conda
+  rm -rf "$environment"
+  micromamba create --quiet --yes --root-prefix "$cache/conda" --prefix "$environment" --override-channels --channel conda-forge \
+    "${package[$group]}" || return 1
+  for entry in ${programs[$group]}; do
+    entry=${entry%%=*}
+    ln -s "$environment/bin/${entry%3}" "$staging/$entry"
+  done
+}
+
 build() {
   local group=$1 into means=compile started=$SECONDS
   into=$(folder "$group")
@@ -105,7 +129,11 @@ build() {
   echo "building ${group}: $(sed 's/=[^ ]*//g' <<<"${programs[$group]}" | xargs)"
   staging=$(mktemp -d "$cache/tools/.$group.XXXXXX")
   [ "$group" != definitions ] || means=take
-  "$means" "$group" || fail "building $group failed; its modules come from the Go module proxy (GOPROXY=$(go env GOPROXY))"
+  if [ -n "${package[$group]:-}" ]; then
+    install "$group" || fail "micromamba could not install ${package[$group]}; KUBERNETES=$built_kubernetes builds from source"
+  else
+    "$means" "$group" || fail "building $group failed; its modules come from the Go module proxy (GOPROXY=$(go env GOPROXY))"
+  fi
   chmod 755 "$staging"
   mv -T "$staging" "$into"
   echo "built $group in $((SECONDS - started)) s: $into"

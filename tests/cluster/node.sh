@@ -23,6 +23,8 @@ prepare_node() {
   fill "$scripts/containerd.toml" "$node" >"$folder/containerd.toml"
   fill "$scripts/cni.conflist" "$node" >"$folder/cni/10-bindproxy-e2e.conflist"
   fill "$scripts/kubelet.yaml" "$node" >"$folder/kubelet.yaml"
+  # These kubelets do not verify credentials for images that are there, and refuse the field.
+  [[ "$kubernetes_version" != 1.3[34]* ]] || sed -i '/^imagePullCredentialsVerificationPolicy:/d' "$folder/kubelet.yaml"
   fill "$scripts/kube-proxy.yaml" "$node" >"$folder/kube-proxy.yaml"
 
   define "$node" containerd /usr/bin/containerd --config "$folder/containerd.toml"

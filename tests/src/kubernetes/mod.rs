@@ -26,6 +26,7 @@ pub mod namespace;
 pub mod network;
 pub mod nodes;
 pub mod pods;
+pub mod preview;
 pub mod registry;
 pub mod released;
 pub mod secrecy;

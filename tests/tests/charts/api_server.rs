@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use bindproxy_tests::kubernetes::preview;
 use bindproxy_tests::wait::Stopwatch;
 use serde_json::{Value, json};
 
@@ -172,7 +173,7 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
     ];
     let manifests =
         Helm::Four.template(Chart::Operator, &[&arguments[..], &["-s", "templates/sidecar-injection.yaml"]].concat());
-    let manifests = manifests.unwrap();
+    let manifests = preview::as_served(&manifests.unwrap(), &server.kubectl(&preview::LIST_RESOURCES, "").unwrap());
     let policy = &objects(&manifests)[0];
     let policy_name = policy["metadata"]["name"].as_str().unwrap().to_owned();
     server.made.push(("mutatingadmissionpolicy", policy_name.clone()));

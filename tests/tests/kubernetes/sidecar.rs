@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{cluster, repository};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input};
-use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, with_namespace};
+use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, preview, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 /// Only a cluster that was started here has it on its nodes.
@@ -235,6 +235,7 @@ impl Policy {
         all.extend(values.iter().map(String::as_str));
         let (done, manifests) = cluster().helm(&all);
         assert!(done, "{manifests}");
+        let manifests = preview::as_served(&manifests, &kubectl(&preview::LIST_RESOURCES).output);
         let applied = kubectl_with_input(&["apply", "-f", "-"], &manifests);
         assert!(applied.done, "{}\n{manifests}", applied.errors);
         let labelled = kubectl(&["label", "namespace", name, &format!("{label}=enabled")]);
