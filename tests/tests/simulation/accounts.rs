@@ -3,11 +3,11 @@
 use bindproxy_tests::simulation::Report;
 use bindproxy_tests::simulation::accounts::{Fault, run};
 
-use super::{FIRST_SEEDS, run_first_seeds};
+use super::{EVENTFUL_SEEDS, run_first_seeds};
 
 /// Runs in which nothing of interest happens would prove nothing.
 fn is_eventful(sum: &Report) {
-    if sum.seeds < FIRST_SEEDS {
+    if sum.seeds < EVENTFUL_SEEDS {
         return;
     }
     let each = |count: u64, of_seeds: u64| assert!(count * of_seeds > sum.seeds, "{sum:?}");
@@ -23,23 +23,6 @@ fn is_eventful(sum: &Report) {
 #[test]
 fn promises_hold_with_account_state_for_every_seed() {
     is_eventful(&run_first_seeds(|seed| run(seed, None)));
-}
-
-#[test]
-fn faults_in_the_rules_for_accounts_are_found() {
-    for fault in [
-        Fault::NoTurns,
-        Fault::NotReadBefore,
-        Fault::ChangesAreIgnored,
-        Fault::NoSlices,
-        Fault::NothingIsRecorded,
-        Fault::SoftLockoutIsNotAsked,
-        Fault::RestartIsNotTold,
-    ] {
-        let found = (0..400).find_map(|seed| run(seed, Some(fault)).err());
-        let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
-        println!("{fault:?}: {}", violation.what.lines().next().unwrap_or_default());
-    }
 }
 
 #[test]
@@ -65,5 +48,22 @@ mod slow {
     #[test]
     fn no_other_fixed_seed_breaks_a_promise() {
         is_eventful(&run_other_seeds(700, |seed| run(seed, None)));
+    }
+
+    #[test]
+    fn faults_in_the_rules_for_accounts_are_found() {
+        for fault in [
+            Fault::NoTurns,
+            Fault::NotReadBefore,
+            Fault::ChangesAreIgnored,
+            Fault::NoSlices,
+            Fault::NothingIsRecorded,
+            Fault::SoftLockoutIsNotAsked,
+            Fault::RestartIsNotTold,
+        ] {
+            let found = (0..400).find_map(|seed| run(seed, Some(fault)).err());
+            let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
+            println!("{fault:?}: {}", violation.what.lines().next().unwrap_or_default());
+        }
     }
 }

@@ -3,11 +3,11 @@
 use bindproxy_tests::simulation::Report;
 use bindproxy_tests::simulation::cluster::{Fault, run};
 
-use super::{FIRST_SEEDS, run_first_seeds};
+use super::{EVENTFUL_SEEDS, run_first_seeds};
 
 /// Runs in which nothing of interest happens would prove nothing.
 fn is_eventful(sum: &Report) {
-    if sum.seeds < FIRST_SEEDS {
+    if sum.seeds < EVENTFUL_SEEDS {
         return;
     }
     let each = |count: u64, of_seeds: u64| assert!(count * of_seeds > sum.seeds, "{sum:?}");
@@ -30,30 +30,6 @@ fn is_eventful(sum: &Report) {
 #[test]
 fn promises_hold_in_a_cluster_for_every_seed() {
     is_eventful(&run_first_seeds(|seed| run(seed, None)));
-}
-
-/// Tries seeds until one fails, for a fault that is built in.
-fn is_found(fault: Fault) {
-    let found = (0..200).find_map(|seed| run(seed, Some(fault)).err());
-    let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
-    println!("{fault:?}: {}", violation.what.lines().next().unwrap_or_default());
-}
-
-#[test]
-fn faults_that_are_built_in_are_found() {
-    for fault in [
-        Fault::LivesStartAnew,
-        Fault::PardonsAreLost,
-        Fault::NobodyAsks,
-        Fault::ConclusionsAreLost,
-        Fault::FactsAreLost,
-        Fault::EndsAreUnnoticed,
-        Fault::LeasesAreForgotten,
-        Fault::SurvivorsGoAlone,
-        Fault::StrangersAreRefused,
-    ] {
-        is_found(fault);
-    }
 }
 
 #[test]
@@ -84,5 +60,29 @@ mod slow {
     #[test]
     fn no_other_fixed_seed_breaks_a_promise() {
         is_eventful(&run_other_seeds(5_000, |seed| run(seed, None)));
+    }
+
+    /// Tries seeds until one fails, for a fault that is built in.
+    fn is_found(fault: Fault) {
+        let found = (0..2_000).find_map(|seed| run(seed, Some(fault)).err());
+        let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
+        println!("{fault:?}: {}", violation.what.lines().next().unwrap_or_default());
+    }
+
+    #[test]
+    fn faults_that_are_built_in_are_found() {
+        for fault in [
+            Fault::LivesStartAnew,
+            Fault::PardonsAreLost,
+            Fault::NobodyAsks,
+            Fault::ConclusionsAreLost,
+            Fault::FactsAreLost,
+            Fault::EndsAreUnnoticed,
+            Fault::LeasesAreForgotten,
+            Fault::SurvivorsGoAlone,
+            Fault::StrangersAreRefused,
+        ] {
+            is_found(fault);
+        }
     }
 }

@@ -19,7 +19,9 @@ use bindproxy_tests::simulation::{Report, Violation};
 
 /// What a test machine has at least.
 const THREADS: usize = 2;
-const FIRST_SEEDS: u64 = 300;
+const FIRST_SEEDS: u64 = 50;
+/// Fewer runs may lack a rare event.
+const EVENTFUL_SEEDS: u64 = 300;
 
 type Run = fn(u64) -> Result<Report, Violation>;
 

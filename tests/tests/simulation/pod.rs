@@ -2,11 +2,11 @@
 
 use bindproxy_tests::simulation::{Report, run};
 
-use super::{FIRST_SEEDS, run_first_seeds};
+use super::{EVENTFUL_SEEDS, run_first_seeds};
 
 /// Runs in which nothing of interest happens would prove nothing.
 fn is_eventful(sum: &Report) {
-    if sum.seeds < FIRST_SEEDS {
+    if sum.seeds < EVENTFUL_SEEDS {
         return;
     }
     let in_2000_seeds = |count: u64, least: u64| assert!(count * 2_000 > least * sum.seeds, "{sum:?}");

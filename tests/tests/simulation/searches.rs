@@ -2,27 +2,37 @@
 
 use bindproxy_tests::simulation::searches::{Fault, run};
 
-use super::{FIRST_SEEDS, run_first_seeds};
+use super::run_first_seeds;
 
 #[test]
 fn promises_hold_for_searches_for_every_seed() {
-    let sum = run_first_seeds(|seed| run(seed, None));
-    // Runs in which nothing of interest happens would prove nothing.
-    let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];
-    assert!(sum.seeds < FIRST_SEEDS || counts.iter().all(|&count| count > sum.seeds), "{sum:?}");
+    run_first_seeds(|seed| run(seed, None));
 }
 
-#[test]
-fn faults_in_the_rules_for_searches_are_found() {
-    for fault in [
-        Fault::WritesAreNotTold,
-        Fault::MissedWritesAreNotRepeated,
-        Fault::CopiesCountFromArrival,
-        Fault::AbandonedWritesAreOver,
-    ] {
-        let found = (0..FIRST_SEEDS).find_map(|seed| run(seed, Some(fault)).err());
-        let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
-        assert_eq!(run(violation.seed, Some(fault)).as_ref(), Err(&violation), "a seed replays the same run");
-        println!("{fault:?}: {violation}");
+mod slow {
+    use super::*;
+    use crate::{EVENTFUL_SEEDS, FIRST_SEEDS, run_other_seeds};
+
+    #[test]
+    fn no_other_fixed_seed_breaks_a_promise() {
+        let sum = run_other_seeds(FIRST_SEEDS + EVENTFUL_SEEDS, |seed| run(seed, None));
+        // Runs in which nothing of interest happens would prove nothing.
+        let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];
+        assert!(sum.seeds < EVENTFUL_SEEDS || counts.iter().all(|&count| count > sum.seeds), "{sum:?}");
+    }
+
+    #[test]
+    fn faults_in_the_rules_for_searches_are_found() {
+        for fault in [
+            Fault::WritesAreNotTold,
+            Fault::MissedWritesAreNotRepeated,
+            Fault::CopiesCountFromArrival,
+            Fault::AbandonedWritesAreOver,
+        ] {
+            let found = (0..EVENTFUL_SEEDS).find_map(|seed| run(seed, Some(fault)).err());
+            let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
+            assert_eq!(run(violation.seed, Some(fault)).as_ref(), Err(&violation), "a seed replays the same run");
+            println!("{fault:?}: {violation}");
+        }
     }
 }
