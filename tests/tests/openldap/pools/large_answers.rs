@@ -79,16 +79,6 @@ fn photos() {
     photos_are_read_whole("", logged_in);
 }
 
-#[test]
-fn photos_for_an_anonymous_client() {
-    photos_are_read_whole("", anonymous);
-}
-
-#[test]
-fn photos_for_a_client_that_shares() {
-    photos_are_read_whole(SAME_CREDENTIALS, logged_in);
-}
-
 mod slow {
     use super::*;
 
@@ -104,5 +94,15 @@ mod slow {
             let answers = pool::assert_same(|| client(slapd.endpoint()), || client(proxy.endpoint()));
             assert_eq!((answers[0].end, answers[0].entries), (SUCCESS, SMALL_ENTRIES));
         }
+    }
+
+    #[test]
+    fn photos_for_an_anonymous_client() {
+        photos_are_read_whole("", anonymous);
+    }
+
+    #[test]
+    fn photos_for_a_client_that_shares() {
+        photos_are_read_whole(SAME_CREDENTIALS, logged_in);
     }
 }
