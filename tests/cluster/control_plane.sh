@@ -13,13 +13,8 @@ start_etcd() {
 
 # The admission plugins are the default ones (Pod Security is among them) and NodeRestriction.
 start_apiserver() {
-  local pki=$cluster/pki previews=()
-  # Before 1.36 the policy that injects sidecars is a preview, in which its tests can run all the same.
-  case "$kubernetes_version" in
-    1.33*) previews=(--feature-gates=MutatingAdmissionPolicy=true --runtime-config=admissionregistration.k8s.io/v1alpha1=true) ;;
-    1.3[45]*) previews=(--feature-gates=MutatingAdmissionPolicy=true --runtime-config=admissionregistration.k8s.io/v1beta1=true) ;;
-  esac
-  define n1 kube-apiserver "$cluster/bin/kube-apiserver" "${previews[@]}" \
+  local pki=$cluster/pki
+  define n1 kube-apiserver "$cluster/bin/kube-apiserver" \
     --etcd-servers=http://127.0.0.1:2379 \
     --bind-address=0.0.0.0 --secure-port=6443 --advertise-address="$(node_address n1)" \
     --tls-cert-file="$pki/apiserver.crt" --tls-private-key-file="$pki/apiserver.key" --client-ca-file="$pki/ca.crt" \

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use bindproxy_tests::kubernetes::preview;
+use bindproxy_tests::kubernetes::injection;
 use bindproxy_tests::wait::Stopwatch;
 use serde_json::{Value, json};
 
@@ -40,6 +40,10 @@ impl Server {
     }
 
     /// What kubectl prints, or what it complains about.
+    pub(crate) fn can_inject(&self, what: &str) -> bool {
+        injection::is_served_or_skip(what, &self.kubectl(&injection::LIST_RESOURCES, "").unwrap())
+    }
+
     pub(crate) fn kubectl(&self, arguments: &[&str], input: &str) -> Result<String, String> {
         let kubectl: PathBuf = program("KUBECTL", "kubectl");
         let mut child = Command::new(kubectl)
@@ -117,6 +121,9 @@ fn the_api_server_takes_every_object() {
         let manifests = Helm::Four.template(Chart::Operator, &["-f", path(&values)]).unwrap();
         let mut taken = objects(&manifests);
         taken.retain(|object| !object["apiVersion"].as_str().unwrap().starts_with("monitoring.coreos.com/"));
+        if !server.can_inject("the policy that injects sidecars") {
+            taken.retain(|object| !object["kind"].as_str().unwrap().starts_with("MutatingAdmissionPolicy"));
+        }
         for object in taken.iter_mut().filter(|object| object["metadata"]["namespace"].is_string()) {
             object["metadata"]["namespace"] = json!(namespace);
         }
@@ -173,7 +180,7 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
     ];
     let manifests =
         Helm::Four.template(Chart::Operator, &[&arguments[..], &["-s", "templates/sidecar-injection.yaml"]].concat());
-    let manifests = preview::as_served(&manifests.unwrap(), &server.kubectl(&preview::LIST_RESOURCES, "").unwrap());
+    let manifests = manifests.unwrap();
     let policy = &objects(&manifests)[0];
     let policy_name = policy["metadata"]["name"].as_str().unwrap().to_owned();
     server.made.push(("mutatingadmissionpolicy", policy_name.clone()));
@@ -185,6 +192,9 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
 #[test]
 fn the_policy_injects_once_and_only_where_both_labels_are() {
     let mut server = Server::new();
+    if !server.can_inject("the injection") {
+        return;
+    }
     let enabled = injecting(&mut server, "inject");
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
     let other = server.namespace("inject-other", &[]);

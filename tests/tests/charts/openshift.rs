@@ -38,8 +38,11 @@ fn demanding_the_range(server: &mut Server) -> String {
 #[test]
 fn operator_proxies_and_sidecars_are_admitted() {
     let mut server = Server::new();
-    let (range, inject) = (demanding_the_range(&mut server), injecting(&mut server, "inject-range"));
-    let namespace = server.namespace("range", &[&range, &inject, "pod-security.kubernetes.io/enforce=restricted"]);
+    let range = demanding_the_range(&mut server);
+    let inject = server.can_inject("the injected sidecar").then(|| injecting(&mut server, "inject-range"));
+    let labels: Vec<&str> =
+        [&range, "pod-security.kubernetes.io/enforce=restricted"].into_iter().chain(inject.as_deref()).collect();
+    let namespace = server.namespace("range", &labels);
     wait::until_true("a user outside the range to be refused", NOTICE, || {
         server.admitted(&namespace, &application(json!({}))).is_err_and(|error| error.contains(REFUSAL))
     });
@@ -59,6 +62,9 @@ fn operator_proxies_and_sidecars_are_admitted() {
         server.admitted(&namespace, &pod).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
 
+    if inject.is_none() {
+        return;
+    }
     for user in [Value::Null, json!(FIRST_ID)] {
         let mut pod = application(json!({}));
         pod["spec"]["securityContext"]["runAsUser"] = user;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::cluster::{cluster, repository};
 use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input};
-use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, preview, with_namespace};
+use bindproxy_tests::kubernetes::{Cluster, Namespace, Upstream, figures, injection, with_namespace};
 use bindproxy_tests::wait::Stopwatch;
 
 /// Only a cluster that was started here has it on its nodes.
@@ -33,7 +33,8 @@ fn the_snippet_of_the_documentation_serves_a_pod_and_a_job() {
 #[test]
 fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
     with_namespace("sidecar-injection", |namespace| {
-        if cluster().own_or_skip("the sidecar that is injected").is_none() {
+        let (what, resources) = ("the sidecar that is injected", kubectl(&injection::LIST_RESOURCES).output);
+        if cluster().own_or_skip(what).is_none() || !injection::is_served_or_skip(what, &resources) {
             return;
         }
         let policy = Policy::of(namespace);
@@ -235,7 +236,6 @@ impl Policy {
         all.extend(values.iter().map(String::as_str));
         let (done, manifests) = cluster().helm(&all);
         assert!(done, "{manifests}");
-        let manifests = preview::as_served(&manifests, &kubectl(&preview::LIST_RESOURCES).output);
         let applied = kubectl_with_input(&["apply", "-f", "-"], &manifests);
         assert!(applied.done, "{}\n{manifests}", applied.errors);
         let labelled = kubectl(&["label", "namespace", name, &format!("{label}=enabled")]);
