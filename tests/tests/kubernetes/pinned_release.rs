@@ -38,10 +38,11 @@ fn it_becomes_ready_serves_and_loads_changes() {
             assert_ne!(applied_hash(&proxies), hash);
 
             // With this field in their file, the pods would not start again.
-            proxies.patch("spec: {upstreamPolicy: {reuseConnections: false}}");
+            let server = "{name: dc1, host: dc1.invalid, tls: {keyExchange: Classical}}";
+            proxies.patch(&format!("spec: {{upstreams: [{server}]}}"));
             let told = proxies.reason("Accepted", "False", "InvalidSpec").message;
             let release = proxies.name().trim_start_matches("corp-");
-            assert!(told.contains("upstreamPolicy.reuseConnections") && told.contains(release), "{told}");
+            assert!(told.contains("upstreams.tls.keyExchange") && told.contains(release), "{told}");
             assert_eq!(proxies.incarnations(), pods);
         }
     });
