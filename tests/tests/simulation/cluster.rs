@@ -48,6 +48,21 @@ fn no_bind_waits_at_the_owner_for_an_attempt_that_its_own_member_knows_to_be_voi
 }
 
 #[test]
+fn a_member_may_join_by_copying_from_one_that_ends() {
+    run(20_261_227_029_300, None).unwrap();
+}
+
+#[test]
+fn a_pause_that_breaks_no_link_causes_no_comparison() {
+    run(20_261_227_014_683, None).unwrap();
+}
+
+#[test]
+fn members_come_to_hold_the_same_although_their_first_draws_miss_each_other() {
+    run(20_261_227_009_734, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -16,7 +16,8 @@
 //!   exactly those who live.
 //!
 //! What a node *must* know is what was known to one that it was in touch with, undisturbed, for as long as
-//! anything may be on its way; after a disturbance, once a comparison had the time to repair it.
+//! anything may be on its way; after a disturbance, once a comparison had the time to repair it. A pause that
+//! breaks no link causes no comparison: after it, a node must know what the other one told.
 
 mod model;
 mod network;

@@ -102,6 +102,15 @@ pub(super) enum FactId {
     Pardon(u64),
 }
 
+/// What one run has of another after a disturbance.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Shared {
+    /// They have compared.
+    AllThatItKnew,
+    /// They have only told each other, and nobody passes on what it was told.
+    WhatItLearnedFirst,
+}
+
 /// What is allowed for between nodes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tolerance {
@@ -424,9 +433,15 @@ impl Model {
         }
     }
 
-    /// Two runs have compared since then: each knows what the other one knew at that time.
-    pub(super) fn knows_all_of(&mut self, run: Run, other: Run, since: Micros, now: Micros) {
-        let knew = |known: &BTreeMap<Run, Micros>| known.get(&other).is_some_and(|&at| at <= since);
+    /// A run has had the time to get what another one knew at `since`.
+    pub(super) fn knows_of(&mut self, run: Run, other: Run, shared: Shared, since: Micros, now: Micros) {
+        let knew = |known: &BTreeMap<Run, Micros>| {
+            let Some(&at) = known.get(&other).filter(|&&at| at <= since) else { return false };
+            match shared {
+                Shared::AllThatItKnew => true,
+                Shared::WhatItLearnedFirst => known.values().all(|&others| at <= others),
+            }
+        };
         for pardon in self.pardons.values_mut().filter(|pardon| knew(&pardon.known)) {
             pardon.known.entry(run).or_insert(now);
         }

@@ -85,7 +85,7 @@ impl World {
                 let Some(process) = self.processes[slot].as_mut().filter(|process| !process.hung) else { return };
                 process.hung = true;
                 let run = process.run;
-                self.disturb_all(slot);
+                self.hold_up_all(slot);
                 self.after(lasts, Event::Resume { slot, run });
             }
             Trouble::Rotate { pause } => {
@@ -179,6 +179,9 @@ impl World {
     pub(super) fn end(&mut self, slot: usize, silent: bool) {
         let Some(process) = self.processes[slot].take() else { return };
         self.note(|| format!("run {} (node {slot}) ends", process.run));
+        if process.joined {
+            self.member_ended = Some(self.now);
+        }
         self.disturb_all(slot);
         for attempt in process.upstream.keys() {
             self.model.abandoned(*attempt, self.now);
@@ -220,7 +223,7 @@ impl World {
         process.hung = false;
         let late = std::mem::take(&mut process.late);
         self.note(|| format!("run {run} (node {slot}) goes on, with {} things to take in", late.len()));
-        self.disturb_all(slot);
+        self.hold_up_all(slot);
         for input in late {
             self.input(slot, run, input)?;
         }
@@ -540,7 +543,9 @@ impl World {
         let others: Vec<usize> = (0..SLOTS)
             .filter(|&other| other != slot && self.processes[other].as_ref().is_some_and(|other| other.joined))
             .collect();
-        if complete && !others.is_empty() && self.told_all(&others, started) {
+        // Otherwise it may have copied from one that is not among them any more.
+        let none_has_ended = self.member_ended.is_none_or(|ended| ended < started);
+        if complete && none_has_ended && !others.is_empty() && self.told_all(&others, started) {
             let others: Vec<u32> = others.into_iter().filter_map(|other| self.run_of(other)).collect();
             self.model.knows_what_all_know(run, &others, started, self.now);
         }

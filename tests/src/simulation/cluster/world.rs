@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use super::super::Violation;
 use super::super::directory::Directory;
 use super::super::oracle::Pair;
-use super::model::{FactId, Model, Run, Tolerance};
+use super::model::{FactId, Model, Run, Shared, Tolerance};
 use super::network::{End, Network};
 use super::plan::{Deed, MILLISECOND, Micros, Plan, SECOND, SLOTS, Trouble};
 use super::process::{Input, Process};
@@ -111,6 +111,10 @@ const HISTORY: usize = 40;
 pub(super) const WALL: Micros = 30_000_000 * SECOND;
 /// For so long after the last disturbance members may not agree about owners.
 const VIEWS_SETTLE: Micros = 3 * SECOND;
+/// In each round a member compares with one other, drawn at random, so no number of rounds is sure to reach all.
+const ROUND: Micros = 10 * SECOND;
+/// How many rounds beyond the peace of the plan members may need until they hold the same.
+const MORE_ROUNDS: usize = 3;
 
 pub(super) struct World {
     seed: u64,
@@ -132,6 +136,10 @@ pub(super) struct World {
     pub(super) linked: [[bool; SLOTS]; SLOTS],
     /// When two slots were disturbed last in telling each other.
     disturbed: [[Micros; SLOTS]; SLOTS],
+    /// Whether that gave them cause to compare. A pause that breaks no link gives none.
+    will_compare: [[bool; SLOTS]; SLOTS],
+    /// The last end of a run that had joined.
+    pub(super) member_ended: Option<Micros>,
     /// When anything happened last about which members may think differently for a while.
     pub(super) views_changed: Micros,
     /// The same, but for the end of a process that all others saw at once.
@@ -173,6 +181,8 @@ impl World {
             model: Model::new(plan.ttls, tolerance),
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
+            will_compare: [[false; SLOTS]; SLOTS],
+            member_ended: None,
             views_changed: 0,
             regrouped: 0,
             seen_ending: BTreeSet::new(),
@@ -210,20 +220,32 @@ impl World {
     }
 
     pub(super) fn run(mut self) -> Result<Report, Violation> {
-        let end = self.plan.duration + self.plan.peace;
-        while let Some(Due { at, number: _, event }) = self.queue.pop() {
-            if at > end {
+        self.run_until(self.plan.duration + self.plan.peace)?;
+        for _ in 0..MORE_ROUNDS {
+            if self.hold_the_same(&self.alive()).is_ok() {
                 break;
             }
+            self.run_until(self.now + ROUND)?;
+        }
+        self.finish().map_err(|what| self.violation(what))?;
+        self.report.seeds = 1;
+        self.report.locks = self.directory.locks;
+        Ok(self.report)
+    }
+
+    fn run_until(&mut self, end: Micros) -> Result<(), Violation> {
+        while self.queue.peek().is_some_and(|due| due.at <= end) {
+            let Some(Due { at, number: _, event }) = self.queue.pop() else { break };
             self.now = at;
             self.report.events += 1;
             self.step(event).map_err(|what| self.violation(what))?;
         }
         self.now = end;
-        self.finish().map_err(|what| self.violation(what))?;
-        self.report.seeds = 1;
-        self.report.locks = self.directory.locks;
-        Ok(self.report)
+        Ok(())
+    }
+
+    fn alive(&self) -> Vec<usize> {
+        (0..SLOTS).filter(|&slot| self.processes[slot].is_some()).collect()
     }
 
     fn violation(&self, what: String) -> Violation {
@@ -294,8 +316,11 @@ impl World {
             Event::Repaired { one, other, since } => {
                 let in_touch = self.disturbed[one.slot][other.slot] == since && self.in_touch(one.slot, other.slot);
                 if in_touch && self.runs(one) && self.runs(other) {
-                    self.model.knows_all_of(one.run, other.run, since, self.now);
-                    self.model.knows_all_of(other.run, one.run, since, self.now);
+                    let compared =
+                        std::mem::take(&mut self.will_compare[one.slot.min(other.slot)][one.slot.max(other.slot)]);
+                    let shared = if compared { Shared::AllThatItKnew } else { Shared::WhatItLearnedFirst };
+                    self.model.knows_of(one.run, other.run, shared, since, self.now);
+                    self.model.knows_of(other.run, one.run, shared, since, self.now);
                 }
                 Ok(())
             }
@@ -358,6 +383,17 @@ impl World {
 
     /// The same for a disturbance that goes on until then.
     pub(super) fn disturb_until(&mut self, one: usize, other: usize, until: Micros) {
+        self.will_compare[one.min(other)][one.max(other)] = true;
+        self.hold_up(one, other, until);
+    }
+
+    /// A process stops or goes on. What it was sent meanwhile arrives late, but whole.
+    pub(super) fn hold_up_all(&mut self, slot: usize) {
+        self.regroup();
+        (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.hold_up(slot, other, self.now));
+    }
+
+    fn hold_up(&mut self, one: usize, other: usize, until: Micros) {
         self.disturbed[one][other] = until;
         self.disturbed[other][one] = until;
         if let (Some(a), Some(b)) = (self.end_of(one), self.end_of(other)) {
@@ -431,7 +467,7 @@ impl World {
 
     /// What must hold when everything has been in peace for long.
     fn finish(&mut self) -> Result<(), String> {
-        let alive: Vec<usize> = (0..SLOTS).filter(|&slot| self.processes[slot].is_some()).collect();
+        let alive = self.alive();
         let runs: Vec<Run> = alive.iter().filter_map(|&slot| self.run_of(slot)).collect();
         self.model.finish(|run| runs.contains(&run))?;
         for &slot in &alive {
