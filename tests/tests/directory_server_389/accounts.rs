@@ -4,6 +4,7 @@ use bindproxy::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::Change;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::first_sentence::tells_obstacle;
 use crate::every_directory::settled::start;
@@ -38,6 +39,25 @@ fn the_advised_rule_is_needed_and_enough() {
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["account"].is_object(), "{said}");
     assert_eq!(status, Some(0), "{output}");
+}
+
+/// A missing account is tried again, so a wrong password must not be taken for one.
+#[test]
+fn a_missing_reading_account_is_told_from_a_hidden_one() {
+    let Some(directory) = &DirectoryServer389::start() else { return };
+    let is_missing = |name: &str| {
+        let reading = Reading::start(directory, name, "wrong");
+        wait::until_true("the refusal", PATIENCE, || reading.access()["reason"] == "CredentialsRefused");
+        reading.access()["message"].as_str().unwrap().contains("no account has this name")
+    };
+    let hidden = directory.add_user("hidden-reader", "right");
+    assert!(!is_missing(&hidden));
+    assert!(is_missing("uid=reader,dc=not,dc=replicated"));
+    let only_the_parent = "(targetattr=\"*\")(targetfilter=\"(ou=people)\")\
+                           (version 3.0; acl \"parent\"; allow (read,search) userdn=\"ldap:///anyone\";)";
+    directory.modify(PEOPLE, &[(Change::Add, "aci", &[only_the_parent.as_bytes()])]);
+    assert!(!is_missing(&hidden));
+    assert!(is_missing(&DirectoryServer389::dn("nobody")));
 }
 
 #[test]
