@@ -8,7 +8,9 @@ pub fn is_served_or_skip(what: &str, resources: &str) -> bool {
     assert!(resources.contains("\"ValidatingAdmissionPolicy\""), "not the resources of the group: {resources}");
     let is_served = resources.contains("\"MutatingAdmissionPolicy\"");
     if !is_served {
-        println!("{what} is left out: it needs Kubernetes 1.36");
+        // The harness hides what a test that passes prints with the macros.
+        let notice = format!("{what} is left out: it needs Kubernetes 1.36\n");
+        std::io::Write::write_all(&mut std::io::stderr(), notice.as_bytes()).expect("write to standard error");
     }
     is_served
 }

@@ -39,11 +39,11 @@ impl Server {
         server
     }
 
-    /// What kubectl prints, or what it complains about.
     pub(crate) fn can_inject(&self, what: &str) -> bool {
         injection::is_served_or_skip(what, &self.kubectl(&injection::LIST_RESOURCES, "").unwrap())
     }
 
+    /// What kubectl prints, or what it complains about.
     pub(crate) fn kubectl(&self, arguments: &[&str], input: &str) -> Result<String, String> {
         let kubectl: PathBuf = program("KUBECTL", "kubectl");
         let mut child = Command::new(kubectl)
