@@ -95,10 +95,12 @@ impl NameFacts {
         if self.successes.iter().any(|success| success.digest == password && success.at.covers(sent)) {
             return Cover::Right;
         }
-        match self.others_purged.tick() {
-            Some(tick) if sent <= tick && password != self.others_except => Cover::Ended(tick),
-            _ => Cover::Open,
-        }
+        self.ended_at(digest, sent).map_or(Cover::Open, Cover::Ended)
+    }
+
+    /// Returns when a purge of the name's other passwords ended such a failure.
+    pub(super) fn ended_at(&self, digest: &Digest, sent: Tick) -> Option<Tick> {
+        self.others_purged.tick().filter(|&tick| sent <= tick && digest.password() != self.others_except)
     }
 
     /// Returns the time of the latest fact.

@@ -117,6 +117,12 @@ impl NameTable {
         self.is_beyond(sent) || matches!(self.cover(name, digest, sent), Cover::Purged | Cover::Ended(_))
     }
 
+    /// Like [`Self::is_purged`], also where a success of the same password hides the purge in [`Self::cover`].
+    pub(super) fn is_closed(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
+        self.is_purged(name, digest, sent)
+            || self.get(name).is_some_and(|known| known.facts.ended_at(digest, sent).is_some())
+    }
+
     /// Returns whether an attempt sent at `sent` is outdated for all names, by a flush or by evicted facts.
     pub(super) fn is_beyond(&self, sent: Tick) -> bool {
         self.flushed_all.max(self.horizon).covers(sent)

@@ -212,8 +212,8 @@ impl<W> Shard<W> {
     /// Applies the facts about a name to its failures and attempts in flight.
     pub(super) fn forgive(&mut self, name: &NameKey) -> Forgiven {
         let Self { entries, names, flights } = self;
-        // If the password succeeded meanwhile, other binds can still join the attempt.
-        flights.close(Some(name), |digest, sent| names.is_purged(name, digest, sent));
+        // A success of its password alone does not keep other binds from joining an attempt.
+        flights.close(Some(name), |digest, sent| names.is_closed(name, digest, sent));
         entries.forgive(name, |digest, sent| names.cover(name, digest, sent))
     }
 

@@ -48,6 +48,11 @@ fn no_bind_waits_at_the_owner_for_an_attempt_that_its_own_member_knows_to_be_voi
 }
 
 #[test]
+fn no_bind_joins_an_attempt_from_before_a_purge_although_its_password_has_succeeded_since() {
+    run(20_261_228_002_685, None).unwrap();
+}
+
+#[test]
 fn a_member_may_join_by_copying_from_one_that_ends() {
     run(20_261_227_029_300, None).unwrap();
 }
