@@ -199,6 +199,16 @@ impl<W> BindCache<W> {
         own.previous.replace(other) != Some(other)
     }
 
+    /// Lets the bind of `lease` wait for an identical attempt under the other hashing key, if there is one. The caller
+    /// then gives the lease back.
+    pub fn join_under_other_key(&self, lease: &Lease, waiter: impl FnOnce() -> W) -> bool {
+        let Some((name, digest)) = lease.credential.previous.filter(|_| lease.is_shared()) else { return false };
+        let mut shard = self.shard(&name);
+        let Some(flight) = shard.flights.open(&digest) else { return false };
+        flight.waiters.push_back((waiter(), lease.source));
+        true
+    }
+
     /// Sets whether new entries are hashed with the previous key. This is necessary while a peer does not have the
     /// current key, because purges from that peer would not match the entries otherwise.
     pub fn set_by_previous(&self, by_previous: bool) {

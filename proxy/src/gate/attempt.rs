@@ -58,6 +58,10 @@ impl Attempt {
         has_changed
     }
 
+    pub(super) fn lease(&self) -> Option<&Lease> {
+        self.lease.as_ref()
+    }
+
     /// Shows the attempt its password, which it does not keep.
     pub fn inspect(&mut self, password: &[u8]) {
         if let Some(lease) = &mut self.lease {

@@ -215,15 +215,29 @@ impl Gate {
         self.wait(turn, limit).await
     }
 
-    /// Answers a bind that has waited while the hashing key changed, if its failure is known under the new key.
-    pub fn after_key_change(&self, outcome: WaitOutcome, hash: impl FnOnce() -> Option<Credential>) -> WaitOutcome {
-        let WaitOutcome::Go(mut attempt) = outcome else { return outcome };
-        if attempt.rehash(hash)
-            && let Some(verdict) = self.cache.heard_of(attempt.credential(), self.time.now())
-        {
-            return answered_elsewhere(*attempt, verdict);
+    /// Like [`Self::wait`]. If the hashing key changes meanwhile, the bind also meets the failures and the attempts under
+    /// the other key. `hash` must hash its name and password anew.
+    pub async fn wait_under_both_keys(
+        self: &Arc<Self>,
+        mut turn: WaitFor,
+        limit: Duration,
+        hash: impl Fn() -> Option<Credential>,
+    ) -> WaitOutcome {
+        loop {
+            let outcome = self.wait(turn, limit).await;
+            let WaitOutcome::Go(mut attempt) = outcome else { return outcome };
+            if attempt.rehash(&hash)
+                && let Some(verdict) = self.cache.heard_of(attempt.credential(), self.time.now())
+            {
+                return answered_elsewhere(*attempt, verdict);
+            }
+            let mut waiting = None;
+            if let Some(lease) = attempt.lease() {
+                self.cache.join_under_other_key(lease, || wait(&mut waiting));
+            }
+            let Some(identical) = waiting else { return WaitOutcome::Go(attempt) };
+            turn = WaitFor::Identical(identical);
         }
-        WaitOutcome::Go(attempt)
     }
 
     /// Returns the cluster if another member owns the name and must be asked before the directory.

@@ -109,8 +109,7 @@ impl Session {
         }
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         let gate = self.worker.shared.gate.clone();
-        let outcome = gate.wait(turn, limit).await;
-        match gate.after_key_change(outcome, || self.credential_of(bind)) {
+        match gate.wait_under_both_keys(turn, limit, || self.credential_of(bind)).await {
             WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(*attempt)).await,
             WaitOutcome::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
             WaitOutcome::Failed(no_turn) => self.answer_without_turn(bind, no_turn),

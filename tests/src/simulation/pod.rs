@@ -464,9 +464,15 @@ impl Simulation {
             }
             Release::Forward(mut lease) => {
                 let heard = self.rehash(&mut lease, pair).then(|| self.cache.heard_of(lease.credential(), self.now));
-                let Some(verdict) = heard.flatten() else { return self.send(lease, pair) };
-                self.oracle.told_from_store(pair, self.now)?;
-                let settled = self.cache.conclude(lease, Conclusion::Verdict(verdict), self.now);
+                let settled = if let Some(verdict) = heard.flatten() {
+                    self.oracle.told_from_store(pair, self.now)?;
+                    self.cache.conclude(lease, Conclusion::Verdict(verdict), self.now)
+                } else if self.cache.join_under_other_key(&lease, || waiter) {
+                    self.parked.insert(waiter, Parked { pair, since, gone });
+                    self.cache.settle(lease, Outcome::Fault, self.now)
+                } else {
+                    return self.send(lease, pair);
+                };
                 settled.released.into_iter().try_for_each(|(waiter, release)| self.release(waiter, release, None, by))
             }
         }
