@@ -45,6 +45,8 @@ pub(super) struct Inherited {
     level: Option<u8>,
     pub(super) last_good: bool,
     had_a_good_one: bool,
+    /// Whether the one purge of the other passwords that a TTL allows has happened under that key.
+    has_purged_others: bool,
     /// Whether a purge or a success under that key voids the directory's answer.
     late: bool,
 }
@@ -161,7 +163,7 @@ impl<W> Shard<W> {
         let mut effects = vec![Effect::Learned { name, digest, stamp, verdict, life, level, state }];
         if last_good {
             self.names.last_good_failed(&name, lease.sent_at);
-            effects.push(if self.names.may_purge_others(&name, ttls.ttl, now) {
+            effects.push(if !inherited.has_purged_others && self.names.may_purge_others(&name, ttls.ttl, now) {
                 self.purge_others(&name, &digest, lease.sent_at, ttls)
             } else {
                 Effect::LastGoodEnded { name }
@@ -265,7 +267,14 @@ impl<W> Shard<W> {
         if last_good {
             self.names.last_good_failed(name, sent_at);
         }
-        Inherited { level: stored.map(|stored| stored.level), last_good, had_a_good_one, late: false }
+        let has_purged_others = !self.names.may_purge_others(name, wrong.ttls.ttl, now);
+        Inherited {
+            level: stored.map(|stored| stored.level),
+            last_good,
+            had_a_good_one,
+            has_purged_others,
+            late: false,
+        }
     }
 
     /// Removes the name's failures. Answers to attempts sent up to `until` will not be recorded, and no bind can join

@@ -30,6 +30,11 @@ fn promises_hold_for_every_seed() {
 }
 
 #[test]
+fn a_change_of_the_key_allows_no_second_purge_of_the_other_passwords() {
+    run(20_261_228_011_200).unwrap();
+}
+
+#[test]
 fn a_bind_that_waited_through_a_change_of_the_key_joins_an_attempt_under_the_new_one() {
     run(20_261_228_001_116).unwrap();
     run(20_261_228_006_994).unwrap();
