@@ -47,8 +47,11 @@ impl Reading {
         self.access_at(0)
     }
 
+    /// Waits for the first survey of that server, which may end after a read has been answered.
     pub fn access_at(&self, upstream: usize) -> Value {
-        self.upstream(upstream)["accounts"].clone()
+        wait::until("the survey", PATIENCE, || {
+            Some(self.upstream(upstream)["accounts"].take()).filter(Value::is_object)
+        })
     }
 
     fn upstream(&self, number: usize) -> Value {

@@ -6,6 +6,7 @@ use bindproxy_tests::directory_server_389::{MANAGER, MANAGER_PASSWORD, PEOPLE};
 use bindproxy_tests::request::{self, Change, PASSWORD_POLICY, Scope};
 
 use super::every_directory::setting;
+use super::unfinished_paging::add_list;
 
 #[test]
 fn an_expired_password() {
@@ -37,7 +38,8 @@ fn operations_of_this_directory() {
                 request::extended(request::WHO_AM_I, None),
             ],
         ),
-        first_page(MANAGER, MANAGER_PASSWORD, "dc=example,dc=org"),
+        // A page says how many entries there are, so its base is one to which no other test adds.
+        first_page(MANAGER, MANAGER_PASSWORD, &add_list(server, "t-paged")),
     ];
     compare(&server.endpoint(), &proxy.endpoint(), &scenes);
     compare(&server.ldaps(), &proxy.ldaps(), &scenes);

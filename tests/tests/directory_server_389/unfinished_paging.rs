@@ -8,6 +8,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::pool::{self, End, SUCCESS};
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::{ber, crowd};
 
 const TIME_LIMIT_SECONDS: i32 = 2;
@@ -15,7 +16,7 @@ const READ: &[u8] = b"(targetattr=\"ou || objectClass\")(version 3.0; acl \"list
                       userdn=\"ldap:///anyone\";)";
 
 /// Adds an entry with three entries below it that everybody may read, and returns its DN.
-fn add_list(server: &DirectoryServer389, name: &str) -> String {
+pub(crate) fn add_list(server: &dyn TestDirectory, name: &str) -> String {
     let base = format!("ou={name},dc=example,dc=org");
     let mut admin = server.admin();
     let unit: (&str, &[&[u8]]) = ("objectClass", &[b"organizationalUnit"]);
