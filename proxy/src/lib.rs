@@ -41,7 +41,6 @@ mod session;
 pub mod stats;
 pub mod status;
 mod status_page;
-pub mod text_file;
 pub mod tls;
 pub mod upstream;
 pub mod worker;

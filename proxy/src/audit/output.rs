@@ -12,10 +12,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 
 use crate::clock::Tick;
+use crate::config::ServerNameError;
 use crate::config::{AuditOutput, SyslogServer};
 use crate::net::stream::Transport;
 use crate::status::rfc3339;
-use crate::tls::ServerNameError;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 use crate::upstream::target::{TargetAddress, TargetTls};
 use crate::worker::settings::Settings;

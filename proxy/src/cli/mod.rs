@@ -305,7 +305,7 @@ pub fn check(
             writeln!(out, "{comment}{}: good", config::names(files))?;
             writeln!(out, "{comment}effective configuration hash: {}", loaded.hash)?;
             if show {
-                config::show(&loaded, out)?;
+                config::show(&loaded.config, &loaded.layers, &loaded.overrides, out)?;
             }
             Ok(Outcome::Done)
         }

@@ -13,7 +13,7 @@ use rand::Rng as _;
 
 use crate::cli::ProbeArgs;
 use crate::clock::Clock;
-use crate::config::{HostPort, TlsVersion, UpstreamPolicy};
+use crate::config::{HostPort, KeyExchange, TlsVersion, UpstreamPolicy, server_name_of};
 use crate::logging::Escaped;
 use crate::metrics::Metrics;
 use crate::tls::{self, Trust};
@@ -86,7 +86,7 @@ fn encryption(place: &HostPort, start_tls: bool, ca: Option<&Path>) -> anyhow::R
     });
     Ok(TargetTls {
         start_tls,
-        config: tls::client_config(trust, TlsVersion::V12, tls::KeyExchange::Classical, None)?,
-        server_name: tls::server_name_of(&place.host)?,
+        config: tls::client_config(trust, TlsVersion::V12, KeyExchange::Classical, None)?,
+        server_name: server_name_of(&place.host)?,
     })
 }

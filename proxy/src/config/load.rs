@@ -1,19 +1,16 @@
 //! Loads the files of a configuration, or reports everything that is wrong with them.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::layers::Layers;
+use bindproxy_config::{
+    Checked, Config, ConfigHash, Fingerprint, Layers, Overrides, Problem, Problems, Report, check, named_files, read,
+    watched_files,
+};
+
 use super::material::{self, Material, Surroundings};
-use super::number::WrongNumber;
-use super::overrides::{self, Overrides};
-use super::problem::{Problem, Problems, Report, below};
-use super::tree::Node;
-use super::watch::Fingerprint;
-use super::{Admin, Config, ConfigHash, named_files, read, rules, shape};
 
 /// A valid configuration, with the contents of all files that it names.
 #[derive(Clone)]
@@ -37,7 +34,7 @@ impl Loaded {
     /// Returns the files whose contents are in `material`.
     #[must_use]
     pub fn named_files(&self) -> Vec<PathBuf> {
-        named_files::contents(&self.config)
+        named_files(&self.config)
     }
 
     /// Returns the same configuration with the present contents of the files that it names. If some cannot be used, only
@@ -90,38 +87,6 @@ pub fn load_text(text: &str, base: &Path) -> Result<Loaded, Problems> {
     load_in(read::text(text, base)?, &Overrides::default(), &Surroundings::present())
 }
 
-/// A configuration whose fields were checked, but not the files that it names.
-#[derive(Clone, Debug)]
-pub struct Reviewed {
-    /// The paths are as written.
-    pub config: Config,
-    /// Equal to the hash of a process that runs with this configuration.
-    pub hash: ConfigHash,
-    /// Settings that work but are probably not intended.
-    pub warnings: Vec<Problem>,
-}
-
-/// Checks a text like [`load_text`], but opens no file: the operator writes configurations that run on other machines.
-pub fn review(text: &str) -> Result<Reviewed, Problems> {
-    let layers = read::text(text, Path::new("/"))?;
-    let read = Read::of(&layers)?;
-    let config = named_files::resolved(&read.written, |field| layers.folder_of(field));
-    let ((), hash, written, warnings) = read.judge(|report| rules::check(&config, report))?;
-    Ok(Reviewed { config: written, hash, warnings })
-}
-
-/// Returns `admin` of a configuration, for the commands that ask its proxy. It opens no other file and ignores mistakes
-/// elsewhere, because the proxy goes on with its last good configuration.
-pub fn admin_of(files: &[PathBuf]) -> Result<Admin, Problems> {
-    let layers = read::files(files)?;
-    let Read { written, mut problems, .. } = Read::of(&layers)?;
-    problems.retain(|problem| below(&problem.path, "admin").is_some());
-    if !problems.is_empty() {
-        return Err(Problems(problems));
-    }
-    Ok(named_files::resolved(&written, |field| layers.folder_of(field)).admin)
-}
-
 impl Surroundings {
     fn present() -> Self {
         Self { now_unix: now_unix(), system_roots: LazyCell::new(crate::tls::system_roots) }
@@ -129,105 +94,9 @@ impl Surroundings {
 }
 
 fn load_in(layers: Layers, overrides: &Overrides, surroundings: &Surroundings) -> Result<Loaded, Problems> {
-    let read = Read::of(&layers)?;
-    let mut config = named_files::resolved(&read.written, |field| layers.folder_of(field));
-    let (material, hash, _, warnings) = read.judge(|report| {
-        overrides.apply(&mut config, report);
-        rules::check(&config, report);
-        material::load(&config, surroundings, report)
-    })?;
+    let Checked { config, material, hash, warnings } =
+        check(&layers, overrides, |config, report| material::load(config, surroundings, report))?;
     Ok(Loaded { hash, layers, config, material, overrides: overrides.clone(), fingerprint: None, warnings })
-}
-
-/// The merged fields with the problems found so far.
-struct Read<'a> {
-    layers: &'a Layers,
-    written: Config,
-    problems: Vec<Problem>,
-    numbers: Vec<WrongNumber>,
-    unreadable: Vec<String>,
-    order: BTreeMap<String, usize>,
-}
-
-impl<'a> Read<'a> {
-    fn of(layers: &'a Layers) -> Result<Self, Problems> {
-        let root = layers.merged();
-        if root == Node::Map(Vec::new()) {
-            let remedy = "write at least `listeners` and `upstreams`";
-            return Err(Problems(vec![Problem::new("", "the file is empty", remedy)]));
-        }
-        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable } = shape::fit(&root);
-        layers.locate(&mut misshapen);
-        let mut problems = layers.repetitions();
-        problems.extend(misshapen);
-        let written = serde_json::from_value(value).map_err(|error| {
-            // The shape check knows every rule of the types. If it misses one, the message of serde is shown.
-            problems.push(Problem::new("", error.to_string(), "correct that field"));
-            Problems(std::mem::take(&mut problems))
-        })?;
-        Ok(Self { layers, written, problems, numbers, unreadable, order: root.order() })
-    }
-
-    /// Returns the result of `check`, unless `check` or the shape check found a problem.
-    fn judge<T>(
-        mut self,
-        check: impl FnOnce(&mut Report) -> T,
-    ) -> Result<(T, ConfigHash, Config, Vec<Problem>), Problems> {
-        let mut report = Report::new(self.unreadable);
-        let made = check(&mut report);
-        let mut found: Vec<_> = self.numbers.iter().map(|wrong| wrong.problem(report.allowed(&wrong.path))).collect();
-        let (of_rules, mut warnings) = report.finish();
-        found.extend(of_rules);
-        let in_files = |problem: &&mut Problem| !overrides::VARIABLES.contains(&problem.path.as_str());
-        self.layers.locate(found.iter_mut().chain(&mut warnings).filter(in_files));
-        self.problems.extend(found);
-        in_order(&mut self.problems, &self.order);
-        // A field that is given twice can cause the same problem twice.
-        self.problems.dedup();
-        in_order(&mut warnings, &self.order);
-        if self.problems.is_empty() {
-            Ok((made, ConfigHash::of(&self.written), self.written, warnings))
-        } else {
-            Err(Problems(self.problems))
-        }
-    }
-}
-
-/// Returns the files to watch while `files` are the configuration: they themselves and, as far as they can be parsed,
-/// the files that they name. If a reload failed because a file was missing, it is tried again when the file appears.
-#[must_use]
-pub fn watched_files(files: &[PathBuf]) -> Vec<PathBuf> {
-    let mut watched: Vec<_> = files.iter().map(|file| read::absolute(file)).collect();
-    let (layers, _) = read::readable(files);
-    if let Ok(written) = serde_json::from_value(shape::fit(&layers.merged()).value) {
-        watched.extend(named_files::contents(&named_files::resolved(&written, |field| layers.folder_of(field))));
-    }
-    watched
-}
-
-/// Returns the JSON schema of the file, for editors.
-#[must_use]
-pub fn schema_text() -> String {
-    // Printing a value that is already JSON cannot fail.
-    let mut text = serde_json::to_string_pretty(shape::schema()).unwrap_or_default();
-    text.push('\n');
-    text
-}
-
-/// Sorts problems by the position of their field in the file. A missing field counts as its nearest existing parent.
-fn in_order(problems: &mut [Problem], order: &BTreeMap<String, usize>) {
-    problems.sort_by_key(|problem| {
-        let mut path = problem.path.as_str();
-        loop {
-            if let Some(position) = order.get(path) {
-                return *position;
-            }
-            match path.rfind(['.', '[']) {
-                Some(end) => path = path.get(..end).unwrap_or_default(),
-                None => return usize::MAX,
-            }
-        }
-    });
 }
 
 /// The validity of certificates depends on the wall clock.

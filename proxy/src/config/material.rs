@@ -9,12 +9,12 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use zeroize::Zeroizing;
 
-use super::named_files::{self, read_bounded};
-use super::problem::Report;
-use super::rules;
-use super::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
-use super::{ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, ServerTls, UpstreamTlsMode};
 use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, SharedKeys, Skipped, Trust};
+use bindproxy_config::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
+use bindproxy_config::{
+    ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, ServerTls, UpstreamTlsMode,
+};
+use bindproxy_config::{Report, is_cluster_name, named_files, read_bounded};
 
 /// Everything that the proxy needs besides the fields of the configuration.
 #[derive(Clone, Default)]
@@ -136,7 +136,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     let directory_login = config.directory.as_ref().and_then(|directory| loading.directory_login(directory));
     let cluster = config.cluster.as_ref().and_then(|cluster| loading.cluster(cluster));
     let certificates = loading.certificates;
-    let files = named_files::contents(config);
+    let files = named_files(config);
     Material {
         server_tls,
         upstream_tls,
@@ -256,7 +256,7 @@ impl Loading<'_> {
             self.identity((path, &cluster.certificate_file), ("cluster.keyFile", &cluster.key_file), "cluster");
         let roots = self.authorities("cluster.caFile", &cluster.ca_file, "cluster-ca");
         let (identity, roots) = (identity?, roots?);
-        if !rules::is_cluster_name(&cluster.name) {
+        if !is_cluster_name(&cluster.name) {
             // No certificate could carry this name. The rules have reported it already.
             return None;
         }

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::config::Cidr;
 use crate::config::Listener;
-use crate::config::cidr::Cidr;
 use crate::listener::accept;
 use crate::listener::admission::Admission;
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};

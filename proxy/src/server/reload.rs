@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::bind::HashKey;
 use crate::cluster::start::key_ids;
-use crate::config::watch::Fingerprint;
+use crate::config::Fingerprint;
 use crate::config::{self, AdminToken, Config, Loaded, Overrides, Problems, RestartOnly};
 use crate::logging::LogHandle;
 use crate::relay::{RelayError, Relays};

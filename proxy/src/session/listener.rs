@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 
-use crate::config::cidr::Cidr;
+use crate::config::Cidr;
 use crate::config::{CacheMode, ListenerTls};
 use crate::limit_log::Limit;
 use crate::metrics::{CloseReason, ListenerMetrics};

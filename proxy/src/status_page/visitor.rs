@@ -9,7 +9,7 @@ use thiserror::Error;
 use super::cookie::{KEY_CONTEXT, LoginCookie, Role, Signer};
 use super::people::{People, PeopleError};
 use crate::admin::auth::has_local_host;
-use crate::config::cidr::Cidr;
+use crate::config::Cidr;
 use crate::config::{ProxyLogin, StatusPage};
 use crate::worker::Shared;
 

@@ -3,42 +3,11 @@
 use std::sync::Arc;
 
 use rustls::client::Resumption;
-use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, NamedGroup, SupportedProtocolVersion};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::{Identity, MaterialError, Trust, provider};
-
-/// A TLS version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum TlsVersion {
-    /// TLS 1.2 (RFC 5246).
-    #[default]
-    #[serde(rename = "TLSv1.2")]
-    V12,
-    /// TLS 1.3 (RFC 8446).
-    #[serde(rename = "TLSv1.3")]
-    V13,
-}
-
-/// The key exchanges that the proxy offers to a server.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum KeyExchange {
-    /// X25519MLKEM768 first. The first message then takes two packets.
-    #[default]
-    PostQuantum,
-    /// Only X25519, P-256 and P-384. The first message fits into one packet.
-    Classical,
-}
-
-impl KeyExchange {
-    #[must_use]
-    pub fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
-}
+use bindproxy_config::{KeyExchange, TlsVersion};
 
 /// Sessions remembered for one upstream. A configuration dials one server, which is one entry; rustls keeps up to eight
 /// tickets in it.
@@ -74,21 +43,4 @@ pub fn client_config(
     // Early data could be replayed, and a bind must never be sent twice.
     config.enable_early_data = false;
     Ok(Arc::new(config))
-}
-
-/// No name is configured that a server's certificate could be verified against.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ServerNameError {
-    /// A unix socket has no name of its own.
-    #[error("neither `tls.serverName` nor `host` is given")]
-    NoName,
-    #[error("\"{}\" is neither a DNS name nor an IP address", .0.escape_debug())]
-    Invalid(String),
-}
-
-/// Parses `name` as a name that a certificate can carry.
-pub fn server_name_of(name: &str) -> Result<ServerName<'static>, ServerNameError> {
-    // The dot of an absolute DNS name is for resolvers; certificates never carry it.
-    let bare = name.strip_suffix('.').filter(|bare| !bare.is_empty()).unwrap_or(name);
-    ServerName::try_from(bare.to_owned()).map_err(|_| ServerNameError::Invalid(name.to_owned()))
 }

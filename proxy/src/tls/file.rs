@@ -7,7 +7,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use super::MaterialError;
 use super::der::{self, Kind};
 use super::pem::{self, Part, Section};
-use crate::text_file;
+use bindproxy_config::text_file;
 
 /// More parts than this that are not used are not named.
 const MOST_SKIPPED: usize = 5;

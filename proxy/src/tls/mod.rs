@@ -28,7 +28,7 @@ use rustls::crypto::CryptoProvider;
 
 pub use accept::{HandshakeError, accept};
 pub use algorithms::SIGN_AGAIN;
-pub use client::{KeyExchange, ServerNameError, TlsVersion, client_config, server_name_of};
+pub use client::client_config;
 pub use error::MaterialError;
 pub use fault::TlsFault;
 pub use file::{MaterialFile, Skipped, certificates, private_key};

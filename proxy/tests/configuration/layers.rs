@@ -98,7 +98,7 @@ fn a_named_file_must_exist_and_may_be_empty() {
 
 fn shown(loaded: &Loaded) -> String {
     let mut text = Vec::new();
-    config::show(loaded, &mut text).unwrap();
+    config::show(&loaded.config, &loaded.layers, &loaded.overrides, &mut text).unwrap();
     String::from_utf8(text).unwrap()
 }
 

@@ -47,7 +47,8 @@ fn every_one_of_many_sources_is_shown_with_its_file() {
     let folder = Folder::new();
     folder.write("c.yaml", format!("{BASE}sources:\n{}", sources(1_000, "name: Office")));
     let mut shown = Vec::new();
-    config::show(&config::load(&folder.path().join("c.yaml")).unwrap(), &mut shown).unwrap();
+    let loaded = config::load(&folder.path().join("c.yaml")).unwrap();
+    config::show(&loaded.config, &loaded.layers, &loaded.overrides, &mut shown).unwrap();
     let shown = String::from_utf8(shown).unwrap();
     assert_eq!(shown.lines().filter(|line| line.contains("Office") && line.ends_with("c.yaml")).count(), 1_000);
 }

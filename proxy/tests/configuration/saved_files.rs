@@ -1,7 +1,8 @@
 //! Files as people save them mean the same as clean ones, and what is doubtful or not used is named.
 
+use bindproxy::config::text_file;
 use bindproxy::config::{self, HashKey, Loaded};
-use bindproxy::{text_file, tls};
+use bindproxy::tls;
 use bindproxy_testkit::certificates::{self, Pair, Signer};
 use bindproxy_testkit::saved::{self, BOM, openssl};
 use proptest::prelude::*;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use bindproxy::config::ServerNameError;
 use bindproxy::config::{CertificateExpiry, Loaded, Upstream};
-use bindproxy::tls::ServerNameError;
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::kx_group;
 use rustls::{

@@ -1,8 +1,8 @@
 //! Rules for the names of accounts and entries, which YAML changes unless they are in single quotes.
 
-use crate::config::problem::Report;
-use crate::config::syntax::single_quoted;
-use crate::config::tree::{element, quoted};
+use crate::problem::Report;
+use crate::syntax::single_quoted;
+use crate::tree::{element, quoted};
 
 /// What a backslash and a letter stand for in double quotes (YAML 1.2 section 5.7), apart from printable characters.
 const ESCAPES: [(char, char); 13] = [
@@ -75,7 +75,7 @@ pub(super) fn bases(bases: &[String], report: &mut Report) {
     }
 }
 
-pub(in crate::config) fn is_base(text: &str) -> bool {
+pub(crate) fn is_base(text: &str) -> bool {
     escaped(text).is_none() && begins_like_a_dn(text)
 }
 

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use super::{names, network};
-use crate::config::Source;
-use crate::config::problem::Report;
-use crate::config::tree::element;
+use crate::Source;
+use crate::problem::Report;
+use crate::tree::element;
 
 pub(super) fn check(sources: &[Source], report: &mut Report) {
     let mut known = HashSet::new();

@@ -2,10 +2,10 @@
 
 use super::listeners::collide;
 use super::network;
-use crate::codec::search::Filter;
-use crate::config::problem::Report;
-use crate::config::tree::{element, quoted};
-use crate::config::{Config, ProxyLogin, StatusPage, StatusPageLogin};
+use crate::problem::Report;
+use crate::tree::{element, quoted};
+use crate::{Config, ProxyLogin, StatusPage, StatusPageLogin};
+use bindproxy_codec::search::Filter;
 
 pub(super) fn check(page: &StatusPage, config: &Config, report: &mut Report) {
     let StatusPage { address, login, proxy_login, session_seconds: _ } = page;

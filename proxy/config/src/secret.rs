@@ -81,7 +81,7 @@ pub enum NoName {
 }
 
 /// Reads a file with the name of an account. White space around the name is ignored.
-pub(super) fn account_name(contents: &[u8]) -> Result<String, NoName> {
+pub fn account_name(contents: &[u8]) -> Result<String, NoName> {
     let text = text_file::decode(contents)?;
     let name = text.trim();
     if name.is_empty() {
@@ -141,7 +141,7 @@ pub enum PasswordDoubt {
 
 impl PasswordDoubt {
     /// Returns what is doubtful about `password`.
-    pub(super) fn of(password: &DirectoryPassword) -> Vec<Self> {
+    pub fn of(password: &DirectoryPassword) -> Vec<Self> {
         let Ok(text) = str::from_utf8(password.expose()) else { return vec![Self::CodePage] };
         let word = text.trim();
         let is_in = |quote| word.strip_prefix(quote).is_some_and(|rest| rest.ends_with(quote));
@@ -185,7 +185,7 @@ pub enum AdminTokenError {
 }
 
 /// Returns the token in a token file. White space around it is ignored.
-pub(crate) fn token(contents: &[u8]) -> Result<Zeroizing<String>, AdminTokenError> {
+pub fn token(contents: &[u8]) -> Result<Zeroizing<String>, AdminTokenError> {
     let text = text_file::decode(contents)?;
     match text.trim() {
         "" => Err(AdminTokenError::Empty),

@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use super::socket;
-use crate::config::host_port::is_host;
-use crate::config::problem::Report;
-use crate::config::tree::quoted;
-use crate::config::{ClientTls, TlsVersion};
+use crate::host_port::is_host;
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{ClientTls, TlsVersion};
 
 /// A server, as far as the rules for upstreams and targets agree.
 pub(super) struct Server<'a, Mode> {

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use super::servers::{Kind, Server};
 use super::{discover, name};
-use crate::config::problem::Report;
-use crate::config::tree::quoted;
-use crate::config::{
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{
     Config, Discover, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode,
 };
 

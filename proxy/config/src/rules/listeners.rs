@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::net::SocketAddr;
 
 use super::{name, network, socket};
-use crate::config::problem::Report;
-use crate::config::tree::{element, quoted};
-use crate::config::{
+use crate::problem::Report;
+use crate::tree::{element, quoted};
+use crate::{
     ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, Upstream,
     UpstreamTlsMode,
 };

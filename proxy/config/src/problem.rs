@@ -55,7 +55,7 @@ impl fmt::Display for Problems {
 /// A field that could not be read was replaced by its default. A problem of that field, its parents or its children
 /// would be about a value that is not in the file.
 #[derive(Debug, Default)]
-pub(crate) struct Report {
+pub struct Report {
     unreadable: BTreeSet<String>,
     /// The numbers that unreadable fields may have.
     ranges: BTreeMap<String, RangeInclusive<u32>>,
@@ -70,7 +70,7 @@ impl Report {
     }
 
     /// Reports a problem of `path`, unless it or one of the fields in `because` could not be read.
-    pub(crate) fn problem(
+    pub fn problem(
         &mut self,
         path: impl Into<String>,
         because: &[&str],
@@ -84,7 +84,7 @@ impl Report {
     }
 
     /// Reports a setting that works but is probably not intended.
-    pub(crate) fn warning(
+    pub fn warning(
         &mut self,
         path: impl Into<String>,
         because: &[&str],
@@ -109,7 +109,7 @@ impl Report {
     }
 
     /// Returns the problems, then the warnings.
-    pub(crate) fn finish(self) -> (Vec<Problem>, Vec<Problem>) {
+    pub fn finish(self) -> (Vec<Problem>, Vec<Problem>) {
         (self.problems, self.warnings)
     }
 

@@ -1,10 +1,10 @@
 //! Rules for `directory` and `softLockout`.
 
 use super::names;
-use crate::codec::search::Filter;
-use crate::config::problem::Report;
-use crate::config::tree::element;
-use crate::config::{Config, Coordination, Directory, People, SoftLockout};
+use crate::problem::Report;
+use crate::tree::element;
+use crate::{Config, Coordination, Directory, People, SoftLockout};
+use bindproxy_codec::search::Filter;
 
 pub(super) fn check(directory: &Directory, report: &mut Report) {
     let Directory { bind_dn, bind_dn_file, password_file, base_dns, people, check_seconds: _ } = directory;

@@ -1,8 +1,8 @@
 //! Rules for `audit`.
 
 use super::servers::{Kind, Server};
-use crate::config::problem::Report;
-use crate::config::{Audit, AuditOutput, RelayTlsMode, SyslogServer};
+use crate::problem::Report;
+use crate::{Audit, AuditOutput, RelayTlsMode, SyslogServer};
 
 pub(super) fn check(audit: &Audit, report: &mut Report) {
     let Audit { format: _, output, interval_seconds: _ } = audit;

@@ -1,7 +1,7 @@
 //! Checks the administrator's own verdict rules.
 
-use crate::config::problem::Report;
-use crate::config::{VerdictAction, VerdictRule, Verdicts};
+use crate::problem::Report;
+use crate::{VerdictAction, VerdictRule, Verdicts};
 
 /// RFC 4511 section 4.1.9.
 const SUCCESS: u32 = 0;

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use super::name;
 use super::servers::{Kind, Server};
-use crate::config::problem::Report;
-use crate::config::shape::nearest;
-use crate::config::tree::quoted;
-use crate::config::{Config, Relay, RelayTarget, RelayTlsMode, SendProxyProtocol};
+use crate::problem::Report;
+use crate::shape::nearest;
+use crate::tree::quoted;
+use crate::{Config, Relay, RelayTarget, RelayTlsMode, SendProxyProtocol};
 
 /// LDAP, LDAPS, and both for the Global Catalog of Active Directory.
 const LDAP_PORTS: [u16; 4] = [389, 636, 3268, 3269];

@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use crate::config::host_port::is_host;
-use crate::config::problem::Report;
-use crate::config::tree::quoted;
-use crate::config::{Discover, Upstream, UpstreamTlsMode};
+use crate::host_port::is_host;
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{Discover, Upstream, UpstreamTlsMode};
 
 pub(super) fn check(report: &mut Report, path: &str, upstream: &Upstream, discover: &Discover) {
     if upstream.host.is_some() || upstream.socket.is_some() {

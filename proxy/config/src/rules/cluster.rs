@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use super::listeners::collide;
-use crate::config::host_port::{HostPort, HostPortError};
-use crate::config::problem::Report;
-use crate::config::tree::quoted;
-use crate::config::{Cluster, Config, Discovery};
+use crate::host_port::{HostPort, HostPortError};
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{Cluster, Config, Discovery};
 
 /// In characters.
 const LONGEST_NAME: usize = 200;
@@ -33,7 +33,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
 }
 
 /// Returns whether a URI in a certificate can contain `name`: an IA5String (RFC 5280 section 4.2.1.6) without spaces.
-pub(in crate::config) fn is_cluster_name(name: &str) -> bool {
+pub fn is_cluster_name(name: &str) -> bool {
     (1..=LONGEST_NAME).contains(&name.len()) && name.chars().all(|c| c.is_ascii_graphic())
 }
 
@@ -55,7 +55,7 @@ fn names(cluster: &Cluster, report: &mut Report) {
 }
 
 /// Returns whether `name` can be the name of a member. If not, reports the reason under `path`.
-pub(in crate::config) fn node_name(path: &str, name: &str, report: &mut Report) -> bool {
+pub(crate) fn node_name(path: &str, name: &str, report: &mut Report) -> bool {
     let sound = !name.is_empty() && name.len() <= LONGEST_NODE_NAME && !name.chars().any(char::is_control);
     if !sound {
         report.problem(
@@ -123,7 +123,7 @@ fn discovery(cluster: &Cluster, report: &mut Report) {
 
 /// Returns whether members can be found by the addresses of `dns`, with `port` as its default port. If not, reports the
 /// reason under `path`.
-pub(in crate::config) fn peers_dns(path: &str, dns: &str, port: u16, report: &mut Report) -> bool {
+pub(crate) fn peers_dns(path: &str, dns: &str, port: u16, report: &mut Report) -> bool {
     match HostPort::parse(dns, Some(port)) {
         Ok(peer) if peer.host.parse::<std::net::IpAddr>().is_ok() => {
             report.problem(

@@ -16,7 +16,8 @@ mod status_page;
 mod upstreams;
 mod verdicts;
 
-pub(super) use cluster::{is_cluster_name, node_name, peers_dns};
+pub use cluster::is_cluster_name;
+pub(super) use cluster::{node_name, peers_dns};
 pub(super) use names::is_base;
 
 use std::collections::HashSet;

@@ -9,7 +9,7 @@ use super::tree;
 use crate::text_file;
 
 /// Reads all files, or returns a problem for each that cannot be parsed.
-pub(super) fn files(files: &[PathBuf]) -> Result<Layers, Problems> {
+pub fn files(files: &[PathBuf]) -> Result<Layers, Problems> {
     let (layers, problems) = readable(files);
     if problems.is_empty() { Ok(layers) } else { Err(Problems(problems)) }
 }
@@ -33,7 +33,7 @@ pub(super) fn readable(files: &[PathBuf]) -> (Layers, Vec<Problem>) {
 }
 
 /// Parses a text whose relative paths start at `base`.
-pub(super) fn text(text: &str, base: &Path) -> Result<Layers, Problems> {
+pub fn text(text: &str, base: &Path) -> Result<Layers, Problems> {
     let tree = tree::parse(text).map_err(|problem| Problems(vec![problem]))?;
     Ok(Layers(vec![Layer { file: None, folder: absolute(base), tree }]))
 }

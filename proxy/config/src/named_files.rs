@@ -116,7 +116,7 @@ pub(crate) fn resolved<'a>(config: &Config, folder_of: impl Fn(&str) -> &'a Path
 }
 
 /// Returns the files of `config` whose contents are read, each once.
-pub(crate) fn contents(config: &Config) -> Vec<PathBuf> {
+pub fn contents(config: &Config) -> Vec<PathBuf> {
     let (mut files, mut seen) = (Vec::new(), HashSet::new());
     each(&mut config.clone(), |_, purpose, file| {
         if purpose == Purpose::Contents && !file.as_os_str().is_empty() && seen.insert(file.clone()) {
@@ -130,7 +130,7 @@ pub(crate) fn contents(config: &Config) -> Vec<PathBuf> {
 ///
 /// # Errors
 /// [`io::ErrorKind::InvalidInput`] for a folder, device or pipe, and for a file that is too long.
-pub(crate) fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
+pub fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
     let wrong = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
     // Checked before opening, because opening a pipe waits for its writer.
     if !std::fs::metadata(path)?.is_file() {

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use super::names;
-use crate::codec::attribute::may_be_secret;
-use crate::codec::dn::Dn;
-use crate::codec::name::FoldedName;
-use crate::codec::shape::Shape;
-use crate::config::problem::Report;
-use crate::config::tree::quoted;
-use crate::config::{Config, RequestPasswordPolicy, SearchCache, SearchRule};
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{Config, RequestPasswordPolicy, SearchCache, SearchRule};
+use bindproxy_codec::attribute::may_be_secret;
+use bindproxy_codec::dn::Dn;
+use bindproxy_codec::name::FoldedName;
+use bindproxy_codec::shape::Shape;
 
 pub(super) fn check(cache: &SearchCache, config: &Config, report: &mut Report) {
     let SearchCache { max_bytes, max_answer_bytes, share: _, sealed_clients: _, rules } = cache;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rustls::pki_types::ServerName;
+use rustls_pki_types::ServerName;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -70,7 +70,7 @@ fn split(text: &str) -> Result<(&str, Option<u16>), HostPortError> {
 /// Returns whether `host` is a host name or an IP address.
 pub(super) fn is_host(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok()
-        || rustls::pki_types::DnsName::try_from(host.strip_suffix('.').unwrap_or(host)).is_ok()
+        || rustls_pki_types::DnsName::try_from(host.strip_suffix('.').unwrap_or(host)).is_ok()
 }
 
 #[cfg(test)]
