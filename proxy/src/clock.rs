@@ -1,33 +1,8 @@
-//! Time as a value. Pure code receives a [`Tick`], and only the code around it reads a [`Clock`].
+//! The process's clock. The core receives a [`Tick`], and only the code around it reads a [`Clock`].
 
 use std::time::{Duration, Instant};
 
-/// A point in time in milliseconds, on the monotonic clock of this process.
-///
-/// The bind guard uses ticks too, but of the clock that the members of a cluster share (`crate::cluster::clock`).
-/// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Tick(pub u64);
-
-impl Tick {
-    /// Returns the tick `duration` later. Saturates instead of wrapping.
-    #[must_use]
-    pub fn after(self, duration: Duration) -> Self {
-        Self(self.0.saturating_add(millis(duration)))
-    }
-
-    /// Returns the time since `earlier`, or zero if it is in the future.
-    #[must_use]
-    pub fn since(self, earlier: Self) -> Duration {
-        Duration::from_millis(self.0.saturating_sub(earlier.0))
-    }
-
-    /// Returns the time until `later`, or zero if it has passed.
-    #[must_use]
-    pub fn until(self, later: Self) -> Duration {
-        later.since(self)
-    }
-}
+use bindproxy_core::time::Tick;
 
 /// The only reader of the process's monotonic clock for [`Tick`]s.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +35,7 @@ impl Clock {
     /// Converts a precise point in time to a tick.
     #[must_use]
     pub fn tick_of(&self, Precise(instant): Precise) -> Tick {
-        Tick(millis(instant.duration_since(self.origin)) + ORIGIN_OFFSET_MS)
+        Tick(ORIGIN_OFFSET_MS).after(instant.duration_since(self.origin))
     }
 
     #[must_use]
@@ -82,7 +57,3 @@ impl Precise {
 
 /// The first tick, so that subtracting a configured TTL from an early tick does not underflow.
 const ORIGIN_OFFSET_MS: u64 = 3_600_000;
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}

@@ -15,13 +15,10 @@
 //!
 //! A listener with `relay` passes its connections on to other servers and skips the layers below `listener`.
 //!
-//! [`server`] connects the layers. All decisions are pure code: [`bind`], [`config`], [`gate::ask_owner`],
-//! [`cluster::node`], [`upstream::select`], [`session::state`].
+//! [`server`] connects the layers. The decisions are in [`bindproxy_core`].
 
-pub mod account;
 pub mod admin;
 mod audit;
-pub mod bind;
 pub mod cli;
 pub mod clock;
 pub mod cluster;
@@ -38,7 +35,6 @@ mod relay;
 pub mod search_cache;
 pub mod server;
 mod session;
-pub mod stats;
 pub mod status;
 mod status_page;
 pub mod tls;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::clock::Tick;
+use bindproxy_core::time::Tick;
+
 use crate::log_throttle::LogThrottle;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

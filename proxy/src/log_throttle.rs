@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
-
-use crate::clock::Tick;
 
 #[derive(Debug)]
 pub struct LogThrottle {

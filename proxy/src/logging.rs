@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::io::{self, IsTerminal as _, Write};
 
+use bindproxy_core::store::ShortHash;
 use tracing::level_filters::LevelFilter;
 use tracing::subscriber::set_global_default;
 use tracing_subscriber::filter::Targets;
@@ -10,7 +11,6 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::{Registry, fmt as layers, reload};
 
-use crate::bind::ShortHash;
 use crate::config::LogLevel;
 
 /// The format of the log.
@@ -239,11 +239,11 @@ fn is_treacherous(character: char) -> bool {
 mod tests {
     use std::sync::Arc;
 
+    use bindproxy_core::store::NoShortHash;
     use parking_lot::Mutex;
     use tracing::subscriber::with_default;
 
     use super::*;
-    use crate::bind::NoShortHash;
 
     #[derive(Clone, Default)]
     struct Captured(Arc<Mutex<Vec<u8>>>);

@@ -8,12 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-
-use crate::clock::Tick;
 
 /// An event loop counts as stalled after this time without a heartbeat.
 pub const STALLED_AFTER: Duration = Duration::from_secs(10);

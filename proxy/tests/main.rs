@@ -5,7 +5,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 
 mod admin;
-mod bind;
 mod cluster;
 mod cluster_wire;
 mod codec_against_rasn;

@@ -4,8 +4,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use bindproxy::cluster::message::Message;
-use bindproxy::cluster::wire;
 use bindproxy::codec::name::FoldedName;
 use bindproxy::config::text_file;
 use bindproxy::proxy_protocol::{self, MAX_HEADER_OCTETS};
@@ -18,6 +16,8 @@ use bindproxy_codec::search::Entry;
 use bindproxy_codec::search_request::{SearchRequest, entry_has};
 use bindproxy_codec::shape::{self, Shape};
 use bindproxy_codec::{edit, element, oid, op, paged, well_formed};
+use bindproxy_core::cluster::message::Message;
+use bindproxy_core::cluster::wire;
 use bindproxy_directory::answer::Session;
 use bindproxy_directory::entry::default_entries;
 use bindproxy_directory::message::with_long_lengths;

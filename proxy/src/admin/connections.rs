@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::response::Response;
+use bindproxy_core::time::Tick;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -26,7 +27,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::auth::{Local, Peer};
-use crate::clock::{Clock, Tick};
+use crate::clock::Clock;
 use crate::net::descriptors;
 use crate::net::stream::Transport;
 

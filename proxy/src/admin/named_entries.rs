@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::account::Directory;
+use bindproxy_core::account::Directory;
+
 use crate::codec::dn::Dn;
 use crate::codec::search::{Filter, Scope, Search};
 use crate::config::Config;

@@ -2,9 +2,9 @@
 //!
 //! The path needs no token, so the answer contains no user names, client addresses or secrets.
 
+pub use bindproxy_core::account::safety::Safety;
 use serde::{Deserialize, Serialize};
 
-pub use crate::account::safety::Safety;
 use crate::cluster::peers::MemberState;
 pub use crate::relay::{RelayReport, RelayTargetReport};
 use crate::status::StateFileReport;

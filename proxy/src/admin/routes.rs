@@ -8,6 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use bindproxy_core::stats::days::MOST_DAYS;
 use serde::Serialize;
 
 use super::api::{ErrorReport, Unresolved};
@@ -15,7 +16,6 @@ use super::auth::{self, Local, Peer};
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
 use super::{AdminState, flush_body, text};
-use crate::stats::days::MOST_DAYS;
 
 const PATHS: [&str; 15] = [
     "GET /livez",

@@ -1,12 +1,13 @@
 //! Explains whether the answer to a search would be cached, and by which rule.
 
+use bindproxy_core::search_cache::rule::{Identity, Mismatch, Rule};
+use bindproxy_core::search_cache::rule_set::{MAX_REQUEST_BYTES, depends_on_everything, may_be_kept};
 use serde::{Deserialize, Serialize};
 
 use crate::codec::search::{Filter, Scope, Search};
 use crate::codec::search_request::SearchRequest;
 use crate::codec::{build, frame};
 use crate::config::SearchRule;
-use crate::search_cache::{Identity, MAX_REQUEST_BYTES, Mismatch, Rule, depends_on_everything, may_be_kept};
 
 /// The parameters of `/api/v1/explain-search`.
 #[derive(Deserialize)]

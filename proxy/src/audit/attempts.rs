@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::bind::{NameKey, Source};
-use crate::clock::Tick;
-use crate::stats::Offender;
+use bindproxy_core::stats::Offender;
+use bindproxy_core::store::{NameKey, Source};
+use bindproxy_core::time::Tick;
 
 /// Failed binds of one name from one source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,10 +70,11 @@ impl Attempts {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::stats::offenders::{Device, Failed, merge};
+    use bindproxy_core::stats::{Offenders, PasswordCounter};
+    use bindproxy_core::store::{HashKey, Keys};
+
     use super::*;
-    use crate::bind::{HashKey, Keys};
-    use crate::stats::offenders::{Device, Failed, merge};
-    use crate::stats::{Offenders, PasswordCounter};
 
     const MINUTE: Duration = Duration::from_secs(60);
 

@@ -1,12 +1,12 @@
 //! Events in the Elastic Common Schema 8.11. Fields that it does not know are below `bindproxy`.
 
+use bindproxy_core::account::people::login_of;
+use bindproxy_core::store::sprays::News;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
-use crate::account::people::login_of;
 use crate::admin::answers::Flush;
 use crate::admin::api::Person;
-use crate::bind::sprays::News;
 use crate::status::rfc3339;
 
 #[must_use]

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use bindproxy_core::store as bind;
+use bindproxy_core::store::sprays::News;
+use bindproxy_core::time::Tick;
+
 use super::attempts::Attempted;
 use crate::admin::answers::Flush;
 use crate::admin::api::{LockedAccount, Person};
-use crate::bind;
-use crate::bind::sprays::News;
-use crate::clock::Tick;
 use crate::config::Source;
 
 /// Times without a clock are since 1970.

@@ -19,6 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::stats::offenders;
+use bindproxy_core::store::sprays::{Hit, News, Spray, Sprays};
 
 use self::attempts::Attempts;
 use self::event::{Event, Reporter};
@@ -26,10 +28,8 @@ use self::locks::Locks;
 use self::output::Output;
 use crate::admin::answers::Api;
 use crate::admin::api::AdminApi as _;
-use crate::bind::sprays::{Hit, News, Spray, Sprays};
 use crate::config::{Audit, AuditFormat};
 use crate::metrics::AuditResult;
-use crate::stats::offenders;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 

@@ -1,12 +1,12 @@
 //! Events in the Open Cybersecurity Schema Framework 1.2: Authentication (3002) and Account Change (3001).
 
+use bindproxy_core::account::people::login_of;
+use bindproxy_core::store::sprays::News;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
-use crate::account::people::login_of;
 use crate::admin::answers::Flush;
 use crate::admin::api::Person;
-use crate::bind::sprays::News;
 
 const AUTHENTICATION: u32 = 3002;
 const ACCOUNT_CHANGE: u32 = 3001;

@@ -7,13 +7,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 
-use crate::clock::Tick;
-use crate::config::ServerNameError;
-use crate::config::{AuditOutput, SyslogServer};
+use crate::config::{AuditOutput, ServerNameError, SyslogServer};
 use crate::net::stream::Transport;
 use crate::status::rfc3339;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use bindproxy_core::store::Source;
+use bindproxy_core::store::sprays::{Hit, News, Spray};
+use bindproxy_core::time::Tick;
 use elastic_common_schema::ecs as schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -14,9 +17,6 @@ use super::event::{Event, Reporter};
 use super::{ecs, ocsf};
 use crate::admin::answers::Flush;
 use crate::admin::api::{LockedAccount, Person};
-use crate::bind::Source;
-use crate::bind::sprays::{Hit, News, Spray};
-use crate::clock::Tick;
 use crate::config;
 
 const NOW: Duration = Duration::from_secs(1_797_516_360);

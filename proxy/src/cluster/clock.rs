@@ -2,7 +2,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::clock::{Clock, Tick};
+use bindproxy_core::time::Tick;
+
+use crate::clock::Clock;
 
 /// The start of cluster time, 2026-01-01T00:00:00Z, as Unix time.
 const EPOCH_UNIX_SECONDS: u64 = 1_767_225_600;

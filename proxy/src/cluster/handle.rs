@@ -5,21 +5,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use bindproxy_core::cluster::event::{Event, Permission};
+use bindproxy_core::cluster::message::{AskId, KeyIds};
+use bindproxy_core::cluster::owners::{Owner, Owners};
+use bindproxy_core::cluster::waiter::PeerWaiter;
+use bindproxy_core::search_cache::update::SearchUpdate;
+use bindproxy_core::store::{Conclusion, Credential, Effect as BindEffect, Release, Telling};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use crate::bind::{Conclusion, Credential, Effect as BindEffect, Release, Telling};
-use crate::config::Coordination;
-use crate::metrics::ClusterMetrics;
-use crate::search_cache::update::SearchUpdate;
-use crate::tls::PeerTls;
-
-use super::event::{Event, Permission};
-use super::message::{AskId, KeyIds};
-use super::owners::{Owner, Owners};
 use super::peers::{Awaited, ClusterReport, Gathered, Peers};
 use super::pending_updates::PendingUpdates;
-use super::waiter::PeerWaiter;
+use crate::config::Coordination;
+use crate::metrics::ClusterMetrics;
+use crate::tls::PeerTls;
 
 /// The most [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it is this far
 /// behind, it compares with the other members instead.

@@ -1,6 +1,6 @@
 //! Updates of the search cache that wait for the cluster's thread.
 
-use crate::search_cache::update::{Change, SearchUpdate};
+use bindproxy_core::search_cache::update::{Change, SearchUpdate};
 
 /// Beyond this, answers are dropped and changes are merged into one.
 const MOST_UPDATES: usize = 256;
@@ -29,9 +29,10 @@ impl PendingUpdates {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::search_cache::update::{ChangeScope, RuleSetId};
+    use bindproxy_core::time::Tick;
+
     use super::*;
-    use crate::clock::Tick;
-    use crate::search_cache::update::{ChangeScope, RuleSetId};
 
     #[test]
     fn a_change_that_finds_no_room_is_not_lost() {

@@ -1,8 +1,9 @@
 //! The cluster as one node sees it, in the format of the admin API.
 
-use super::members::{Member, State};
-use super::message::Standing;
-use super::node::Node;
+use bindproxy_core::cluster::members::{Member, State};
+use bindproxy_core::cluster::message::Standing;
+use bindproxy_core::cluster::node::Node;
+
 use super::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
 
 #[must_use]

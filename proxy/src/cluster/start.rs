@@ -5,26 +5,25 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::Event;
+use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
+use bindproxy_core::cluster::node::NodeSettings;
+use bindproxy_core::store::{BindCache, Origin};
 use rand::Rng as _;
 use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use crate::bind::{BindCache, Origin};
+use super::handle::{ClusterHandle, Input};
+use super::mesh::discovery::{self, Place};
+use super::mesh::{Mesh, Process, accept};
+use super::peers::ClusterReport;
+use super::waiter::Waiter;
 use crate::config::{Cluster, Loaded, Peers};
 use crate::net::dual_stack::tcp_socket;
 use crate::net::event_loop;
 use crate::status::{Heartbeat, Status};
 use crate::tls::PeerTls;
-
-use super::event::Event;
-use super::handle::{ClusterHandle, Input};
-use super::mesh::discovery::{self, Place};
-use super::mesh::{Mesh, Process, accept};
-use super::message::{KeyId, KeyIds, NodeId};
-use super::node::NodeSettings;
-use super::peers::ClusterReport;
-use super::waiter::Waiter;
 
 /// The most inputs of one batch. The facts of a batch share a message.
 const BATCH: usize = 1_023;

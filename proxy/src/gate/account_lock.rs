@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::admit::AccountLock;
+use bindproxy_core::decision::admit::AccountLock;
+use bindproxy_core::store::LdapVersion;
+use bindproxy_core::time::Tick;
+
 use super::{Attempt, Gate, WaitError, WaitOutcome};
-use crate::bind::LdapVersion;
-use crate::clock::Tick;
 use crate::cluster::peers::{ClusterReport, MemberState, Peers as _};
 
 /// While members are missing, each may try unknown passwords for this long, one after the other.

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::account::decide::Retention;
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::{Class, Conclusion, Credential, Effect, Lease, Outcome, Settled, Verdict};
+
 use super::Gate;
 use super::comparison::Comparison;
-use crate::account::decide::Retention;
-use crate::bind::{Class, Conclusion, Credential, Effect, Lease, Outcome, Settled, Verdict};
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::Would;
-use crate::stats::PasswordCounter;
 
 /// Permission to forward one bind, with the duty to report its outcome.
 ///
@@ -50,7 +51,7 @@ impl Attempt {
         self.report = Some(report);
     }
 
-    /// Hashes the attempt anew if the hashing key has changed since it began, see [`crate::bind::BindCache::rehash`].
+    /// Hashes the attempt anew if the hashing key has changed since it began, see [`bindproxy_core::store::BindCache::rehash`].
     pub fn rehash(&mut self, hash: impl FnOnce() -> Option<Credential>) -> bool {
         let Some(lease) = &mut self.lease else { return false };
         let has_changed = self.gate.cache.rehash(lease, hash);

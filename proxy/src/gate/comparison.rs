@@ -1,8 +1,9 @@
 //! Compares the decision about a bind in shadow mode with the directory's answer.
 
+use bindproxy_core::account::decide::Retention;
+use bindproxy_core::store::{Class, NameKey, Outcome, Settled, ShortHash};
+
 use super::{Event, Gate};
-use crate::account::decide::Retention;
-use crate::bind::{Class, NameKey, Outcome, Settled, ShortHash};
 use crate::metrics::{BindResult, Would};
 
 /// A decision, and the directory's answer to the same bind.

@@ -4,16 +4,17 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
+use bindproxy_core::account::Lockout;
+use bindproxy_core::stats::days::{Day, Days};
+use bindproxy_core::stats::lockouts::Lockouts;
+use bindproxy_core::stats::{Device, Failed, Offenders};
+use bindproxy_core::store::NameKey;
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Gate;
-use crate::account::Lockout;
-use crate::bind::NameKey;
-use crate::clock::{Clock, Tick};
-use crate::stats::days::{Day, Days};
-use crate::stats::lockouts::Lockouts;
-use crate::stats::{Device, Failed, Offenders};
+use crate::clock::Clock;
 
 /// Pairs of account name and client address that the offenders report keeps for each worker.
 const OFFENDERS_PER_WORKER: usize = 2_048;

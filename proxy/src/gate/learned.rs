@@ -1,6 +1,7 @@
 //! Counts and logs what the cache learned.
 
-use crate::bind::{Effect, PurgeCause, ShortHash};
+use bindproxy_core::store::{Effect, PurgeCause, ShortHash};
+
 use crate::metrics::{Metrics, Removal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

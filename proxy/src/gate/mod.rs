@@ -2,17 +2,12 @@
 //!
 //! [`Gate::enter`] decides without waiting. A bind that must wait, for an identical one or for the owner of the name,
 //! goes through [`Gate::wait`]. A bind that may be forwarded comes with an [`Attempt`], which must be settled with the
-//! directory's answer. Before it is sent, [`admit`] judges it by its account.
+//! directory's answer. Before it is sent, [`bindproxy_core::decision::admit`] judges it by its account.
 
 mod account_lock;
-mod accounts;
-pub mod admit;
-pub mod ask_owner;
 mod attempt;
-pub mod budget;
 mod comparison;
 mod failure_stats;
-pub mod forwarded;
 mod learned;
 mod reading_account;
 mod recheck;
@@ -24,22 +19,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bindproxy_core::account::StateMark;
+use bindproxy_core::decision::Accounts;
+use bindproxy_core::decision::ask_owner::{AskOwner, Next, Permit};
+use bindproxy_core::store::{
+    BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
+};
+use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
 pub use self::account_lock::{until_slice, without_reserved};
-pub use self::accounts::{Accounts, Found, Read};
-use self::ask_owner::{AskOwner, Next, Permit};
 pub use self::attempt::Attempt;
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::reading_account::ReadingAccount;
 pub use self::recheck::Recheck;
 pub use self::spraying::SprayWatch;
-use crate::account::StateMark;
-use crate::bind::{
-    BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
-};
-use crate::clock::{Clock, Tick};
+use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::handle::ClusterHandle;
 use crate::cluster::waiter::Waiter;
@@ -369,9 +365,10 @@ fn answered_elsewhere(attempt: Attempt, verdict: Arc<Verdict>) -> WaitOutcome {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::account::decide::Retention;
+    use bindproxy_core::store::LdapVersion;
+
     use super::*;
-    use crate::account::decide::Retention;
-    use crate::bind::LdapVersion;
     use crate::worker::tests::worker;
 
     #[test]

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::decide::Retention;
+use bindproxy_core::store::{LdapVersion, Outcome, Verdict};
+
 use super::{Attempt, Gate, WaitOutcome};
-use crate::account::decide::Retention;
-use crate::bind::{LdapVersion, Outcome, Verdict};
 use crate::codec::code;
 use crate::upstream::reader::coordinator::{Asked, Coordinator, Refused, Report};
 

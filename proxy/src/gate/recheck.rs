@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use super::accounts::Read;
+use bindproxy_core::decision::Read;
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::{Conclusion, Remembered, Verdict};
+
 use super::{Attempt, WaitFor};
-use crate::bind::{Conclusion, Remembered, Verdict};
-use crate::stats::PasswordCounter;
 
 pub struct Recheck {
     pub(super) attempt: Attempt,

@@ -7,9 +7,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::store::{Credential, Source};
+use bindproxy_core::time::Tick;
+
 use super::{Attempt, Gate};
-use crate::bind::{Credential, Source};
-use crate::clock::Tick;
 use crate::metrics::Would;
 
 impl Gate {
@@ -42,18 +43,21 @@ impl Attempt {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::account::decide::Retention;
+    use bindproxy_core::store::{LdapVersion, NameQuery, Outcome, Verdict};
+
     use super::*;
-    use crate::account::decide::Retention;
-    use crate::bind::verdict::tests::verdict;
-    use crate::bind::{LdapVersion, NameQuery, Outcome};
+    use crate::codec::{build, frame};
     use crate::gate::Entry;
     use crate::metrics::BindResult;
     use crate::worker::tests::worker;
 
-    const WRONG: u8 = 49;
+    const WRONG: u32 = 49;
 
-    fn answer(code: u8) -> Outcome {
-        Outcome::Verdict { verdict: verdict(code, b""), upstream: "a".into() }
+    fn answer(code: u32) -> Outcome {
+        let response = build::bind_response(1, code, "");
+        let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
+        Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap().into(), upstream: "a".into() }
     }
 
     #[test]

@@ -2,12 +2,12 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use bindproxy_core::store::sprays::{Login, PasswordHash, Room, Sprays};
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use zeroize::Zeroizing;
 
-use crate::bind::sprays::{Login, PasswordHash, Room, Sprays};
-use crate::clock::Tick;
 use crate::config::{Config, SprayingMode};
 use crate::metrics::SprayMetrics;
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+pub use bindproxy_core::decision::ask_owner::LeaseResult;
 use prometheus::{IntCounter, IntGauge};
 
 use super::histogram::Histogram;
-pub use super::labels::{
-    ClusterRejection, Completeness, LeaseResult, MessageDirection, MessageKind, PeerState, SyncResult,
-};
+use super::labels::CoreLabel as _;
+pub use super::labels::{ClusterRejection, Completeness, MessageDirection, MessageKind, PeerState, SyncResult};
 use super::register::Registrar;
 use super::table;
 

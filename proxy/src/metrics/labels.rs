@@ -1,5 +1,9 @@
 //! The closed sets of label values, which limit the number of series.
 
+use bindproxy_core::decision::ask_owner::LeaseResult;
+use bindproxy_core::decision::forwarded::Unprotected;
+use bindproxy_core::search_cache::invalidations::SearchRemoval;
+
 /// Defines a metric label whose values are known at compile time.
 macro_rules! closed_label {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $label:literal,)+ }) => {
@@ -21,6 +25,31 @@ macro_rules! closed_label {
                 Self::LABELS[self as usize]
             }
         }
+    };
+}
+
+/// A type of the core whose values are those of a label.
+pub trait CoreLabel {
+    /// The label text of every value, in the order of the discriminants.
+    const LABELS: &'static [&'static str];
+}
+
+/// Implements [`CoreLabel`]. It does not compile if a value is missing or out of order.
+macro_rules! core_label {
+    ($name:ident { $($variant:ident = $label:literal,)+ }) => {
+        impl CoreLabel for $name {
+            const LABELS: &'static [&'static str] = &[$($label,)+];
+        }
+
+        const _: () = {
+            let all = [$($name::$variant,)+];
+            let mut index = 0;
+            while index < all.len() {
+                let ($($name::$variant)|+) = all[index];
+                assert!(all[index] as usize == index);
+                index += 1;
+            }
+        };
     };
 }
 
@@ -58,8 +87,7 @@ closed_label! {
     }
 }
 
-closed_label! {
-    /// The reason why the answer to a search was removed.
+core_label! {
     SearchRemoval {
         Expired = "expired",
         Evicted = "evicted",
@@ -111,12 +139,9 @@ closed_label! {
     }
 }
 
-closed_label! {
-    /// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
+core_label! {
     Unprotected {
-        /// No account was found for the name.
         UnresolvedName = "unresolved_name",
-        /// The account could not be read at all.
         Unreadable = "unreadable",
         HiddenCounter = "hidden_counter",
         HiddenLock = "hidden_lock",
@@ -444,18 +469,12 @@ closed_label! {
     }
 }
 
-closed_label! {
-    /// The result of a bind whose name another member owns.
+core_label! {
     LeaseResult {
-        /// The owner allowed it at once.
         Granted = "granted",
-        /// The owner allowed it after an identical bind had finished.
         Waited = "waited",
-        /// The owner knew the answer.
         Verdict = "verdict",
-        /// It was forwarded without permission, because no owner could answer in time.
         Unleased = "unleased",
-        /// It was refused with busy (51) under `coordination: Strict`.
         Busy = "busy",
     }
 }

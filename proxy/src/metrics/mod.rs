@@ -20,19 +20,19 @@ mod upstream;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use prometheus::{Encoder, IntCounter, IntGauge, IntGaugeVec, Registry, TextEncoder};
-
+pub use bindproxy_core::decision::forwarded::Unprotected;
 pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{
     AccountRead, AuditResult, BindDecision, BindResult, CloseReason, ConnectFailure, Operation, OwnReason, RelayResult,
-    Removal, RequestResult, Unprotected, UpstreamResult, Would,
+    Removal, RequestResult, UpstreamResult, Would,
 };
 use labels::{AnswerPath, Lookup, Origin, Reload, TimedOperation};
 use listener::ListenerFamilies;
 pub use listener::ListenerMetrics;
+use parking_lot::Mutex;
 use process::ProcessMetrics;
+use prometheus::{Encoder, IntCounter, IntGauge, IntGaugeVec, Registry, TextEncoder};
 use register::Registrar;
 use relay::RelayFamilies;
 pub use relay::{RelayMetrics, RelayTargetMetrics};
@@ -41,6 +41,8 @@ pub use sharing::SharingMetrics;
 pub use spraying::SprayMetrics;
 use upstream::UpstreamFamilies;
 pub use upstream::UpstreamMetrics;
+
+use self::labels::CoreLabel as _;
 
 /// The commit that the program was built from. The build sets `BINDPROXY_REVISION`.
 pub const REVISION: &str = match option_env!("BINDPROXY_REVISION") {

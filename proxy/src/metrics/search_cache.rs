@@ -1,8 +1,9 @@
 //! The metrics of the search cache. The series of a rule exist while it is configured.
 
+use bindproxy_core::search_cache::invalidations::SearchRemoval;
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::labels::{Origin, SearchLookup, SearchRemoval};
+use super::labels::{CoreLabel as _, Origin, SearchLookup};
 use super::register::Registrar;
 use super::table;
 

@@ -2,11 +2,15 @@
 //!
 //! No label may contain a user, a DN, an address or anything derived from a password.
 
+use bindproxy_core::decision::ask_owner::LeaseResult;
+use bindproxy_core::decision::forwarded::Unprotected;
+use bindproxy_core::search_cache::invalidations::SearchRemoval;
+
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
-    ConnectFailure, EndpointState, LeaseResult, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
-    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SearchRemoval, StreamDirection,
-    SyncResult, TimedOperation, Unprotected, UpstreamResult, Would,
+    ConnectFailure, CoreLabel as _, EndpointState, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
+    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, StreamDirection, SyncResult,
+    TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -6,10 +6,10 @@
 use std::io;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::clock::Tick;
 use crate::log_throttle::LogThrottle;
 
 /// Descriptors that are not connections: listening sockets, open files, DNS queries.

@@ -16,12 +16,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::time::Tick;
 use tokio::task::JoinHandle;
 
 pub use self::report::{RelayReport, RelayTargetReport};
 pub use self::targets::RelayError;
 use self::targets::Targets;
-use crate::clock::Tick;
 use crate::config::{self, Loaded};
 use crate::metrics::{Metrics, RelayMetrics};
 use crate::upstream::connection::connect::{ConnectError, Dialer};

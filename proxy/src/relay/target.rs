@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 
-use crate::clock::Tick;
 use crate::config::HealthCheck;
 use crate::metrics::{ConnectFailure, RelayResult, RelayTargetMetrics};
 use crate::net::resolve::ResolveError;

@@ -3,11 +3,11 @@
 use std::net::UdpSocket;
 use std::sync::Arc;
 
+use bindproxy_core::time::Tick;
 use rand::Rng;
 use thiserror::Error;
 
 use super::target::Target;
-use crate::clock::Tick;
 use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Strategy};
 use crate::metrics::Metrics;
 use crate::upstream::select::affinity::UpstreamHash;

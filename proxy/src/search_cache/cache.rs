@@ -5,18 +5,18 @@ use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use bindproxy_core::search_cache::invalidations::{DOUBT, SearchRemoval};
+use bindproxy_core::search_cache::recording::would_keep;
+use bindproxy_core::search_cache::rule_set::RuleSet;
+use bindproxy_core::search_cache::store::{Removed, Store};
+use bindproxy_core::search_cache::update::{Change, ChangeScope, RuleSetId, SearchUpdate};
+use bindproxy_core::time::Tick;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-use super::invalidations::DOUBT;
-use super::recording::would_keep;
-use super::rule_set::RuleSet;
-use super::store::{Removed, Store};
-use super::update::{Change, ChangeScope, RuleSetId, SearchUpdate};
-use crate::clock::Tick;
 use crate::codec::name::FoldedName;
 use crate::config::SealedClients;
-use crate::metrics::labels::{Origin, SearchRemoval};
+use crate::metrics::labels::Origin;
 use crate::metrics::{SearchCacheMetrics, SearchRuleMetrics};
 
 /// A sweep looks at this many slots before it lets the workers have the store again.

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use arc_swap::Guard;
+use bindproxy_core::search_cache::recording::{Recording, Unfit};
+use bindproxy_core::search_cache::rule::{Asked, Identity};
+use bindproxy_core::search_cache::rule_set::MAX_REQUEST_BYTES;
+use bindproxy_core::search_cache::store::{Decision, FlightId};
+use bindproxy_core::search_cache::update::{Answer, MAX_SHARED_BYTES, Question, SearchUpdate};
+use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
 use super::cache::{Active, SearchCache};
-use super::recording::{Recording, Unfit};
-use super::rule::{Asked, Identity};
-use super::rule_set::MAX_REQUEST_BYTES;
-use super::store::{Decision, FlightId};
-use super::update::{Answer, MAX_SHARED_BYTES, Question, SearchUpdate};
-use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::search_request::SearchRequest;
 use crate::metrics::labels::{Origin, SearchLookup};

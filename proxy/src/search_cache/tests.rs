@@ -2,15 +2,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use bindproxy_core::search_cache::rule::Identity;
+use bindproxy_core::search_cache::rule_set::RuleSet;
+use bindproxy_core::search_cache::update::{Answer, Change, SearchUpdate};
+use bindproxy_core::store::{HashKey, Keys};
+use bindproxy_core::time::Tick;
 use bindproxy_testkit::ber;
 use bindproxy_testkit::request::{self, Scope};
 use parking_lot::Mutex;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::update::{Answer, Change, SearchUpdate};
-use super::{Identity, Lookup, Patience, RuleSet, SearchCache, Surroundings, Wanted, Write};
-use crate::bind::{HashKey, Keys};
-use crate::clock::Tick;
+use super::{Lookup, Patience, SearchCache, Surroundings, Wanted, Write};
 use crate::codec::frame::{self, Peek};
 use crate::metrics::Metrics;
 

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::search_cache::invalidations::DOUBT;
+use bindproxy_core::search_cache::update::{ChangeScope, RuleSetId};
+
 use super::cache::SearchCache;
-use super::invalidations::DOUBT;
-use super::update::{ChangeScope, RuleSetId};
 use crate::codec::dn::Dn;
 use crate::codec::frame::Peek;
 use crate::codec::{code, element, extended, oid, op};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::store::{SWEEP_SLOTS, Stats};
 use tokio::sync::oneshot;
 
 use super::listeners::{Opening, open_when_joined};
@@ -14,7 +15,6 @@ use super::{discovery, status_page};
 use crate::admin;
 use crate::admin::answers::Api;
 use crate::audit::Auditor;
-use crate::bind::{SWEEP_SLOTS, Stats};
 use crate::cluster::peers::{Alone, Peers};
 use crate::metrics::Removal;
 use crate::relay::probe;

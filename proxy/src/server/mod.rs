@@ -18,13 +18,13 @@ use std::sync::atomic::AtomicU32;
 use std::thread::JoinHandle;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::search_cache::update::SearchUpdate;
+use bindproxy_core::store::sprays::Sprays;
+use bindproxy_core::store::{BindCache, Effect, HashKey, PurgeCause, Release};
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::admin::answers;
-use crate::admin::{self, AdminError};
-use crate::bind::sprays::Sprays;
-use crate::bind::{BindCache, Effect, HashKey, PurgeCause, Release};
+use crate::admin::{self, AdminError, answers};
 use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
@@ -38,7 +38,6 @@ use crate::logging::LogHandle;
 use crate::metrics::Metrics;
 use crate::net::event_loop;
 use crate::relay::{RelayError, Relays};
-use crate::search_cache::update::SearchUpdate;
 use crate::server::control::Control;
 use crate::server::listeners::{Opening, addresses_of, open_listeners, shown_addresses};
 use crate::server::reload::Reloader;

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use bindproxy_core::store::HashKey;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
-use crate::bind::HashKey;
 use crate::cluster::start::key_ids;
-use crate::config::Fingerprint;
-use crate::config::{self, AdminToken, Config, Loaded, Overrides, Problems, RestartOnly};
+use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Problems, RestartOnly};
 use crate::logging::LogHandle;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::check::refresh::Change;

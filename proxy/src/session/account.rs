@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::{AccountState, Lockout};
+use bindproxy_core::decision::{Found, Read};
+use bindproxy_core::store::record::ServerTag;
+
 use super::Session;
 use super::forward_bind::Unanswered;
-use crate::account::{AccountState, Lockout};
-use crate::bind::record::ServerTag;
 use crate::codec::bind::Bind;
-use crate::gate::{Found, Read};
 use crate::upstream::reader::{ReadError, Reader};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.

@@ -1,22 +1,23 @@
 //! Takes a bind through the steps of [`Admit`] and, if it may be sent, records the answer.
 
+use bindproxy_core::account::AccountId;
+use bindproxy_core::decision::Read;
+use bindproxy_core::decision::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
+use bindproxy_core::decision::forwarded::{Answered, Forwarded};
+use bindproxy_core::stats::Failed;
+use bindproxy_core::store::sprays::{Login, Tried};
+use bindproxy_core::store::{Credential, LdapVersion, NameKey, Outcome, Verdict};
 use zeroize::Zeroizing;
 
 use super::Session;
 use super::bind_controls::password_with_controls;
 use super::forward_bind::{Answer, Unanswered};
-use crate::account::AccountId;
-use crate::bind::sprays::{Login, Tried};
-use crate::bind::{Credential, LdapVersion, NameKey, Outcome, Verdict};
 use crate::codec::bind::Bind;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::codec::code;
-use crate::gate::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
-use crate::gate::forwarded::{Answered, Forwarded};
-use crate::gate::{Attempt, Read, WaitError};
+use crate::gate::{Attempt, WaitError};
 use crate::logging::LoggedName;
 use crate::metrics::{BindDecision, Would};
-use crate::stats::Failed;
 use crate::upstream::select::affinity::NameHash;
 
 /// A bind that may be sent.

@@ -3,11 +3,12 @@
 
 use std::task::Context;
 
+use bindproxy_core::time::Tick;
+
 use super::paging::Paging;
 use super::sharing::{Class, is_harmless, is_listing};
 use super::state::Login;
 use super::{Flow, Session};
-use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::{build, code};
 use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};

@@ -5,18 +5,18 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::Verdict;
 use rand::RngExt;
 
 use super::bind_plan::{BindPlan, Refusal};
 use super::forward_bind::Unanswered;
 use super::state::Login;
 use super::{Flow, Session};
-use crate::bind::Verdict;
 use crate::codec::bind::Bind;
 use crate::codec::{build, code};
 use crate::gate::{Attempt, WaitError, WaitFor, WaitOutcome};
 use crate::metrics::{BindDecision, BindResult};
-use crate::stats::PasswordCounter;
 use crate::upstream::attachment::Attachment;
 
 impl Session {

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::stats::{Device, Failed, PasswordCounter};
+use bindproxy_core::store::{LdapVersion, NameKey, Verdict};
+use bindproxy_core::time::Tick;
+
 use super::Session;
 use super::bind_controls::password_with_controls;
 use super::state::Login;
-use crate::bind::{LdapVersion, NameKey, Verdict};
-use crate::clock::Tick;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
 use crate::gate::{Attempt, Entry, Recheck, WaitFor, without_reserved};
 use crate::metrics::{BindDecision, BindResult};
-use crate::stats::{Device, Failed, PasswordCounter};
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.

@@ -5,9 +5,10 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::close::reason_of;
 use super::{Flow, Session};
-use crate::clock::Tick;
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::upstream::attachment::Attachment;

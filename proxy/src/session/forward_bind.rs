@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::store::{PolicyError, Verdict};
+
 use super::Session;
 use super::attach::code_of;
 use super::state::Login;
-use crate::bind::{PolicyError, Verdict};
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
 use crate::logging::LoggedName;

@@ -36,6 +36,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use bindproxy_core::store::Source;
 use tokio::sync::oneshot;
 
 use self::bind_plan::BindPlan;
@@ -47,7 +48,6 @@ use self::paging::Paging;
 use self::searches::Searches;
 use self::sharing::Class;
 use self::state::{Login, Operations};
-use crate::bind::Source;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::metrics::CloseReason;

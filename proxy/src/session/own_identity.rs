@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::Session;
 use super::sharing::is_harmless;
 use super::state::Login;
-use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, build, code, op};
 use crate::log_throttle::LogThrottle;

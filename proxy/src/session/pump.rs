@@ -7,6 +7,7 @@
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
 
+use bindproxy_core::time::Tick;
 use tokio::task::yield_now;
 use zeroize::Zeroize as _;
 
@@ -14,7 +15,6 @@ use super::requests::Taken;
 use super::responses::PassedOn;
 use super::state::Login;
 use super::{Session, Step};
-use crate::clock::Tick;
 use crate::codec::frame;
 use crate::limit_log::Limit;
 use crate::metrics::CloseReason;

@@ -1,10 +1,12 @@
 //! Processes the client's requests: answers them, forwards them, or leaves them to a [`Step`].
 
+use bindproxy_core::time::Tick;
+
 use super::bind_plan::BindPlan;
 use super::sharing::Class;
 use super::state::{Login, OnSuccess, Outstanding};
 use super::{Session, Step};
-use crate::clock::{Precise, Tick};
+use crate::clock::Precise;
 use crate::codec::bind::Bind;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};

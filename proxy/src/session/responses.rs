@@ -3,9 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::Session;
 use super::state::OnSuccess;
-use crate::clock::Tick;
 use crate::codec::frame::{self, Peek};
 use crate::codec::{code, extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};

@@ -2,11 +2,12 @@
 //! Active Directory). All steps of a login are forwarded on one connection, which is never lent again. The answers are
 //! never cached.
 
+use bindproxy_core::store::Verdict;
+
 use super::Session;
 use super::bind_plan::Layer;
 use super::forward_bind::Unanswered;
 use super::state::Login;
-use crate::bind::Verdict;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::bind_request::Authentication;
 use crate::codec::code;

@@ -4,18 +4,21 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Poll, ready};
 
+use bindproxy_core::search_cache::invalidations::DOUBT;
+use bindproxy_core::search_cache::rule::Identity;
+use bindproxy_core::search_cache::store::LONGEST_WAIT;
+use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
 use super::requests::Handled;
 use super::state::{Login, OnSuccess, Watched};
 use super::{Flow, Session, Step};
-use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::codec::{op, result};
 use crate::config::RequestPasswordPolicy;
 use crate::metrics::labels::SearchLookup;
 use crate::metrics::{CloseReason, Operation, RequestResult};
-use crate::search_cache::{DOUBT, Identity, LONGEST_WAIT, Lookup, Patience, Wanted, Write};
+use crate::search_cache::{Lookup, Patience, Wanted, Write};
 use crate::upstream::attachment::Attachment;
 
 /// What a session remembers for the search cache.

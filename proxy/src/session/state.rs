@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use crate::bind::Verdict;
-use crate::clock::Tick;
+use bindproxy_core::store::Verdict;
+use bindproxy_core::time::Tick;
+
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, op};
 use crate::search_cache::{Fetch, Write};

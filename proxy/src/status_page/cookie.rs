@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// Names the purpose of the keys, see [`crate::bind::Keys::derived`].
+/// Names the purpose of the keys, see [`bindproxy_core::store::Keys::derived`].
 pub(super) const KEY_CONTEXT: &str = "bindproxy 2026 status page: cookies and forms";
 
 /// The rights on the page. Each includes those before it.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::account::people::{People as Names, Person};
 use thiserror::Error;
 
 use super::cookie::Role;
-use crate::account::people::{People as Names, Person};
 use crate::admin::answers::directory_lookup::DirectoryLookup;
 use crate::codec::search::{Filter, FilterError, Search};
 use crate::config::StatusPageLogin;

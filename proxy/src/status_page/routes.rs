@@ -8,6 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
+use bindproxy_core::stats::days::MOST_DAYS;
 use serde::Deserialize;
 
 use super::context::{Page, ThisPage};
@@ -20,7 +21,6 @@ use super::visitor::{Refused, Visitor, sign_out};
 use crate::admin::api::FlushRequest;
 use crate::admin::auth::Peer;
 use crate::admin::text;
-use crate::stats::days::MOST_DAYS;
 
 /// Name, password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;

@@ -13,7 +13,9 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use crate::clock::{Clock, Precise, Tick};
+use bindproxy_core::time::Tick;
+
+use crate::clock::{Clock, Precise};
 
 /// The most steps in one round.
 pub const ROUND_STEPS: usize = 32;

@@ -4,12 +4,13 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use bindproxy_core::time::Tick;
+
 use super::connection::{REST, Traces};
 use super::pool::exclusive::ExclusiveConnection;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
 use super::target::Target;
-use crate::clock::Tick;
 use crate::codec::build;
 use crate::net::stream::Liveness;
 

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::account::safety::Ttls;
+use bindproxy_core::account::{Kind, Lockout};
+use bindproxy_core::time::Tick;
+
 use super::discover::endpoints::{Endpoints, TargetError};
 use super::reader::Reader;
 use super::select;
@@ -9,9 +13,6 @@ use super::select::affinity::NameHash;
 use super::target::mark::{CheckMark, Origin};
 use super::target::session_slots::HeldByClients;
 use super::target::{Target, TargetState};
-use crate::account::safety::Ttls;
-use crate::account::{Kind, Lockout};
-use crate::clock::Tick;
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::metrics::Metrics;

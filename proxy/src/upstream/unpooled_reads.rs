@@ -4,6 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::safety::Safety;
+use bindproxy_core::account::{AccountState, Directory, Gap, Lockout};
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
@@ -13,8 +15,6 @@ use super::reader::{ReadError, Reader};
 use super::target::Target;
 use super::target::permits::{Permit, Permits};
 use super::targets::Targets;
-use crate::account::safety::Safety;
-use crate::account::{AccountState, Directory, Gap, Lockout};
 use crate::codec::search::Search;
 use crate::metrics::Metrics;
 

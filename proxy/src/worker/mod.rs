@@ -14,6 +14,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bindproxy_core::search_cache::rule_set::RuleSet;
+use bindproxy_core::search_cache::update::SearchUpdate;
+use bindproxy_core::store::{BindCache, Keys, NameHashCache};
+use bindproxy_core::time::Tick;
 use rand::RngExt as _;
 use tokio::sync::{Notify, mpsc};
 
@@ -21,15 +25,13 @@ use self::request_budget::{LOGGED_IN_BYTES, RequestBudget, STRANGERS_BYTES};
 use self::retirement::Retirement;
 use self::sessions::SessionTable;
 use self::settings::{CLOCKS_APART, Settings};
-use crate::bind::{BindCache, Keys, NameHashCache};
-use crate::clock::{Clock, Tick};
+use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::waiter::Waiter;
 use crate::config::Config;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
-use crate::search_cache::update::SearchUpdate;
-use crate::search_cache::{RuleSet, SearchCache, Surroundings};
+use crate::search_cache::{SearchCache, Surroundings};
 use crate::status::{Heartbeat, Status};
 use crate::tls::Turns;
 use crate::upstream::connection::connect::Dialer;
@@ -317,8 +319,9 @@ impl Worker {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use bindproxy_core::store::HashKey;
+
     use super::*;
-    use crate::bind::HashKey;
 
     /// Creates a worker of a process with one listener, `ldap`.
     pub(crate) fn worker() -> Rc<Worker> {

@@ -8,7 +8,7 @@ use std::rc::{Rc, Weak};
 use std::task::Waker;
 use std::time::Duration;
 
-use crate::clock::Tick;
+use bindproxy_core::time::Tick;
 
 /// An anonymous session keeps its upstream connection for this long after its last operation.
 const ANONYMOUS_ATTACHMENT_IDLE: Duration = Duration::from_secs(30);

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::store::{HashKey, Keys, Policy, Servers, VerdictRules};
 use rand::Rng as _;
 use rustls::{ClientConfig, ServerConfig};
 
 use super::sessions::TimeLimits;
-use crate::bind::{HashKey, Keys, Policy, Servers, VerdictRules};
 use crate::cluster::mesh::dial_plan::MOST_ADDRESSES;
 use crate::config::{self, CertificateExpiry, Config, Loaded, Upstream};
 use crate::metrics::Metrics;

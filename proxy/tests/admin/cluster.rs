@@ -7,9 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy::account::{Lockout, LockoutPolicy};
 use bindproxy::admin::answers::{Api, answer_member};
-use bindproxy::bind::{BindCache, Decision, HashKey, LdapVersion, Outcome, ShortHash, Source, Verdict};
 use bindproxy::cli::ask::Verb;
 use bindproxy::cli::{AdminArgs, Outcome as ExitOutcome, Output};
 use bindproxy::clock::Clock;
@@ -17,9 +15,11 @@ use bindproxy::cluster::clock::ClusterClock;
 use bindproxy::cluster::peers::{Awaited, ClusterReport, Gathered, MemberReport, MemberStanding, MemberState, Peers};
 use bindproxy::codec::{build, frame};
 use bindproxy::metrics::Metrics;
-use bindproxy::stats::{Device, Failed, PasswordCounter};
 use bindproxy::worker::Shared;
 use bindproxy::worker::settings::{self, Settings};
+use bindproxy_core::account::{Lockout, LockoutPolicy};
+use bindproxy_core::stats::{Device, Failed, PasswordCounter};
+use bindproxy_core::store::{BindCache, Decision, HashKey, LdapVersion, Outcome, ShortHash, Source, Verdict};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

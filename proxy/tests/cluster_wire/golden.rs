@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use bindproxy::cluster::message::Message;
-use bindproxy::cluster::wire;
+use bindproxy_core::cluster::message::Message;
+use bindproxy_core::cluster::wire;
 
 use super::samples;
 

@@ -1,7 +1,7 @@
 //! Octets that no member writes.
 
-use bindproxy::cluster::message::Message;
-use bindproxy::cluster::wire::{self, DecodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS};
+use bindproxy_core::cluster::message::Message;
+use bindproxy_core::cluster::wire::{self, DecodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS};
 
 use super::samples;
 
@@ -119,7 +119,7 @@ fn a_member_gone_mad_lets_nobody_in_and_lives_end() {
     for (remaining, expected) in [(i64::MAX, (1 << 44) - 1), (i64::MIN, 0), (-1, samples::SENT.0 - 1)] {
         frame[life..life + 8].copy_from_slice(&remaining.to_le_bytes());
         let Ok(Message::Facts { facts, .. }) = wire::decode(&frame[LENGTH_OCTETS..]) else { panic!("{remaining}") };
-        let [bindproxy::bind::Fact::Failure(failure)] = facts.as_slice() else { panic!("{facts:?}") };
+        let [bindproxy_core::store::Fact::Failure(failure)] = facts.as_slice() else { panic!("{facts:?}") };
         assert_eq!(failure.expires.0, expected, "{remaining}");
     }
 }

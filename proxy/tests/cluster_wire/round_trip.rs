@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use bindproxy::account::{AccountId, StateMark};
-use bindproxy::bind::record::{AccountFact, Event, Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
-use bindproxy::bind::{
-    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, PasswordTag, Past, Stamp, Success, Verdict, verdict,
-};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{
+use bindproxy_core::account::{AccountId, StateMark};
+use bindproxy_core::cluster::message::{
     AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
 };
-use bindproxy::cluster::wire::{self, EncodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS, PUSH_OCTETS};
+use bindproxy_core::cluster::wire::{
+    self, EncodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS, PUSH_OCTETS,
+};
+use bindproxy_core::store::record::{AccountFact, Event, Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
+use bindproxy_core::store::{
+    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, PasswordTag, Past, Stamp, Success, Verdict, verdict,
+};
+use bindproxy_core::time::Tick;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;

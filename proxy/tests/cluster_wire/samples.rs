@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use bindproxy::account::StateMark;
-use bindproxy::bind::{
-    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, Origin, Past, Stamp, Success, Verdict,
-};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{
+use bindproxy::codec::{build, edit, frame};
+use bindproxy_core::account::StateMark;
+use bindproxy_core::cluster::message::{
     AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
 };
-use bindproxy::codec::{build, edit, frame};
-use bindproxy::search_cache::update::{Answer, Bucket, Change, ChangeScope, Key, Question, RuleSetId, SearchUpdate};
+use bindproxy_core::search_cache::update::{
+    Answer, Bucket, Change, ChangeScope, Key, Question, RuleSetId, SearchUpdate,
+};
+use bindproxy_core::store::{
+    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, Origin, Past, Stamp, Success, Verdict,
+};
+use bindproxy_core::time::Tick;
 
 pub(crate) const SENT: Tick = Tick(27_993_600_000);
 

@@ -9,16 +9,15 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{Hello, KeyId, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, Standing};
-use bindproxy::cluster::wire;
 use bindproxy::tls::{self, Identity, authorities, certificates, private_key};
+use bindproxy_core::cluster::message::{Hello, KeyId, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, Standing};
+use bindproxy_core::cluster::wire;
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
-use crate::certificates;
-use crate::socket;
 use crate::wait::{self, PATIENCE};
+use crate::{certificates, socket};
 
 /// A member answers this after everything that was said before it.
 const LAST_WORD: Message = Message::Barrier { number: 0 };

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use bindproxy::account::survey::{self, Question};
-use bindproxy::account::{self, AccountState, DirectoryTime, Lockout, LockoutPolicy};
-use bindproxy::clock::Tick;
 use bindproxy::codec::search::Entry;
+use bindproxy_core::account::survey::{self, Question};
+use bindproxy_core::account::{self, AccountState, DirectoryTime, Lockout, LockoutPolicy};
+use bindproxy_core::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

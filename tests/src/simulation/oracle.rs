@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use bindproxy::bind::{Class, LdapVersion, Servers};
-use bindproxy::clock::Tick;
+use bindproxy_core::store::{Class, LdapVersion, Servers};
+use bindproxy_core::time::Tick;
 
 use super::directory::Check;
 

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
 use std::time::Duration;
 
-use bindproxy::bind::{
+use bindproxy::codec::{build, frame};
+use bindproxy::config::Verdicts;
+use bindproxy_core::store::{
     BindCache, Class, Conclusion, Credential, Decision, Effect, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome,
     Policy, PurgeCause, Release, Servers, Source, Verdict, VerdictRules,
 };
-use bindproxy::clock::Tick;
-use bindproxy::codec::{build, frame};
-use bindproxy::config::Verdicts;
+use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

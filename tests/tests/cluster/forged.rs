@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use bindproxy::bind::{Digest, Fact, FailureFact, NameKey, Origin, Stamp, Verdict};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{Message, Refusal};
+use bindproxy_core::cluster::message::{Message, Refusal};
+use bindproxy_core::store::{Digest, Fact, FailureFact, NameKey, Origin, Stamp, Verdict};
+use bindproxy_core::time::Tick;
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;

@@ -4,7 +4,7 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use bindproxy::cluster::message::Message;
+use bindproxy_core::cluster::message::Message;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
 use bindproxy_tests::lab::impostor::Impostor;

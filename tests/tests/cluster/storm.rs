@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use bindproxy::gate::ask_owner::LEASE_DEADLINE;
+use bindproxy_core::decision::ask_owner::LEASE_DEADLINE;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::{login, storm};
 use bindproxy_tests::lab::plan::Plan;

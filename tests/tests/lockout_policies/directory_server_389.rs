@@ -1,6 +1,6 @@
 //! What 389 DS hides, its local policies, and what it takes for a lock.
 
-use bindproxy::account::{Kind, grant};
+use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::front;
 use bindproxy_tests::reading::{Reading, check};

@@ -9,7 +9,7 @@ mod samba;
 
 use std::process::Command;
 
-use bindproxy::account::{Kind, grant};
+use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD, PEOPLE};
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::{Configuration, binary};

@@ -1,13 +1,12 @@
 //! What slapd hides, and which of its policies applies to an account.
 
-use bindproxy::account::{Kind, grant};
-use bindproxy_tests::front;
+use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::reading::{Reading, check};
-use bindproxy_tests::releases;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{front, releases};
 
 use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT};
 

@@ -1,6 +1,6 @@
 //! The rights that the reading account needs.
 
-use bindproxy::account::{Kind, grant};
+use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{Settings, Slapd};

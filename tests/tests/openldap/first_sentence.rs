@@ -1,7 +1,7 @@
 //! The first sentence of `explain` where OpenLDAP or the proxy knows little. The oracle is a direct bind with the right
 //! password.
 
-use bindproxy::account::{Kind, grant};
+use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::reading::{Reading, ask};
 use bindproxy_tests::request::Change;

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-use bindproxy::cluster::wire;
+use bindproxy_core::cluster::wire;
 use bindproxy_tests::process;
 use bindproxy_tests::releases::{self, Release, repository};
 

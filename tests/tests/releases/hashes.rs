@@ -4,21 +4,21 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use bindproxy::account::{AccountId, Directory, DirectoryTime, Kind, StateMark, read};
-use bindproxy::bind::record::{Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
-use bindproxy::bind::{
-    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest,
-    PasswordTag, Past, Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
-};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
-use bindproxy::cluster::owners::Owners;
 use bindproxy::codec::search::Entry;
 use bindproxy::codec::{build, frame};
 use bindproxy::config;
-use bindproxy::stats::PasswordCounter;
 use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
 use bindproxy::upstream::target::mark::CheckMark;
+use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, StateMark, read};
+use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
+use bindproxy_core::cluster::owners::Owners;
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::record::{Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
+use bindproxy_core::store::{
+    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest,
+    PasswordTag, Past, Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
+};
+use bindproxy_core::time::Tick;
 
 const KEY: [u8; 32] = *b"0123456789abcdefghijklmnopqrstuv";
 const TTL: Duration = Duration::from_secs(900);

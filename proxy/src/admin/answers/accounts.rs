@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::account::people::{People, Person, bind_names};
+use bindproxy_core::account::{AccountId, AccountState, read};
+
 use super::directory_lookup::DirectoryLookup;
-use crate::account::people::{People, Person, bind_names};
-use crate::account::{AccountId, AccountState, read};
 use crate::admin::api::{AccountReport, DirectoryReport};
 use crate::admin::finding::{Account, Protection};
 use crate::upstream::reader::ReadError;

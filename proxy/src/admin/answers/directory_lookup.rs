@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::account::Directory;
-use crate::account::people::{People, Person, bind_names, is_computer};
+use bindproxy_core::account::Directory;
+use bindproxy_core::account::people::{People, Person, bind_names, is_computer};
+
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::search::Found;

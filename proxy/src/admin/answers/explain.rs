@@ -2,17 +2,19 @@
 
 use std::collections::HashSet;
 
+use bindproxy_core::account::{AccountId, AccountState};
+use bindproxy_core::store as bind;
+use bindproxy_core::store::record::Holder;
+use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
+
 use super::accounts::{self, Locked, LockedEntry};
 use super::pasted::Pasted;
 use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api, merge_explain};
-use crate::account::{AccountId, AccountState};
 use crate::admin::api::{AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
 use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
-use crate::bind::record::Holder;
-use crate::bind::{self, NameKey, NameKeys, NameQuery, ShortHash};
 use crate::config::CacheMode;
 
 impl Api {

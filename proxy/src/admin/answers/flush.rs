@@ -4,14 +4,15 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::store::sprays::Sprays;
+use bindproxy_core::store::{FlushScope, Flushed, ShortHash};
+
 use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api};
 use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
 use crate::admin::words::shortened;
-use crate::bind::sprays::Sprays;
-use crate::bind::{FlushScope, Flushed, ShortHash};
 use crate::worker::Shared;
 use crate::worker::settings::CLOCKS_APART;
 

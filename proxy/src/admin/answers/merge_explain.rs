@@ -2,13 +2,13 @@
 
 use std::collections::HashMap;
 
+use bindproxy_core::store as bind;
+use bindproxy_core::store::ShortHash;
 use serde::{Deserialize, Serialize};
 
+use super::query::{self, Hex};
 use crate::admin::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation};
 use crate::admin::words::counted;
-use crate::bind::{self, ShortHash};
-
-use super::query::{self, Hex};
 
 /// The most entries of one name that are sent and shown. A name with more is under a guessing attack.
 const MAX_ENTRIES: usize = 1000;

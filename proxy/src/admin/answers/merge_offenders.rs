@@ -1,21 +1,20 @@
 //! Merges the members' rankings of devices that keep sending wrong passwords.
 //!
 //! A member that does not list a pair may have suppressed up to `unlisted` of its binds, as with the sketches of
-//! workers. So the total keeps the guarantee of [`crate::stats::offenders`].
+//! workers. So the total keeps the guarantee of [`bindproxy_core::stats::offenders`].
 
 use std::collections::HashMap;
 
+use bindproxy_core::cluster::wire::MAX_QUERY_OCTETS;
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::stats::offenders::{MAX_NAME, Ranking};
+use bindproxy_core::store::{NameKey, ShortHash};
+use bindproxy_core::time::Tick;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::api::{Offender, Offenders};
-use crate::bind::{NameKey, ShortHash};
-use crate::clock::Tick;
-use crate::cluster::wire::MAX_QUERY_OCTETS;
-use crate::logging::Escaped;
-use crate::stats::PasswordCounter;
-use crate::stats::offenders::{MAX_NAME, Ranking};
-
 use super::query::{self, Hex, milliseconds};
+use crate::admin::api::{Offender, Offenders};
+use crate::logging::Escaped;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
 pub(super) const MAX_PAIRS: usize = 1000;
@@ -224,13 +223,13 @@ mod tests {
     use std::net::{IpAddr, Ipv4Addr};
     use std::sync::Arc;
 
+    use bindproxy_core::stats;
+    use bindproxy_core::stats::offenders::{Device, Failed, merge};
+    use bindproxy_core::store::{HashKey, Keys, Source};
     use proptest::collection::vec;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::bind::{HashKey, Keys, Source};
-    use crate::stats;
-    use crate::stats::offenders::{Device, Failed, merge};
 
     fn send(sketch: &mut stats::Offenders, key: NameKey, name: &[u8], host: u32, now: u64) {
         let device = Device { key, name, source: source(host), listener: &Arc::from("ldap") };
@@ -343,7 +342,7 @@ mod tests {
     }
 
     proptest! {
-        /// The guarantee of [`crate::stats::offenders`] for the workers of one member also holds for all members, even
+        /// The guarantee of [`bindproxy_core::stats::offenders`] for the workers of one member also holds for all members, even
         /// if each of them shortened its ranking.
         #[test]
         fn counts_are_right_to_within_the_stated_error(

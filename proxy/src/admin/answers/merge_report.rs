@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bindproxy_core::account::LockoutPolicy;
+use bindproxy_core::stats::days::{Counts, Day};
+use bindproxy_core::stats::lockouts;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex};
-use crate::account::LockoutPolicy;
 use crate::admin::api::{DayReport, ShadowLockouts};
 use crate::gate::{Event, Gate, RecordedEvent};
-use crate::stats::days::{Counts, Day};
-use crate::stats::lockouts;
 use crate::status::rfc3339;
 
 /// Two members that see one lockout in shadow mode see it within this time.

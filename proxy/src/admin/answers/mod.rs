@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_core::stats::offenders;
+use bindproxy_core::store::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
@@ -14,11 +16,9 @@ use crate::admin::api::{
 };
 use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
-use crate::bind::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
-use crate::stats::offenders;
 use crate::status::rfc3339;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;

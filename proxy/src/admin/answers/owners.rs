@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use bindproxy_core::store::NameKey;
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 
 use super::directory_lookup::DirectoryLookup;
 use crate::admin::api::{Offender, Person};
-use crate::bind::NameKey;
-use crate::clock::Tick;
 
 /// People change their names rarely.
 const KEPT: Duration = Duration::from_secs(600);

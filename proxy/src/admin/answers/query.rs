@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
+use bindproxy_core::cluster::wire::MAX_QUERY_OCTETS;
+use bindproxy_core::stats::days::Day;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-
-use crate::cluster::wire::MAX_QUERY_OCTETS;
-use crate::stats::days::Day;
 
 /// The longest accepted query, in octets.
 pub(super) const MAX_QUERY: usize = 16 * 1024;

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use bindproxy_core::account::AccountId;
+use bindproxy_core::stats::offenders;
+use bindproxy_core::store::{NameKey, ShortHash};
 use futures_util::future::join_all;
 
 use super::merge_offenders::{self, Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
-use crate::account::AccountId;
 use crate::admin::api::Offender;
 use crate::admin::finding::Record;
-use crate::bind::{NameKey, ShortHash};
 use crate::metrics::{BindDecision, BindResult};
-use crate::stats::offenders;
 use crate::worker::Shared;
 
 /// With the keys of all their names, so many accounts fit into one query.

@@ -1,12 +1,13 @@
 //! Answers `report`, for the whole cluster.
 
+use bindproxy_core::account::Lockout;
+use bindproxy_core::stats::days::Day;
+
 use super::merge_report::{Sums, View};
 use super::{Answers, Api, Query, merge_offenders};
-use crate::account::Lockout;
 use crate::admin::api::{Report, ShadowReport};
 use crate::config::CacheMode;
 use crate::gate::Event;
-use crate::stats::days::Day;
 use crate::status::rfc3339;
 
 impl Api {

@@ -1,6 +1,7 @@
 //! Names the addresses that binds come from, as `sources` of the configuration says.
 
-use crate::account::people::login_of;
+use bindproxy_core::account::people::login_of;
+
 use crate::admin::api::Offender;
 use crate::config::Source;
 

@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use bindproxy_core::store::NameKey;
+use bindproxy_core::store::sprays::{Hit, Spray};
+
 use super::query::{self, LIST_BYTES, Query};
 use super::{Answers, Api};
 use crate::admin::api::{SprayHit, SprayReport, SprayedPassword};
-use crate::bind::NameKey;
-use crate::bind::sprays::{Hit, Spray};
 use crate::config::Source;
 use crate::worker::Shared;
 

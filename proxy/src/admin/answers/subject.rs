@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use bindproxy_core::account::people::{bind_names, login_of};
+use bindproxy_core::store::NameQuery;
+
 use super::Api;
 use super::directory_lookup::{DirectoryLookup, Matches};
 use super::pasted::{Pasted, folded};
 use super::query::Wanted;
-use crate::account::people::{bind_names, login_of};
 use crate::admin::api::{People, Person, Unresolved};
-use crate::bind::NameQuery;
 
 /// The most people that are offered to choose from.
 const MOST_CHOICES: usize = 20;

@@ -1,10 +1,10 @@
 //! The answers to `/api/v1/explain` and `/api/v1/locked`.
 
+use bindproxy_core::account::people::Person;
 use serde::{Deserialize, Serialize};
 
 use super::account::{AccountReport, DirectoryReport};
 use super::offenders::Offender;
-use crate::account::people::Person;
 
 /// The people who match a part of a name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

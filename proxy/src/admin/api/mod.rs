@@ -8,10 +8,8 @@ mod report;
 mod sprays;
 mod status;
 
-use serde::{Deserialize, Serialize};
-
-pub use crate::account::people::Person;
 pub use account::{AccountReport, DirectoryReport, HeldBack};
+pub use bindproxy_core::account::people::Person;
 pub use explain::{
     ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People, Unresolved,
 };
@@ -19,6 +17,7 @@ pub use flush::{FlushReport, FlushRequest};
 pub(super) use offenders::FEW_PASSWORDS;
 pub use offenders::{Offender, Offenders};
 pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
+use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};
 pub use status::{BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport};
 

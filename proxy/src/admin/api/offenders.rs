@@ -1,8 +1,7 @@
 //! The answer to `/api/v1/offenders`.
 
+use bindproxy_core::account::people::Person;
 use serde::{Deserialize, Serialize};
-
-use crate::account::people::Person;
 
 /// A device or program that keeps presenting a wrong password.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

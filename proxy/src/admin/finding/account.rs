@@ -1,10 +1,11 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
-use crate::account::{AccountState, Change, DirectoryTime, Lock, Standing};
+use bindproxy_core::account::{AccountState, Change, DirectoryTime, Lock, Standing};
+use bindproxy_core::decision::budget::{Budget, Left};
+use bindproxy_core::store::record::{Record, ServerTag};
+use bindproxy_core::time::Tick;
+
 use crate::admin::api::{AccountReport, HeldBack};
-use crate::bind::record::{Record, ServerTag};
-use crate::clock::Tick;
-use crate::gate::budget::{Budget, Left};
 use crate::status::rfc3339;
 
 /// What the directories say about an account.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use bindproxy_core::store::EntryExplanation;
+
 use crate::admin::api::{AccountReport, FEW_PASSWORDS, Offender};
-use crate::bind::EntryExplanation;
 
 /// A device that was silent for longer no longer sends an old password.
 const STILL_SECONDS: u64 = 24 * 3600;

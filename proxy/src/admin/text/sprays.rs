@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
+use bindproxy_core::account::people::login_of;
+
 use super::layout::{age, facts, safe, table, without};
-use crate::account::people::login_of;
 use crate::admin::api::{SprayReport, SprayedPassword};
 
 const COLUMNS: [&str; 7] = ["MEMBER", "PASSWORD", ">NAMES", ">REFUSED HERE", "COMES FROM", ">FIRST SEEN", ">LAST SEEN"];

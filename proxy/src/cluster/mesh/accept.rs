@@ -5,16 +5,14 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::Direction;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
-use crate::metrics::cluster::ClusterRejection;
-
-use super::Mesh;
 use super::admission::GreetingId;
 use super::greeting::{self, GreetingError};
-use super::serve;
-use crate::cluster::event::Direction;
+use super::{Mesh, serve};
+use crate::metrics::cluster::ClusterRejection;
 
 /// Accepting again at once after "too many open files" would only spin.
 const PAUSE_AFTER_FAULT: Duration = Duration::from_secs(1);

@@ -8,9 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use rand::{Rng, RngExt as _};
-
-use crate::clock::Tick;
 
 /// The most addresses that are used of one result of discovery.
 pub const MOST_ADDRESSES: usize = 256;

@@ -5,17 +5,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::Direction;
+use bindproxy_core::time::Tick;
 use rand::RngExt as _;
 
-use crate::clock::Tick;
-use crate::metrics::cluster::ClusterRejection;
-use crate::net::resolve::{ResolveError, Resolver};
-
-use super::Mesh;
 use super::dial_plan::{Failure, MOST_ADDRESSES};
 use super::greeting::{self, GreetingError};
-use super::serve;
-use crate::cluster::event::Direction;
+use super::{Mesh, serve};
+use crate::metrics::cluster::ClusterRejection;
+use crate::net::resolve::{ResolveError, Resolver};
 
 /// The average interval between two lookups.
 const INTERVAL: Duration = Duration::from_secs(5);

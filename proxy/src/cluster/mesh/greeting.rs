@@ -5,20 +5,19 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::Direction;
+use bindproxy_core::cluster::message::{Hello, Message, Refusal};
+use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-
-use crate::metrics::cluster::{ClusterRejection, MessageDirection};
-use crate::tls::{PeerError, peer_server_name};
 
 use super::Mesh;
 use super::dial_plan::Failure;
 use super::hello::negotiate;
 use super::link::{Frames, Stream, kind};
-use crate::cluster::event::Direction;
-use crate::cluster::message::{Hello, Message, Refusal};
-use crate::cluster::wire::{self, DecodeError, EncodeError};
+use crate::metrics::cluster::{ClusterRejection, MessageDirection};
+use crate::tls::{PeerError, peer_server_name};
 
 /// The protocol pings idle members. Keepalive also finds peers that vanished while nothing is sent, and the timeout
 /// gives up on data that they never acknowledge.

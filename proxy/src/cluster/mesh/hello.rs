@@ -1,6 +1,6 @@
 //! Negotiates the protocol between two members. Pure.
 
-use crate::cluster::message::{Hello, Refusal};
+use bindproxy_core::cluster::message::{Hello, Refusal};
 
 /// The protocol that both sides of a connection use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,9 +30,10 @@ pub fn negotiate(mine: &Hello, theirs: &Hello) -> Result<Agreed, Refusal> {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId, Standing};
+    use bindproxy_core::time::Tick;
+
     use super::*;
-    use crate::clock::Tick;
-    use crate::cluster::message::{KeyId, KeyIds, NodeId, Standing};
 
     fn hello(node: u64, oldest: u16, newest: u16, features: u64) -> Hello {
         Hello {

@@ -6,9 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::clock::Tick;
-
-use crate::cluster::message::NodeId;
+use bindproxy_core::cluster::message::NodeId;
+use bindproxy_core::time::Tick;
 
 /// The shortest time for which [`super::dial_plan`] leaves such a member alone, so that the next attempt is a real one.
 const REFUSED_FOR: Duration = Duration::from_secs(30);

@@ -5,17 +5,16 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::{Direction, LinkId};
+use bindproxy_core::cluster::message::{Message, NodeId};
+use bindproxy_core::cluster::wire::{self, DecodeError};
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::sync::Notify;
 
-use crate::clock::Tick;
-use crate::metrics::cluster::MessageKind;
-
 use super::outbox::{Frame, Outbox, Pushed};
-use crate::cluster::event::{Direction, LinkId};
-use crate::cluster::message::{Message, NodeId};
-use crate::cluster::wire::{self, DecodeError};
+use crate::metrics::cluster::MessageKind;
 
 /// A pinged member that sends nothing for this long is gone. With a ping every two seconds, three are unanswered.
 pub(super) const SILENCE: Duration = Duration::from_secs(6);

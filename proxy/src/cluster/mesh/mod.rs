@@ -24,25 +24,25 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::{Direction, Event, LinkId, Permission};
+use bindproxy_core::cluster::members::State;
+use bindproxy_core::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
+use bindproxy_core::cluster::node::{Node, NodeSettings};
+use bindproxy_core::search_cache::update::SearchUpdate;
+use bindproxy_core::store::{BindCache, Effect as BindEffect, Release};
+use bindproxy_core::time::Tick;
 use tokio::sync::{Notify, mpsc};
-
-use crate::bind::{BindCache, Effect as BindEffect, Release};
-use crate::clock::{Clock, Tick};
-use crate::metrics::{ClusterMetrics, Metrics};
-use crate::search_cache::update::SearchUpdate;
-use crate::tls::PeerTls;
 
 use self::admission::{Greetings, Place};
 use self::dial_plan::DialPlan;
 use self::incompatible::Incompatible;
 use self::link::Link;
+use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
-use crate::cluster::event::{Direction, Event, LinkId, Permission};
 use crate::cluster::handle::{ClusterHandle, GatherReply, Input};
-use crate::cluster::members::State;
-use crate::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
-use crate::cluster::node::{Node, NodeSettings};
 use crate::cluster::waiter::Waiter;
+use crate::metrics::{ClusterMetrics, Metrics};
+use crate::tls::PeerTls;
 
 /// The most connections with other members. Further incoming ones are refused.
 const MOST_LINKS: usize = 1_024;

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use crate::clock::Tick;
-use crate::metrics::cluster::{ClusterRejection, MessageDirection, PeerState, SyncResult};
+use bindproxy_core::cluster::event::{Count, Effect, Event, LinkId, Permission};
+use bindproxy_core::cluster::members::State;
+use bindproxy_core::cluster::message::{AskId, Message};
+use bindproxy_core::cluster::wire;
+use bindproxy_core::time::Tick;
 
-use super::Mesh;
-use super::link;
 use super::outbox::{Frame, Pushed};
-use crate::cluster::event::{Count, Effect, Event, LinkId, Permission};
+use super::{Mesh, link};
 use crate::cluster::handle::GatherReply;
-use crate::cluster::members::State;
-use crate::cluster::message::{AskId, Message};
+use crate::cluster::report;
 use crate::cluster::waiter::Session;
-use crate::cluster::{report, wire};
+use crate::metrics::cluster::{ClusterRejection, MessageDirection, PeerState, SyncResult};
 
 impl Mesh {
     /// Sets the cluster time. The clock may have passed `to` already, because the step that wanted this took time. A

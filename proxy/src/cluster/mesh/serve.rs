@@ -3,15 +3,14 @@
 use std::net::SocketAddr;
 use std::rc::Rc;
 
+use bindproxy_core::cluster::event::{Direction, Event};
+use bindproxy_core::cluster::message::Hello;
 use tokio::io::{AsyncWriteExt as _, ReadHalf, WriteHalf};
-
-use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 
 use super::Mesh;
 use super::greeting::Greeted;
 use super::link::{Frames, KEPT_BUFFER, LAST_WORDS, Link, LinkEnd, Stream, kind};
-use crate::cluster::event::{Direction, Event};
-use crate::cluster::message::Hello;
+use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 
 /// Serves a connection after the greetings, until it ends.
 pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, address: SocketAddr, greeted: Greeted<S>) {

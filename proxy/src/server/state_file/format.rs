@@ -5,13 +5,13 @@
 //! ```
 
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
+use bindproxy_core::cluster::message::Message;
+use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError, LENGTH_OCTETS, PUSH_OCTETS};
+use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use zeroize::Zeroizing;
 
-use crate::bind::{Fact, HashKey, Keys, LdapVersion};
-use crate::clock::Tick;
-use crate::cluster::message::Message;
-use crate::cluster::wire::{self, DecodeError, EncodeError, LENGTH_OCTETS, PUSH_OCTETS};
 use crate::status::UnreadReason;
 
 /// The beginning of the file, in clear. Its version stands for the records and the hashes inside too: they may only be

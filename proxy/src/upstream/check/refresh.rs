@@ -92,8 +92,9 @@ mod tests {
     use std::net::IpAddr;
     use std::time::Duration;
 
+    use bindproxy_core::time::Tick;
+
     use super::*;
-    use crate::clock::Tick;
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
     use crate::upstream::discover::listing::{Addresses, Answer};

@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bindproxy_core::store::Verdict;
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
@@ -17,8 +19,7 @@ use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
 use super::target::permits::Permit;
 use super::target::session_slots::SessionSlot;
-use crate::bind::Verdict;
-use crate::clock::{Clock, Tick};
+use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
 use crate::codec::{build, code, extended, oid, op, result};

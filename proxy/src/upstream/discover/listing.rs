@@ -3,9 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::rank::Rank;
 use super::source::{MOST_ENDPOINTS, Source};
-use crate::clock::Tick;
 use crate::net::records::{Records, Service};
 
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(5);

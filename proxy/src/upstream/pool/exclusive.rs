@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::account::AccountState;
+use bindproxy_core::account::AccountState;
+
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::outbox::Outbox;

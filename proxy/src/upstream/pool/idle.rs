@@ -4,9 +4,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
-use crate::clock::Tick;
 use crate::net::stream::Liveness;
 use crate::upstream::connection::{REST, UpstreamConnection};
 use crate::upstream::target::Target;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use tokio::sync::Notify;
 
@@ -23,7 +24,6 @@ use super::target::bind_timeouts::PASSED_OVER;
 use super::target::session_slots::{HeldByClients, SlotKind};
 use super::target::{Target, TargetState};
 use super::targets::Targets;
-use crate::clock::Tick;
 use crate::codec::bind::Bind;
 use crate::metrics::Metrics;
 

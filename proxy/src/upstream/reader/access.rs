@@ -1,8 +1,8 @@
 //! Tells administrators if the state of accounts can be read, and what to do if not.
 
+use bindproxy_core::account::{Directory, Gap, Kind, Unreadable, grant};
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Directory, Gap, Kind, Unreadable, grant};
 use crate::config::{SoftLockout, UnresolvedNames};
 
 /// Stands for the name of the reading account in texts that need no token.

@@ -7,8 +7,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::refusal::Refusal;
-use crate::clock::Tick;
 
 /// An administrator, or the replication, may remove the cause of a refusal at any time.
 const UNCOUNTED_RETRY: Duration = Duration::from_secs(5);

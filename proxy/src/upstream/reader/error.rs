@@ -1,10 +1,10 @@
 //! The reasons for which an account cannot be read.
 
+use bindproxy_core::account::Unreadable;
 use thiserror::Error;
 
 use super::access::{Access, AccessReason};
 use super::refusal::Refusal;
-use crate::account::Unreadable;
 use crate::upstream::connection::ExchangeError;
 
 /// Why the state of an account is not known. Binds go on without it.

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::account::lookup::{self, Lookup};
+use bindproxy_core::account::read::{self, Reading};
+use bindproxy_core::account::sight::{self, Sight};
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
+use bindproxy_core::time::Tick;
+
 use super::{Answer, OTHER, ReadError, Reader};
-use crate::account::lookup::{self, Lookup};
-use crate::account::read::{self, Reading};
-use crate::account::sight::{self, Sight};
-use crate::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
-use crate::clock::Tick;
 use crate::codec::code;
 use crate::codec::dn::Dn;
 use crate::codec::search::{Entry, Search};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::{DirectoryTime, Gap, Kind, read, survey};
+
 use super::inquiry::{Account, Inquiry};
 use super::witnesses::Finding;
 use super::{LEAST_TIME_LIMIT_SECONDS, ReadError};
-use crate::account::{DirectoryTime, Gap, Kind, read, survey};
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
 

@@ -16,6 +16,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bindproxy_core::account::people::People;
+use bindproxy_core::account::survey::Configured;
+use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Gap, Lockout};
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -26,10 +30,7 @@ use self::login::Login;
 use self::surveys::Survey;
 use self::witnesses::{Finding, Witnesses};
 use super::connection::UpstreamConnection;
-use crate::account::people::People;
-use crate::account::survey::Configured;
-use crate::account::{AccountState, Directory, DirectoryTime, Gap, Lockout};
-use crate::clock::{Clock, Tick};
+use crate::clock::Clock;
 use crate::codec::search::{Entry, Search};
 use crate::codec::{build, code};
 use crate::config::{Loaded, RequestPasswordPolicy, SoftLockout};

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::bind::{PolicyError, Verdict};
+use bindproxy_core::store::{PolicyError, Verdict};
+
 use crate::codec::code;
 
 const STRONGER_AUTH_REQUIRED: u32 = 8;

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::{Directory, DirectoryTime};
+
 use super::{ReadError, Reader};
-use crate::account::{Directory, DirectoryTime};
 use crate::codec::code;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;

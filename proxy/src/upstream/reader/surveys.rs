@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, survey};
+use bindproxy_core::time::Tick;
+
 use super::access::{Access, READER};
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
 use super::{OTHER, ReadError, Reader};
-use crate::account::{Directory, DirectoryTime, Kind, survey};
-use crate::clock::Tick;
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::upstream::connection::UpstreamConnection;

@@ -6,10 +6,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use bindproxy_core::account::Gap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use crate::account::Gap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {

@@ -4,12 +4,13 @@
 //! a server goes, comes or changes its weight, only the names that must move do. All members of a cluster compute the
 //! same without asking each other, so a release that changes these hashes makes them disagree during its rollout.
 
-use crate::account::AccountId;
+use bindproxy_core::account::AccountId;
+
 use crate::codec::name::FoldedName;
 
 /// The hash of a bind name, the same for all spellings of one DN.
 ///
-/// Unlike [`crate::bind::NameKey`], it does not depend on the hashing key: names stay where they are when the key is
+/// Unlike [`bindproxy_core::store::NameKey`], it does not depend on the hashing key: names stay where they are when the key is
 /// rotated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameHash(u64);

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
+use bindproxy_core::time::Tick;
+
 use super::connection::{PagingPlace, SharedConnection};
 use super::group::Kind;
 use super::group::paging::NEXT_PAGE;
 use super::membership::Membership;
 use super::queue::{ChannelQueue, Interruption};
-use crate::clock::Tick;
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::exclusive::ExclusiveConnection;

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::pace::{Pace, Pacer};
 use super::queue::{Backlog, ChannelQueue, Serial};
-use crate::clock::Tick;
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{build, frame, op, paged};
 use crate::metrics::labels::PoolState;

@@ -6,9 +6,10 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
+
 use super::group::{Group, Kind};
 use super::queue::Serial;
-use crate::clock::Tick;
 use crate::config::SharingMode;
 use crate::upstream::target::candidates::Candidate;
 use crate::upstream::target::{Target, TargetState};

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::clock::Tick;
+use bindproxy_core::time::Tick;
 
 /// A client at the limit is cut off when the others on its connection have received nothing for this long.
 const PATIENCE: Duration = Duration::from_secs(2);

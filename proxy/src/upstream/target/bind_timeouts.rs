@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::clock::Tick;
+use bindproxy_core::time::Tick;
 
 pub const PASSED_OVER: Duration = Duration::from_secs(60);
 

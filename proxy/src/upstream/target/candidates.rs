@@ -11,9 +11,8 @@ use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
-
-use crate::clock::Tick;
 
 /// A session that still has requests to finish this long after it was asked is busy, and another is asked besides it.
 const BUSY_AFTER: Duration = Duration::from_secs(1);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::clock::Tick;
+use bindproxy_core::time::Tick;
+
 use crate::config::HealthCheck;
 
 /// While an upstream is down, one client in this time may still try it, so that a recovery is noticed even between two

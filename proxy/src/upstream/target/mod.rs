@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -27,7 +28,6 @@ use self::idle_limit::IdleLimit;
 use self::permits::Permits;
 use self::session_slots::{HeldByClients, SessionSlots};
 use super::select::affinity::UpstreamHash;
-use crate::clock::Tick;
 use crate::config::{HealthCheck, UpstreamPolicy};
 use crate::log_throttle::LogThrottle;
 use crate::metrics::UpstreamMetrics;

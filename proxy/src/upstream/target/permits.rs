@@ -8,10 +8,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-
-use crate::clock::Tick;
 
 /// Further waiters are refused at once.
 pub const MAX_WAITERS: usize = 4_096;

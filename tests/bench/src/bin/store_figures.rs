@@ -5,13 +5,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use bindproxy::bind::{
+use bindproxy::codec::{build, frame};
+use bindproxy::config::Verdicts;
+use bindproxy_core::store::{
     BindCache, Credential, Decision, Digest, HashKey, Keys, LdapVersion, NameKey, Outcome, Policy, Servers, Source,
     Verdict, VerdictRules,
 };
-use bindproxy::clock::Tick;
-use bindproxy::codec::{build, frame};
-use bindproxy::config::Verdicts;
+use bindproxy_core::time::Tick;
 
 const ENTRIES: u32 = 1_000_000;
 /// More than [`ENTRIES`], because names are not spread evenly over the shards.
@@ -51,7 +51,7 @@ fn main() -> Result<()> {
     let mut longest = Duration::ZERO;
     for second in 0..8 {
         let at = START.after(Duration::from_secs(900 + second));
-        longest = longest.max(timed(|| cache.sweep(at, bindproxy::bind::SWEEP_SLOTS)));
+        longest = longest.max(timed(|| cache.sweep(at, bindproxy_core::store::SWEEP_SLOTS)));
     }
     println!(
         "  sweep                 {:>8.1} ms at most for a call, {} live left",

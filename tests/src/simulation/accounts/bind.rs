@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy::account::decide::Retention;
-use bindproxy::bind::{Conclusion, Decision, Lease, Outcome, Release, Verdict};
 use bindproxy::config::SoftLockout;
-use bindproxy::gate::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
-use bindproxy::gate::forwarded::{Answered, Forwarded};
-use bindproxy::gate::{Read, until_slice};
+use bindproxy::gate::until_slice;
+use bindproxy_core::account::decide::Retention;
+use bindproxy_core::decision::Read;
+use bindproxy_core::decision::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
+use bindproxy_core::decision::forwarded::{Answered, Forwarded};
+use bindproxy_core::store::{Conclusion, Decision, Lease, Outcome, Release, Verdict};
 use tokio::sync::oneshot;
 
 use super::super::directory::{Check, Kind};

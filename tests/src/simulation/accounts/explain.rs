@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bindproxy::admin::api::{AccountReport, Offender};
 use bindproxy::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
-use bindproxy::bind::NameQuery;
-use bindproxy::bind::record::Holder;
-use bindproxy::clock::Tick;
+use bindproxy_core::store::NameQuery;
+use bindproxy_core::store::record::Holder;
+use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
 use super::Fault;

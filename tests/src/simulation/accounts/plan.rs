@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
-use bindproxy::bind::Source;
-use bindproxy::clock::Tick;
+use bindproxy_core::store::Source;
+use bindproxy_core::time::Tick;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 

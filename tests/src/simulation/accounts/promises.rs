@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use bindproxy::account::decide::Retention;
-use bindproxy::bind::Effect;
-use bindproxy::clock::Tick;
-use bindproxy::gate::forwarded::Forwarded;
+use bindproxy_core::account::decide::Retention;
+use bindproxy_core::decision::forwarded::Forwarded;
+use bindproxy_core::store::Effect;
+use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
 use super::plan::Login;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
-use bindproxy::clock::Tick;
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 
 type Task = Pin<Box<dyn Future<Output = ()>>>;

@@ -1,6 +1,6 @@
 //! Up to six nodes, one thread, one seed: what a cluster promises, in a network that breaks.
 //!
-//! Every node is the real [`bindproxy::cluster::node::Node`] with a real cache. Around them virtual time runs
+//! Every node is the real [`bindproxy_core::cluster::node::Node`] with a real cache. Around them virtual time runs
 //! in microseconds: clocks an hour apart that drift, connections with latencies that stall, break and
 //! overflow, partitions of one direction or both, processes that crash, hang, leave, join and are
 //! replaced, hashing keys that roll, one model directory that locks accounts, and clients that present the same

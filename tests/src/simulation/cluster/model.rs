@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bindproxy::bind::Class;
-use bindproxy::clock::Tick;
+use bindproxy_core::store::Class;
+use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
 use super::super::oracle::{Pair, Ttls, VERSION_2, password};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bindproxy::cluster::event::LinkId;
+use bindproxy_core::cluster::event::LinkId;
 
 use super::plan::{Micros, SLOTS};
 
@@ -34,7 +34,7 @@ pub(super) struct Link {
 /// What travels: something for the other end.
 #[derive(Clone, Debug)]
 pub(super) enum Parcel {
-    Message(Box<bindproxy::cluster::message::Message>),
+    Message(Box<bindproxy_core::cluster::message::Message>),
     Close,
 }
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use bindproxy::bind::Servers;
+use bindproxy_core::store::Servers;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 

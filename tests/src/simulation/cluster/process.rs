@@ -1,16 +1,16 @@
 //! One run of a process: its cache, its node, its clock, and what its sessions are waiting for.
 
 use std::collections::BTreeMap;
-
-use bindproxy::bind::{BindCache, HashKey, Keys, Lease, Origin, Policy, VerdictRules};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::event::{Direction, Event as NodeEvent, LinkId};
-use bindproxy::cluster::message::{AskId, Hello, KeyId, KeyIds, Message, NodeId};
-use bindproxy::cluster::node::{Node, NodeSettings};
-use bindproxy::config::Verdicts;
-use bindproxy::gate::ask_owner::AskOwner;
-use bindproxy::worker::settings::CLOCKS_APART;
 use std::time::Duration;
+
+use bindproxy::config::Verdicts;
+use bindproxy::worker::settings::CLOCKS_APART;
+use bindproxy_core::cluster::event::{Direction, Event as NodeEvent, LinkId};
+use bindproxy_core::cluster::message::{AskId, Hello, KeyId, KeyIds, Message, NodeId};
+use bindproxy_core::cluster::node::{Node, NodeSettings};
+use bindproxy_core::decision::ask_owner::AskOwner;
+use bindproxy_core::store::{BindCache, HashKey, Keys, Lease, Origin, Policy, VerdictRules};
+use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
 use super::super::oracle::{Pair, Ttls};
@@ -18,7 +18,7 @@ use super::model::{FactId, Run};
 use super::plan::{Deed, Micros};
 
 /// Whoever is parked in a cache: a session by its number, or another member.
-pub(super) type Waiter = bindproxy::cluster::waiter::Waiter<u64>;
+pub(super) type Waiter = bindproxy_core::cluster::waiter::Waiter<u64>;
 
 /// Something that a process takes in, late if it hangs.
 #[derive(Debug)]

@@ -1,18 +1,18 @@
 //! A process's shell: what its sessions, its node's thread and its administrators do.
 
-use bindproxy::bind::{
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bindproxy_core::cluster::event::{Count, Effect, Event as NodeEvent, Permission};
+use bindproxy_core::cluster::message::AskId;
+use bindproxy_core::cluster::owners::Owner;
+use bindproxy_core::decision::ask_owner::{AskOwner, LeaseResult, Next, Permit};
+use bindproxy_core::store::{
     Class, Conclusion, Credential, Decision, Effect as BindEffect, FlushScope, Lease, NotRecorded, Outcome, PurgeCause,
     Release, Settled, Source,
 };
-use bindproxy::clock::Tick;
-use bindproxy::cluster::event::{Count, Effect, Event as NodeEvent, Permission};
-use bindproxy::cluster::message::AskId;
-use bindproxy::cluster::owners::Owner;
-use bindproxy::gate::ask_owner::{AskOwner, Next, Permit};
-use bindproxy::metrics::cluster::LeaseResult;
+use bindproxy_core::time::Tick;
 use rand::RngExt;
-use std::collections::BTreeMap;
-use std::time::Duration;
 
 use super::super::directory::Check;
 use super::super::oracle::{Pair, VERSION_2, password, version};

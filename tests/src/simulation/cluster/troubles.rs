@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use bindproxy::cluster::event::{Direction, Event as NodeEvent, LinkId};
-use bindproxy::cluster::message::{Hello, Message};
+use bindproxy_core::cluster::event::{Direction, Event as NodeEvent, LinkId};
+use bindproxy_core::cluster::message::{Hello, Message};
+use bindproxy_core::cluster::wire;
+use bindproxy_core::store::Fact;
 use rand::RngExt;
 
 use super::Fault;
@@ -12,8 +14,6 @@ use super::plan::{Deed, MILLISECOND, Micros, SECOND, SLOTS, Trouble};
 use super::process::{Clock, Dial, Input, Process, Start};
 use super::sessions::REQUEST_TIMEOUT;
 use super::world::{Event, WALL, World};
-use bindproxy::bind::Fact;
-use bindproxy::cluster::wire;
 
 /// A connection on which nothing was heard for so long is given up.
 const SILENCE: Micros = 6 * SECOND;

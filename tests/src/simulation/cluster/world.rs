@@ -4,10 +4,10 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::time::Duration;
 
-use bindproxy::bind::{Decision, Outcome, Source};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::members::State;
 use bindproxy::worker::settings::CLOCKS_APART;
+use bindproxy_core::cluster::members::State;
+use bindproxy_core::store::{Decision, Outcome, Source};
+use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

@@ -4,16 +4,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bindproxy::bind::{BindCache, HashKey, Keys, Policy, Servers, VerdictRules};
-use bindproxy::clock::Tick;
-use bindproxy::cluster::message::{KeyId, KeyIds, NodeId};
-use bindproxy::cluster::node::{Node, NodeSettings};
-use bindproxy::cluster::waiter::Waiter;
 use bindproxy::config::Verdicts;
 use bindproxy::metrics::SearchCacheMetrics;
-use bindproxy::search_cache::update::SearchUpdate;
-use bindproxy::search_cache::{RuleSet, SearchCache, Surroundings};
+use bindproxy::search_cache::{SearchCache, Surroundings};
 use bindproxy::worker::settings::CLOCKS_APART;
+use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
+use bindproxy_core::cluster::node::{Node, NodeSettings};
+use bindproxy_core::cluster::waiter::Waiter;
+use bindproxy_core::search_cache::rule_set::RuleSet;
+use bindproxy_core::search_cache::update::SearchUpdate;
+use bindproxy_core::store::{BindCache, HashKey, Keys, Policy, Servers, VerdictRules};
+use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use serde_json::json;
 

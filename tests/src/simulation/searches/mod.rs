@@ -10,8 +10,9 @@ use std::sync::LazyLock;
 
 use bindproxy::codec::frame::{self, Peek};
 use bindproxy::metrics::Metrics;
-use bindproxy::search_cache::update::Answer;
-use bindproxy::search_cache::{Identity, Lookup, Patience, Surroundings as _, Wanted, Write};
+use bindproxy::search_cache::{Lookup, Patience, Surroundings as _, Wanted, Write};
+use bindproxy_core::search_cache::rule::Identity;
+use bindproxy_core::search_cache::update::Answer;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use bindproxy::cluster::event::{Direction, Effect, Event, LinkId};
-use bindproxy::cluster::message::Message;
-use bindproxy::cluster::wire;
 use bindproxy::search_cache::Surroundings as _;
-use bindproxy::search_cache::update::SearchUpdate;
+use bindproxy_core::cluster::event::{Direction, Effect, Event, LinkId};
+use bindproxy_core::cluster::message::Message;
+use bindproxy_core::cluster::wire;
+use bindproxy_core::search_cache::update::SearchUpdate;
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 

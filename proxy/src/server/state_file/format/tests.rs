@@ -1,7 +1,8 @@
 use std::time::Duration;
 
+use bindproxy_core::store::{BindCache, Credential, Past, Policy, Servers, Success, VerdictRules};
+
 use super::*;
-use crate::bind::{BindCache, Credential, Past, Policy, Servers, Success, VerdictRules};
 
 const NOW: Tick = Tick(1_000_000);
 const KEY: &[u8; 32] = &[1; 32];

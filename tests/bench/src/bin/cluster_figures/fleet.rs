@@ -7,11 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bindproxy::bind::{Credential, Decision, Digest, NameKey, Outcome, Source, Verdict};
 use bindproxy::cluster::handle::ClusterHandle;
 use bindproxy::cluster::waiter::Waiter;
 use bindproxy::config;
 use bindproxy::server::Server;
+use bindproxy_core::store::{Credential, Decision, Digest, NameKey, Outcome, Source, Verdict};
 use bindproxy_testkit::certificates::Authority;
 use bindproxy_testkit::ports::free_addresses;
 use tempfile::TempDir;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use bindproxy::bind::Conclusion;
-use bindproxy::cluster::event::Permission;
-use bindproxy::gate::ask_owner::LEASE_DEADLINE;
+use bindproxy_core::cluster::event::Permission;
+use bindproxy_core::decision::ask_owner::LEASE_DEADLINE;
+use bindproxy_core::store::Conclusion;
 
 use super::fleet::{Fleet, attempt, handle, now};
 use super::report::{Target, figure, quantile};

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use bindproxy::bind::Credential;
+use bindproxy_core::store::Credential;
 
 use super::cpu::{Account, MEASURING};
 use super::fleet::{Fleet, answers, attempt, knows, live, now, until};

@@ -1,0 +1,146 @@
+//! Active Directory and Samba.
+
+use std::time::Duration;
+
+use bindproxy_codec::search::Entry;
+
+use super::directory::Directory;
+use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
+use super::policy::{Applied, Policy};
+use super::sight::Sight;
+use super::state::{Change, Facts, Lock, Standing, Unreadable, Unsure};
+use super::time::DirectoryTime;
+
+/// The two names are only compared with the name of the bind.
+pub(super) const STATE: &[&str] = &[
+    "objectGUID",
+    "pwdLastSet",
+    "badPwdCount",
+    "badPasswordTime",
+    "lockoutTime",
+    "msDS-User-Account-Control-Computed",
+    "userAccountControl",
+    "accountExpires",
+    "logonHours",
+    "userWorkstations",
+    "lastLogoff",
+    "msDS-KeyVersionNumber",
+    REFERENCE,
+    "userPrincipalName",
+    "sAMAccountName",
+];
+pub(super) const DOMAIN_POLICY: [&str; 3] = ["lockoutThreshold", "lockOutObservationWindow", "lockoutDuration"];
+/// The same in a password settings object.
+pub(super) const POLICY: [&str; 3] = ["msDS-LockoutThreshold", "msDS-LockoutObservationWindow", "msDS-LockoutDuration"];
+pub(super) const REFERENCE: &str = "msDS-ResultantPSO";
+pub(super) const COUNTER: &str = "badPwdCount";
+
+/// UF_LOCKOUT of `msDS-User-Account-Control-Computed` ([MS-ADTS] 3.1.1.4.5.17).
+const LOCKED: u32 = 0x10;
+/// UF_PASSWORD_EXPIRED, in the same attribute.
+const PASSWORD_EXPIRED: u32 = 0x80_0000;
+/// ADS_UF_ACCOUNTDISABLE of `userAccountControl` ([MS-ADTS] 2.2.16).
+const DISABLED: u32 = 0x2;
+/// ADS_UF_SMARTCARD_REQUIRED, in the same attribute.
+const SMART_CARD: u32 = 0x4_0000;
+
+pub(super) fn facts<'e>(
+    sight: Sight<'e>,
+    policy: Applied,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> Result<Facts<'e>, Unreadable> {
+    let entry = sight.entry;
+    let id = entry.values("objectGUID").first().ok_or(Unreadable::Hidden("objectGUID"))?;
+    let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_file_time);
+    let change = match entry.text("pwdLastSet") {
+        // The user must set a new password at the next login. It is 0 after each such reset, and the key's version grows.
+        Some("0") => Change::Never,
+        _ => time("pwdLastSet").map_or(Change::Hidden, Change::Password),
+    };
+    let flags = sight.count("msDS-User-Account-Control-Computed");
+    // The attributes keep their values when the window is over.
+    let (count, last_failure) = (count(sight, directory), time("badPasswordTime"));
+    let last_under = policy.kept.limits().zip(last_failure);
+    let counting = last_under.is_none_or(|(kept, last)| kept.counts(last, now));
+    let lock = match (flags, time("lockoutTime"), policy.in_force().and_then(|policy| policy.lock_time)) {
+        (None, _, _) => Lock::Hidden,
+        (Some(flags), _, _) if flags & LOCKED == 0 => Lock::Open,
+        (_, Some(since), Some(lock_time)) => Lock::Until(since.after(lock_time)),
+        (_, None, _) | (_, _, None) => Lock::ForGood,
+    };
+    Ok(Facts {
+        id,
+        change,
+        version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
+        failures: count.map(|count| if counting { count } else { 0 }),
+        last_failure,
+        failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
+        lock,
+        standing: standing(entry, flags.unwrap_or(0), change, now),
+    })
+}
+
+/// The counter is not replicated, so it is absent where the account was neither made nor used. No filter tells that
+/// from a hidden one, but the attributes that come with it do, and so does a controller that shows nobody's.
+fn count(sight: Sight<'_>, directory: &Directory) -> Option<u32> {
+    let has = |name: &str| sight.entry.text(name).is_some();
+    match sight.count(COUNTER) {
+        Some(1..) if !has("badPasswordTime") => None,
+        Some(count) => Some(count),
+        None if has("badPasswordTime") || has("lastLogoff") || !has("pwdLastSet") => None,
+        None => directory.shown.contains(COUNTER).then_some(0),
+    }
+}
+
+fn standing(entry: &Entry, flags: u32, change: Change, now: DirectoryTime) -> Standing {
+    let control: Option<u32> = entry.text("userAccountControl").and_then(|text| text.parse().ok());
+    let has = |flag: u32| control.is_some_and(|control| control & flag != 0);
+    let expires = entry.text("accountExpires");
+    if has(DISABLED) {
+        Standing::Disabled
+    } else if expires.and_then(DirectoryTime::from_file_time).is_some_and(|end| end <= now) {
+        Standing::Expired
+    } else if flags & PASSWORD_EXPIRED != 0 {
+        if change == Change::Never { Standing::MustChangePassword } else { Standing::PasswordExpired }
+    } else if entry.values("logonHours").first().is_some_and(|hours| !allows(hours, now)) {
+        Standing::NotNow
+    } else if control.is_none() {
+        Standing::Unsure(Unsure::Hidden("userAccountControl"))
+    } else if expires.is_none() {
+        Standing::Unsure(Unsure::Hidden("accountExpires"))
+    } else if has(SMART_CARD) {
+        Standing::Unsure(Unsure::SmartCard)
+    } else if entry.text("userWorkstations").is_some() {
+        Standing::Unsure(Unsure::Workstations)
+    } else {
+        Standing::Usable
+    }
+}
+
+/// `logonHours` has a bit for each hour of the week in UTC, from Sunday on, the lowest bit of a byte first.
+fn allows(logon_hours: &[u8], now: DirectoryTime) -> bool {
+    /// 1970 began on a Thursday.
+    const FIRST_HOUR: i64 = 4 * 24;
+    let hour = (now.unix_seconds().div_euclid(3600) + FIRST_HOUR).rem_euclid(7 * 24) as usize;
+    logon_hours.get(hour / 8).is_none_or(|byte| byte & (1 << (hour % 8)) != 0)
+}
+
+/// Reads [`DOMAIN_POLICY`] of the domain's head, or [`POLICY`] of a password settings object.
+pub(super) fn policy(entry: &Entry, [threshold, window, duration]: [&str; 3]) -> Option<Policy> {
+    Some(Policy::from(match entry.text(threshold)?.parse().ok()? {
+        0 => Lockout::Never,
+        max_failures => Lockout::After(LockoutPolicy {
+            max_failures,
+            window: interval(entry.text(window)?)?,
+            lockout: interval(entry.text(duration)?)?,
+        }),
+    }))
+}
+
+/// Parses a negative number of 100 ns. The lowest number means "without end".
+fn interval(text: &str) -> Option<Option<Duration>> {
+    let units: i64 = text.parse().ok()?;
+    let finite = (units != i64::MIN).then(|| Duration::from_micros(units.unsigned_abs() / 10));
+    Some(finite.and_then(some_unless_zero))
+}

@@ -1,0 +1,131 @@
+//! 389 Directory Server (`pw_retry.c`, and `check_account_lock` in `pw.c`).
+
+use std::time::Duration;
+
+use bindproxy_codec::search::Entry;
+
+use super::directory::Directory;
+use super::lockout::{Lockout, LockoutPolicy, ROUNDING, some_unless_zero};
+use super::policy::{Applied, Policy};
+use super::sight::Sight;
+use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::time::DirectoryTime;
+
+pub(super) const STATE: &[&str] = &[
+    "nsUniqueId",
+    "pwdUpdateTime",
+    "modifyTimestamp",
+    "passwordRetryCount",
+    "retryCountResetTime",
+    "accountUnlockTime",
+    "nsAccountLock",
+    "passwordExpirationTime",
+    REFERENCE,
+];
+pub(super) const POLICY: &[&str] = &[
+    "passwordLockout",
+    "passwordMaxFailure",
+    "passwordResetFailureCount",
+    "passwordLockoutDuration",
+    "passwordUnlock",
+    "passwordTrackUpdateTime",
+];
+/// In `cn=config`. Without it, the policies that entries name have no effect.
+pub(super) const LOCAL_POLICIES: &str = "nsslapd-pwpolicy-local";
+pub(super) const REFERENCE: &str = "pwdPolicySubentry";
+pub(super) const WATCHED: &[&str] =
+    &["pwdUpdateTime", "passwordRetryCount", "retryCountResetTime", "accountUnlockTime", REFERENCE];
+
+pub(super) fn facts<'e>(
+    sight: Sight<'e>,
+    policy: Applied,
+    directory: &Directory,
+    now: DirectoryTime,
+) -> Result<Facts<'e>, Unreadable> {
+    let id = sight.entry.values("nsUniqueId").first().ok_or(Unreadable::Hidden("nsUniqueId"))?;
+    let is_hidden = sight.hides("passwordRetryCount") || sight.hides("retryCountResetTime");
+    let count = (!is_hidden).then(|| sight.count("passwordRetryCount").unwrap_or(0));
+    // The window begins with the first failure. Without its end, the next failure is the first.
+    let reset = sight.time("retryCountResetTime");
+    let counting = reset.is_some_and(|reset| now <= reset.after(ROUNDING));
+    let began = |(kept, reset): (LockoutPolicy, _)| kept.earliest_start(count?.saturating_add(1), reset);
+    let standing = match sight.time("passwordExpirationTime") {
+        _ if sight.entry.has_value("nsAccountLock", "true") => Standing::Disabled,
+        // With `passwordMustChange`, an administrator's reset sets it to 1970.
+        Some(DirectoryTime(0)) => Standing::MustChangePassword,
+        Some(end) if end <= now => Standing::PasswordExpired,
+        Some(_) | None => Standing::Usable,
+    };
+    Ok(Facts {
+        id,
+        change: change(sight, policy, directory),
+        version: None,
+        failures: count.map(|count| if counting { count } else { 0 }),
+        last_failure: policy.read.zip(count).and_then(|(read, count)| last_failure(sight, read, count)),
+        failures_began: policy.kept.limits().zip(reset).and_then(began),
+        lock: lock(sight, policy, count, now),
+        standing,
+    })
+}
+
+fn change(sight: Sight<'_>, policy: Applied, directory: &Directory) -> Change {
+    let is_local = !directory.policies.ignores_names && sight.entry.text(REFERENCE).is_some();
+    // A time from before the switch was turned off stays in the entry.
+    let may_track = policy.read.map_or(!is_local, |read| read.tracks_passwords);
+    let tracks = may_track && (is_local || directory.tracks_passwords) && !sight.hides("pwdUpdateTime");
+    match (sight.time("pwdUpdateTime").filter(|_| may_track), sight.time("modifyTimestamp")) {
+        (Some(changed), _) => Change::Password(changed),
+        (None, _) if tracks => Change::Never,
+        (None, Some(modified)) => Change::Entry(modified),
+        (None, None) => Change::Hidden,
+    }
+}
+
+/// A new password clears the count and leaves the time, so the time alone is no lock.
+fn lock(sight: Sight<'_>, policy: Applied, count: Option<u32>, now: DirectoryTime) -> Lock {
+    let threshold = policy.in_force().and_then(|policy| policy.lockout.policy()).map_or(1, |it| it.max_failures);
+    if policy.read.is_some_and(|read| !read.heeds_locks) {
+        return Lock::Open;
+    }
+    let lock = match sight.time("accountUnlockTime") {
+        None if sight.hides("accountUnlockTime") => return Lock::Hidden,
+        Some(DirectoryTime(0)) => Lock::ForGood,
+        Some(end) if end > now => Lock::Until(end),
+        Some(_) | None => return Lock::Open,
+    };
+    count.map_or(Lock::Hidden, |count| if count >= threshold { lock } else { Lock::Open })
+}
+
+fn last_failure(sight: Sight<'_>, read: Policy, count: u32) -> Option<DirectoryTime> {
+    let policy = read.lockout.policy()?;
+    match count {
+        1 => Some(sight.time("retryCountResetTime")?.before(policy.window?)),
+        _ if count >= policy.max_failures => Some(sight.time("accountUnlockTime")?.before(policy.lockout?)),
+        _ => None,
+    }
+}
+
+/// Reads the policy of `cn=config`, which has every attribute.
+pub(super) fn global_policy(config: &Entry) -> Option<Policy> {
+    let needed = if is_on(config, "passwordLockout")? { &POLICY[..4] } else { &[] };
+    let tracks_passwords = is_on(config, "passwordTrackUpdateTime").unwrap_or(true);
+    needed.iter().all(|name| config.text(name).is_some()).then(|| Policy { tracks_passwords, ..policy(config) })
+}
+
+/// A local policy inherits nothing: what it leaves out has the defaults of `slap.h`.
+pub(super) fn policy(entry: &Entry) -> Policy {
+    let number = |name: &str, default: u32| entry.text(name).and_then(|text| text.parse().ok()).unwrap_or(default);
+    let duration = |name: &str, default| some_unless_zero(Duration::from_secs(number(name, default).into()));
+    let unlocks = is_on(entry, "passwordUnlock").unwrap_or(true);
+    let limits = LockoutPolicy {
+        max_failures: number("passwordMaxFailure", 3),
+        window: duration("passwordResetFailureCount", 600),
+        lockout: duration("passwordLockoutDuration", 3600).filter(|_| unlocks),
+    };
+    let lockout = if is_on(entry, "passwordLockout") == Some(true) { Lockout::After(limits) } else { Lockout::Never };
+    Policy { tracks_passwords: is_on(entry, "passwordTrackUpdateTime") == Some(true), ..lockout.into() }
+}
+
+pub(super) fn is_on(entry: &Entry, switch: &str) -> Option<bool> {
+    entry.text(switch).map(|value| !["off", "false", "0"].iter().any(|off| value.eq_ignore_ascii_case(off)))
+}

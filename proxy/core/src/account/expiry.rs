@@ -1,0 +1,95 @@
+//! The age at which OpenLDAP lets a password expire. It stands in the policy, and the entry may not name its policy.
+
+use std::time::Duration;
+
+use bindproxy_codec::name::FoldedName;
+use bindproxy_codec::search::{Entry, Filter};
+
+use super::lockout::some_unless_zero;
+use super::sight;
+use super::state::{Standing, Unsure};
+use super::time::DirectoryTime;
+
+pub(super) const ATTRIBUTES: &[&str] = &["pwdMaxAge", "pwdMaxIdle"];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpiryPolicy {
+    dn: String,
+    max_age: Option<Duration>,
+    max_idle: Option<Duration>,
+}
+
+/// Matches the policies whose `pwdMaxAge` may be seen, so that a hidden age is not taken for none.
+pub(super) fn filter() -> Filter {
+    Filter::all([Filter::equals("objectClass", "pwdPolicy"), sight::searchable("pwdMaxAge")])
+}
+
+impl ExpiryPolicy {
+    pub(super) fn of(entry: &Entry) -> Self {
+        let duration = |name: &str| some_unless_zero(Duration::from_secs(entry.text(name)?.parse().ok()?));
+        Self { dn: entry.dn.clone(), max_age: duration("pwdMaxAge"), max_idle: duration("pwdMaxIdle") }
+    }
+
+    fn is_named(&self, dn: &str) -> bool {
+        FoldedName::new(self.dn.as_bytes()).as_bytes() == FoldedName::new(dn.as_bytes()).as_bytes()
+    }
+}
+
+/// Decides by the policy that the entry names. The default one stands in `cn=config` only, so without a name all
+/// policies have to agree.
+pub(super) fn standing(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> Standing {
+    let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_generalized);
+    let named = entry.text("pwdPolicySubentry");
+    let possible = || policies.iter().filter(|policy| named.is_none_or(|dn| policy.is_named(dn)));
+    let is_past = |since: Option<DirectoryTime>, limit: Option<Duration>| {
+        since.zip(limit).is_some_and(|(since, limit)| now.since(since) > limit)
+    };
+    let changed = time("pwdChangedTime");
+    let has_expired = |policy: &ExpiryPolicy| is_past(changed, policy.max_age);
+    if changed.is_some() && possible().next().is_none() {
+        Standing::Unsure(Unsure::Hidden("pwdMaxAge"))
+    } else if possible().any(has_expired) {
+        if possible().all(has_expired) { Standing::PasswordExpired } else { Standing::Unsure(Unsure::WhichPolicy) }
+    } else if possible().any(|policy| is_past(time("pwdLastSuccess").or(changed), policy.max_idle)) {
+        // It applies only to a database with `lastbind`, which cannot be seen from outside.
+        Standing::Unsure(Unsure::Idle)
+    } else {
+        Standing::Usable
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(dn: &str, attributes: &[(&str, &str)]) -> Entry {
+        let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.as_bytes().to_vec()]));
+        Entry { dn: dn.to_owned(), attributes: attributes.collect() }
+    }
+
+    #[test]
+    fn a_password_has_expired_only_if_every_possible_policy_says_so() {
+        let policy = |dn, attribute, seconds| ExpiryPolicy::of(&entry(dn, &[(attribute, seconds)]));
+        let short = || policy("cn=short", "pwdMaxAge", "99");
+        let never = || policy("cn=never", "pwdMaxAge", "0");
+        let changed = ("pwdChangedTime", "19700101000000Z");
+        let under = |dn| ("pwdPolicySubentry", dn);
+        let idle = || policy("cn=idle", "pwdMaxIdle", "50");
+        let hidden = Standing::Unsure(Unsure::Hidden("pwdMaxAge"));
+        for (policies, attributes, expected) in [
+            (vec![short()], vec![changed], Standing::PasswordExpired),
+            (vec![policy("cn=long", "pwdMaxAge", "100")], vec![changed], Standing::Usable),
+            (vec![short()], vec![], Standing::Usable),
+            (vec![short(), never()], vec![changed], Standing::Unsure(Unsure::WhichPolicy)),
+            (vec![short(), never()], vec![changed, under("CN=Short")], Standing::PasswordExpired),
+            (vec![short(), never()], vec![changed, under("cn=never")], Standing::Usable),
+            (vec![never()], vec![changed, under("cn=other")], hidden),
+            (vec![], vec![changed], hidden),
+            (vec![idle()], vec![changed], Standing::Unsure(Unsure::Idle)),
+            (vec![idle()], vec![changed, ("pwdLastSuccess", "19700101000100Z")], Standing::Usable),
+        ] {
+            let found = standing(&entry("uid=alice", &attributes), &policies, DirectoryTime::from_unix_seconds(100));
+            assert_eq!(found, expected, "{policies:?} {attributes:?}");
+        }
+    }
+}

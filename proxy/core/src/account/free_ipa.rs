@@ -1,0 +1,121 @@
+//! FreeIPA (`ipa_lockout.c`). Its plugin moves `modifyTimestamp` with every failure, so that time tells nothing.
+
+use std::time::Duration;
+
+use bindproxy_codec::search::Entry;
+
+use super::lockout::{AccountPolicy, Lockout, LockoutPolicy, some_unless_zero};
+use super::policy::{self, Applied, Policy};
+use super::sight::Sight;
+use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::time::DirectoryTime;
+
+/// The plugin counts only for entries of this class.
+pub(super) const PRINCIPAL: &str = "krbPrincipalAux";
+pub(super) const STATE: &[&str] = &[
+    "ipaUniqueID",
+    "krbLastPwdChange",
+    "krbLoginFailedCount",
+    "krbLastFailedAuth",
+    "krbLastAdminUnlock",
+    "krbPasswordExpiration",
+    "krbPrincipalExpiration",
+    REFERENCE,
+];
+pub(super) const POLICY: &[&str] = &["krbPwdMaxFailure", "krbPwdFailureCountInterval", "krbPwdLockoutDuration"];
+pub(super) const REFERENCE: &str = "krbPwdPolicyReference";
+pub(super) const WATCHED: &[&str] =
+    &["krbLastPwdChange", "krbLoginFailedCount", "krbLastFailedAuth", "krbLastAdminUnlock", REFERENCE];
+
+pub(super) fn facts(sight: Sight<'_>, policy: Applied, now: DirectoryTime) -> Result<Facts<'_>, Unreadable> {
+    let id = ["ipaUniqueID", "nsUniqueId"].into_iter().find_map(|name| sight.entry.values(name).first());
+    let change = match sight.time("krbLastPwdChange") {
+        Some(time) => Change::Password(time),
+        None if sight.hides("krbLastPwdChange") => Change::Hidden,
+        None => Change::Never,
+    };
+    let is_hidden = sight.hides("krbLoginFailedCount") || sight.hides("krbLastFailedAuth");
+    let count = (!is_hidden).then(|| sight.count("krbLoginFailedCount").unwrap_or(0));
+    let last_failure = sight.time("krbLastFailedAuth");
+    let last_under = policy.kept.limits().zip(last_failure);
+    let counting = last_under.is_none_or(|(kept, last)| kept.counts(last, now));
+    let lock = match count.map(|count| lock(sight, policy, count, now)) {
+        // Nothing is counted any more once the failures have aged, unless the account is still locked.
+        Some(Lock::Over) if !counting => Lock::Open,
+        lock => lock.unwrap_or(Lock::Hidden),
+    };
+    Ok(Facts {
+        id: id.ok_or(Unreadable::Hidden("ipaUniqueID"))?,
+        change,
+        version: None,
+        failures: count.map(|count| if counting || lock.is_in_force() { count } else { 0 }),
+        last_failure,
+        failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
+        lock,
+        standing: standing(sight, now),
+    })
+}
+
+/// No attribute is the lock. It follows from the count and the policy.
+fn lock(sight: Sight<'_>, policy: Applied, count: u32, now: DirectoryTime) -> Lock {
+    let is_own = matches!(policy.kept, AccountPolicy::Own(_));
+    let limits = policy.in_force().and_then(|policy| policy.lockout.policy());
+    let Some(last) = sight.time("krbLastFailedAuth").filter(|_| count > 0) else { return Lock::Open };
+    let limits = match limits {
+        Some(limits) if count < limits.max_failures => return Lock::Open,
+        None if is_own => return Lock::Open,
+        Some(limits) if is_own && !sight.hides("krbLastAdminUnlock") => limits,
+        Some(_) | None => return Lock::Hidden,
+    };
+    let was_unlocked = sight.time("krbLastAdminUnlock").is_some_and(|unlocked| last <= unlocked);
+    match limits.lockout.map(|lockout| last.after(lockout)) {
+        None if !was_unlocked => Lock::ForGood,
+        Some(end) if !was_unlocked && now < end => Lock::Until(end),
+        // A written threshold may be lower than the real one, and then the next failure counts.
+        Some(_) | None if policy.read.is_none() => Lock::Open,
+        Some(_) | None => Lock::Over,
+    }
+}
+
+fn standing(sight: Sight<'_>, now: DirectoryTime) -> Standing {
+    let is_past = |name| sight.time(name).is_some_and(|end| end <= now);
+    if sight.entry.has_value("nsAccountLock", "true") {
+        Standing::Disabled
+    } else if is_past("krbPrincipalExpiration") {
+        Standing::Expired
+    } else if !is_past("krbPasswordExpiration") {
+        Standing::Usable
+    } else if sight.time("krbPasswordExpiration") == sight.time("krbLastPwdChange") {
+        // A password that an administrator has set expires at once.
+        Standing::MustChangePassword
+    } else {
+        Standing::PasswordExpired
+    }
+}
+
+pub(super) fn policy(entry: &Entry) -> Policy {
+    let number = |name: &str| entry.text(name).and_then(|text| text.parse::<u32>().ok()).unwrap_or(0);
+    let seconds = |name: &str| Duration::from_secs(number(name).into());
+    Policy::from(match number("krbPwdMaxFailure") {
+        0 => Lockout::Never,
+        max_failures => Lockout::After(LockoutPolicy {
+            max_failures,
+            // For binds, 0 ends the count with the second. Only the KDC takes it for "never".
+            window: Some(seconds("krbPwdFailureCountInterval").max(Duration::from_secs(1))),
+            lockout: some_unless_zero(seconds("krbPwdLockoutDuration")),
+        }),
+    })
+}
+
+/// Returns true for the folded DN of the policy of all accounts that have none of a group.
+pub(super) fn is_global_policy(folded: &[u8]) -> bool {
+    folded.starts_with(b"cn=global_policy,")
+}
+
+/// Returns the DN as which a user of the compat tree, or of one of its views, is bound.
+pub(super) fn real_dn(dn: &str) -> Option<String> {
+    let folded = String::from_utf8(policy::folded(dn)).ok()?;
+    let (user, rest) = folded.split_once(",cn=users,")?;
+    let (view, suffix) = rest.split_once("cn=compat,")?;
+    (view.is_empty() || view.ends_with(",cn=views,")).then(|| format!("{user},cn=users,cn=accounts,{suffix}"))
+}

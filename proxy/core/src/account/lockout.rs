@@ -1,0 +1,143 @@
+//! The lockout policy of a directory.
+
+use std::time::Duration;
+
+use bindproxy_config as config;
+
+use super::time::DirectoryTime;
+
+/// The reaction of a directory to failed binds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lockout {
+    Never,
+    After(LockoutPolicy),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LockoutPolicy {
+    /// The failure that locks the account.
+    pub max_failures: u32,
+    /// The time for which a failure counts. `None`: until a success.
+    pub window: Option<Duration>,
+    /// The time for which an account stays locked. `None`: until an administrator unlocks it.
+    pub lockout: Option<Duration>,
+}
+
+/// What is known about the lockout policy of one account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccountPolicy {
+    /// It is known to apply to this account.
+    Own(Lockout),
+    /// The account's own cannot be read. This is the strictest that is known.
+    Assumed(Lockout),
+    Unknown,
+}
+
+impl AccountPolicy {
+    /// Returns `None` if the policy is unknown or locks nobody.
+    #[must_use]
+    pub fn limits(self) -> Option<LockoutPolicy> {
+        match self {
+            Self::Own(lockout) | Self::Assumed(lockout) => lockout.policy(),
+            Self::Unknown => None,
+        }
+    }
+}
+
+/// Directories count in whole seconds, so a failure counts for up to this much longer than the policy says.
+pub const ROUNDING: Duration = Duration::from_millis(1500);
+
+impl Lockout {
+    #[must_use]
+    pub fn policy(self) -> Option<LockoutPolicy> {
+        match self {
+            Self::Never => None,
+            Self::After(policy) => Some(policy),
+        }
+    }
+
+    /// Returns true if fewer failures lock an account than under `other`.
+    #[must_use]
+    pub fn locks_before(self, other: Self) -> bool {
+        self.policy().is_some_and(|own| other.policy().is_none_or(|other| own.max_failures < other.max_failures))
+    }
+
+    /// Merges the policies for several accounts into one that is safe for all of them.
+    #[must_use]
+    pub fn strictest(self, other: Self) -> Self {
+        let (Self::After(one), Self::After(two)) = (self, other) else {
+            return if self == Self::Never { other } else { self };
+        };
+        let longest = |one: Option<Duration>, two: Option<Duration>| Some(one?.max(two?));
+        Self::After(LockoutPolicy {
+            max_failures: one.max_failures.min(two.max_failures),
+            window: longest(one.window, two.window),
+            lockout: longest(one.lockout, two.lockout),
+        })
+    }
+}
+
+impl LockoutPolicy {
+    /// Returns the reserve in force. It shrinks until two passwords can be tried, but the last failure is never spent.
+    #[must_use]
+    pub fn reserve(&self, configured: u32) -> u32 {
+        configured.min(self.max_failures.saturating_sub(2)).max(1)
+    }
+
+    /// Returns whether a failure at `failed` still counts at `now`.
+    pub(super) fn counts(&self, failed: DirectoryTime, now: DirectoryTime) -> bool {
+        self.window.is_none_or(|window| now.since(failed) <= window + ROUNDING)
+    }
+
+    /// Returns the earliest time at which a run of `failures` that ended at `last` can have begun, at a directory that
+    /// starts over after a window without a failure.
+    pub(super) fn earliest_start(&self, failures: u32, last: DirectoryTime) -> Option<DirectoryTime> {
+        Some(last.before(self.window?.saturating_mul(failures.saturating_sub(1))))
+    }
+}
+
+impl From<&config::LockoutPolicy> for Lockout {
+    fn from(policy: &config::LockoutPolicy) -> Self {
+        let config::LockoutPolicy { max_failures, window_seconds, lockout_seconds } = policy;
+        if *max_failures == 0 {
+            return Self::Never;
+        }
+        Self::After(LockoutPolicy {
+            max_failures: *max_failures,
+            window: some_unless_zero(window_seconds.duration()),
+            lockout: some_unless_zero(lockout_seconds.duration()),
+        })
+    }
+}
+
+/// Directories and the configuration write "without end" as 0.
+pub(super) fn some_unless_zero(duration: Duration) -> Option<Duration> {
+    Some(duration).filter(|duration| !duration.is_zero())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_strictest_policy_counts_longest_and_locks_first() {
+        let policy = |max_failures, window: u64, lockout: u64| {
+            let [window, lockout] = [window, lockout].map(|seconds| some_unless_zero(Duration::from_secs(seconds)));
+            Lockout::After(LockoutPolicy { max_failures, window, lockout })
+        };
+        assert_eq!(policy(5, 60, 0).strictest(policy(3, 30, 9)), policy(3, 60, 0));
+        assert_eq!(policy(5, 0, 9).strictest(policy(9, 30, 8)), policy(5, 0, 9));
+        assert_eq!(Lockout::Never.strictest(policy(1, 2, 3)), policy(1, 2, 3));
+        assert_eq!(policy(1, 2, 3).strictest(Lockout::Never), policy(1, 2, 3));
+        assert_eq!(Lockout::Never.strictest(Lockout::Never), Lockout::Never);
+    }
+
+    #[test]
+    fn a_failure_counts_a_moment_longer_than_the_window() {
+        let policy = LockoutPolicy { max_failures: 3, window: Some(Duration::from_secs(10)), lockout: None };
+        let now = DirectoryTime::from_unix_seconds(100);
+        assert!(policy.counts(DirectoryTime(88_500_000), now) && !policy.counts(DirectoryTime(88_499_999), now));
+        assert!(LockoutPolicy { window: None, ..policy }.counts(DirectoryTime(0), now));
+        assert!(policy.counts(DirectoryTime::from_unix_seconds(105), now), "the directory's clock may be ahead");
+    }
+}

@@ -1,0 +1,126 @@
+//! Turns a bind name into a search for its account.
+
+use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
+
+use super::directory::Directory;
+use super::kind::Kind;
+pub use super::login_name::LoginName;
+use super::{free_ipa, login_name, read};
+
+/// The search for the account of a bind name, and what its entry must have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Lookup {
+    /// The name says which entry it is.
+    Entry(Search),
+    /// A name of Active Directory, searched below each of the base DNs.
+    Name { searches: Vec<Search>, name: LoginName },
+}
+
+/// Accounts in different containers may have the same last part of a canonical name.
+const MOST_MATCHES: u32 = 50;
+
+impl Lookup {
+    /// Returns `None` if no account of this directory can have the name.
+    #[must_use]
+    pub fn of(name: &[u8], directory: &Directory) -> Option<Self> {
+        let domain = &directory.domain;
+        let entry = |base: &str| Some(Self::Entry(entry_search(base, directory)));
+        if directory.kind != Kind::ActiveDirectory {
+            return entry(std::str::from_utf8(name).ok().filter(|name| name.contains('='))?);
+        }
+        let name = String::from_utf8_lossy(name);
+        // Samba reads a name up to its first NUL.
+        let name = name.split('\0').next().filter(|name| !name.is_empty())?;
+        if is_dn(name) || (name.contains('=') && (domain.is_samba || name.starts_with('<'))) {
+            return entry(first_id(name).unwrap_or(name));
+        }
+        if !domain.is_samba {
+            if let Some(guid) = name.strip_prefix('{').and_then(|name| name.strip_suffix('}')) {
+                return entry(&format!("<GUID={guid}>"));
+            }
+        } else if let Some(sid) = login_name::sid(name).filter(|_| !name.contains(['@', '\\', '\n', '/'])) {
+            return entry(&format!("<SID={sid}>"));
+        }
+        let name = LoginName::parse(name, domain)?;
+        let mut attributes = read::attributes(directory.kind);
+        attributes.extend(name.attributes().filter(|more| !read::attributes(directory.kind).contains(more)));
+        let searches = directory.base_dns.iter().map(|base| Search {
+            base: base.clone(),
+            scope: Scope::Subtree,
+            filter: Filter::all([read::accounts(directory.kind), name.filter()]),
+            attributes: names(&attributes),
+            size_limit: MOST_MATCHES,
+        });
+        Some(Self::Name { searches: searches.collect(), name })
+    }
+}
+
+/// Returns the search for the account with this DN. It finds no entry that is no account.
+#[must_use]
+pub fn entry_search(dn: &str, directory: &Directory) -> Search {
+    let real = free_ipa::real_dn(dn).filter(|_| directory.kind == Kind::FreeIpa);
+    let search = Search::of_entry(real.as_deref().unwrap_or(dn), &read::attributes(directory.kind));
+    Search { filter: read::accounts(directory.kind), ..search }
+}
+
+/// Returns true if binds as this entry count at another one, which [`entry_search`] finds by its DN.
+#[must_use]
+pub fn is_stand_in(entry: &Entry, directory: &Directory) -> bool {
+    directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
+}
+
+/// Returns the part of `<GUID=...>;<SID=...>;CN=...` by which Samba finds the account. A search takes only one part.
+fn first_id(name: &str) -> Option<&str> {
+    let ids = || name.split(';').take_while(|part| part.starts_with('<') && part.ends_with('>'));
+    ids().find(|id| id.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("<GUID="))).or_else(|| ids().next())
+}
+
+/// Returns whether the name starts like a DN, with an attribute type and `=`.
+pub(super) fn is_dn(name: &str) -> bool {
+    let Some((attribute, _)) = name.split_once('=') else { return false };
+    let attribute = attribute.trim();
+    !attribute.is_empty()
+        && attribute.bytes().all(|octet| octet.is_ascii_alphanumeric() || matches!(octet, b'-' | b'.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::directory::Domain;
+
+    fn base(name: &str, kind: Kind, is_samba: bool) -> Option<String> {
+        let domain = Domain { netbios: "CORP".to_owned(), is_samba, ..Domain::default() };
+        match Lookup::of(name.as_bytes(), &Directory { domain, ..Directory::new(kind, None) })? {
+            Lookup::Entry(search) => Some(search.base),
+            Lookup::Name { .. } => Some("searched".to_owned()),
+        }
+    }
+
+    #[test]
+    fn names_by_directory() {
+        const SEARCHED: Option<&str> = Some("searched");
+        for (name, samba, windows) in [
+            ("uid=alice,dc=example", Some("uid=alice,dc=example"), Some("uid=alice,dc=example")),
+            ("<sid=S-1-5-1>", Some("<sid=S-1-5-1>"), Some("<sid=S-1-5-1>")),
+            ("s-01-0x5-01 and more", Some("<SID=S-1-5-1>"), SEARCHED),
+            ("{29b8a34d}", None, Some("<GUID=29b8a34d>")),
+            ("CORP\\alice", SEARCHED, SEARCHED),
+            ("corp.example/Users/alice", SEARCHED, SEARCHED),
+            ("alice", None, SEARCHED),
+            ("", None, None),
+        ] {
+            assert_eq!(base(name, Kind::ActiveDirectory, true).as_deref(), samba, "{name}");
+            assert_eq!(base(name, Kind::ActiveDirectory, false).as_deref(), windows, "{name}");
+            assert_eq!(base(name, Kind::OpenLdap, false).is_some(), name.contains('='), "{name}");
+        }
+        assert_eq!(Lookup::of(b"uid=\xFF", &Directory::new(Kind::OpenLdap, None)), None);
+    }
+
+    #[test]
+    fn the_compat_tree_of_free_ipa_leads_to_the_accounts() {
+        for name in ["UID=Al, cn=Users, cn=compat, dc=a", "uid=al,cn=users,cn=Trust View,cn=views,cn=compat,dc=a"] {
+            assert_eq!(base(name, Kind::FreeIpa, false).unwrap(), "uid=al,cn=users,cn=accounts,dc=a");
+            assert_eq!(base(name, Kind::DirectoryServer389, false).unwrap(), name);
+        }
+    }
+}

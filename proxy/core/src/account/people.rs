@@ -1,0 +1,295 @@
+//! Finds the owners of accounts: by a login, a mail address, a part of a name or a bind name.
+
+use std::borrow::Cow;
+
+use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
+use bindproxy_config as config;
+use serde::{Deserialize, Serialize};
+
+use super::directory::Directory;
+use super::kind::Kind;
+use super::lookup::{LoginName, Lookup, is_dn};
+use super::read;
+
+/// The most people that one search returns.
+const MOST_PEOPLE: u32 = 50;
+/// The most locked accounts that are listed.
+const MOST_LOCKED: u32 = 200;
+/// Active Directory also takes these as a bind name ([MS-ADTS] 5.1.1.1.1), without a domain.
+const OTHER_NAMES: &[&str] = &["sAMAccountName", "displayName", "canonicalName"];
+
+/// An account's owner, as the directory describes them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Person {
+    /// The short name, as in `alice`.
+    pub login: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mail: Option<String>,
+    pub dn: String,
+}
+
+impl Person {
+    /// Returns the full name, or else the login.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.display_name.as_deref().unwrap_or(&self.login)
+    }
+}
+
+/// How people are found in a directory.
+#[derive(Clone, Debug)]
+pub struct People {
+    filter: Filter,
+    name_attributes: Vec<String>,
+    display_name_attribute: String,
+}
+
+impl From<&config::People> for People {
+    fn from(people: &config::People) -> Self {
+        let config::People { filter, name_attributes, display_name_attribute } = people;
+        Self {
+            // The rules of the configuration refuse a text that is no filter.
+            filter: Filter::parse(filter).unwrap_or_else(|_| Filter::present("objectClass")),
+            name_attributes: name_attributes.clone(),
+            display_name_attribute: display_name_attribute.clone(),
+        }
+    }
+}
+
+impl People {
+    /// Returns the searches for people whose login, mail address or name is one of `spellings`.
+    #[must_use]
+    pub fn called(&self, spellings: &[String], directory: &Directory) -> Vec<Search> {
+        let named = self.in_any_name(spellings, Filter::equals);
+        if spellings.iter().any(|name| is_computer(name)) {
+            return self.below(directory, Filter::all([self.filter.clone(), named]), MOST_PEOPLE);
+        }
+        self.persons(directory, [named])
+    }
+
+    /// Returns the searches for people whose names contain all of `words`, each in one of its spellings.
+    #[must_use]
+    pub fn with_parts(&self, words: &[Vec<String>], directory: &Directory) -> Vec<Search> {
+        self.persons(directory, words.iter().map(|spellings| self.in_any_name(spellings, Filter::contains)))
+    }
+
+    /// Returns the searches for the accounts that may be locked. Some directories keep the mark of a lock that is over.
+    #[must_use]
+    pub fn locked(&self, directory: &Directory) -> Vec<Search> {
+        let filter = match directory.kind {
+            Kind::OpenLdap => Filter::present("pwdAccountLockedTime"),
+            Kind::DirectoryServer389 => Filter::present("accountUnlockTime"),
+            Kind::FreeIpa => {
+                let fewest = directory.policy().map_or(1, |policy| policy.max_failures);
+                Filter::at_least("krbLoginFailedCount", &fewest.to_string())
+            }
+            Kind::ActiveDirectory => Filter::at_least("lockoutTime", "1"),
+        };
+        self.below(directory, filter, MOST_LOCKED)
+    }
+
+    /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.
+    #[must_use]
+    pub fn owner_of(&self, name: &str, directory: &Directory) -> Option<OwnerSearch> {
+        let (mut searches, name) = match Lookup::of(name.as_bytes(), directory)? {
+            Lookup::Entry(search) => (vec![search], None),
+            Lookup::Name { searches, name } => (searches, Some(name)),
+        };
+        for search in &mut searches {
+            search.attributes = self.attributes(directory);
+        }
+        Some(OwnerSearch { searches, name })
+    }
+
+    /// Returns the owner of an entry.
+    #[must_use]
+    pub fn person(&self, entry: &Entry) -> Person {
+        let text = |attribute: &String| entry.text(attribute).map(str::to_owned);
+        Person {
+            login: self.name_attributes.iter().find_map(text).unwrap_or_else(|| login_of(&entry.dn).into_owned()),
+            display_name: text(&self.display_name_attribute),
+            mail: entry.text("mail").map(str::to_owned),
+            dn: entry.dn.clone(),
+        }
+    }
+
+    fn in_any_name(&self, spellings: &[String], matches: fn(&str, &str) -> Filter) -> Filter {
+        Filter::any(spellings.iter().flat_map(|text| self.searched().map(move |attribute| matches(attribute, text))))
+    }
+
+    /// In Active Directory, the class `computer` is derived from `person`.
+    fn persons(&self, directory: &Directory, filters: impl IntoIterator<Item = Filter>) -> Vec<Search> {
+        let no_computer = (directory.kind == Kind::ActiveDirectory).then(|| !Filter::equals("objectClass", "computer"));
+        let filters = [self.filter.clone()].into_iter().chain(no_computer).chain(filters);
+        self.below(directory, Filter::all(filters), MOST_PEOPLE)
+    }
+
+    fn searched(&self) -> impl Iterator<Item = &String> {
+        self.name_attributes.iter().chain([&self.display_name_attribute])
+    }
+
+    fn attributes(&self, directory: &Directory) -> Vec<String> {
+        let mut attributes = names(&read::attributes(directory.kind));
+        attributes.push("mail".to_owned());
+        if directory.kind == Kind::ActiveDirectory {
+            attributes.extend(names(OTHER_NAMES));
+        }
+        attributes.extend(self.searched().cloned());
+        attributes
+    }
+
+    fn below(&self, directory: &Directory, filter: Filter, size_limit: u32) -> Vec<Search> {
+        let search = |base: &String| Search {
+            base: base.clone(),
+            scope: Scope::Subtree,
+            filter: filter.clone(),
+            attributes: self.attributes(directory),
+            size_limit,
+        };
+        directory.base_dns.iter().map(search).collect()
+    }
+}
+
+/// The search for the owner of a bind name.
+pub struct OwnerSearch {
+    pub searches: Vec<Search>,
+    /// A name of Active Directory, which more entries than the owner's may match.
+    name: Option<LoginName>,
+}
+
+impl OwnerSearch {
+    #[must_use]
+    pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
+        match &self.name {
+            Some(name) => name.owner(found),
+            None => found.first(),
+        }
+    }
+}
+
+/// Returns the names with which clients may bind as the account of an entry. The DN is the first.
+#[must_use]
+pub fn bind_names(entry: &Entry, directory: &Directory) -> Vec<String> {
+    let mut names = vec![entry.dn.clone()];
+    if directory.kind == Kind::ActiveDirectory {
+        names.extend(LoginName::all_of(entry, directory));
+        names.extend(OTHER_NAMES.iter().filter_map(|attribute| entry.text(attribute)).map(str::to_owned));
+    }
+    names
+}
+
+/// Returns true for the login of a computer, as in `ALICE-PC$`.
+#[must_use]
+pub fn is_computer(login: &str) -> bool {
+    login.ends_with('$')
+}
+
+/// Returns the part of a bind name that is most likely the login, as in `alice` for `uid=alice,dc=corp`,
+/// `CORP\alice` and `alice@corp.example`.
+#[must_use]
+pub fn login_of(name: &str) -> Cow<'_, str> {
+    if let Some((_, rest)) = name.split_once('=').filter(|_| is_dn(name)) {
+        return first_value(rest.trim_start()).into();
+    }
+    let user = name.rsplit_once('\\').map_or(name, |(_, user)| user);
+    user.rsplit_once('@').map_or(user, |(user, _)| user).into()
+}
+
+/// Returns the value with which `text` begins, without the escapes of RFC 4514 section 2.4 or the quotes of RFC 1779.
+fn first_value(text: &str) -> String {
+    let (mut rest, ends) = match text.strip_prefix('"') {
+        Some(quoted) => (quoted.as_bytes(), &b"\""[..]),
+        None => (text.as_bytes(), &b",+;"[..]),
+    };
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let mut value = Vec::new();
+    loop {
+        let (byte, length) = match rest {
+            [b'\\', escaped, after @ ..] => match digit(escaped).zip(after.first().and_then(digit)) {
+                Some((high, low)) => ((high * 16 + low) as u8, 3),
+                None => (*escaped, 2),
+            },
+            [byte, ..] if !ends.contains(byte) => (*byte, 1),
+            _ => return String::from_utf8_lossy(&value).trim_end().to_owned(),
+        };
+        value.push(byte);
+        rest = &rest[length..];
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::directory::Domain;
+
+    fn directory(kind: Kind) -> Directory {
+        let domain = Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned(), ..Domain::default() };
+        Directory { base_dns: vec!["dc=corp".to_owned()], domain, ..Directory::new(kind, None) }
+    }
+
+    fn entry(attributes: &[(&str, &str)]) -> Entry {
+        let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.as_bytes().to_vec()]));
+        Entry { dn: "uid=amoreau,dc=corp".to_owned(), attributes: attributes.collect() }
+    }
+
+    #[test]
+    fn a_person_has_the_first_name_that_the_directory_shows() {
+        let people = People::from(&config::People::default());
+        let person = people.person(&entry(&[("mail", "alice@corp.example"), ("sAMAccountName", "amoreau")]));
+        assert_eq!((person.login.as_str(), person.name()), ("amoreau", "amoreau"));
+        assert_eq!(person.mail.as_deref(), Some("alice@corp.example"));
+        let person = people.person(&entry(&[("displayName", "Alice Moreau")]));
+        assert_eq!((person.login.as_str(), person.name()), ("amoreau", "Alice Moreau"));
+    }
+
+    #[test]
+    fn special_characters_stay_in_the_value() {
+        let people = People::from(&config::People::default());
+        let [search] = &people.called(&["*)(uid=*".to_owned()], &directory(Kind::OpenLdap))[..] else {
+            panic!("one base DN")
+        };
+        let expected = Filter::parse(
+            "(&(objectClass=person)(|(uid=\\2a\\29\\28uid=\\2a)(sAMAccountName=\\2a\\29\\28uid=\\2a)\
+             (mail=\\2a\\29\\28uid=\\2a)(cn=\\2a\\29\\28uid=\\2a)(displayName=\\2a\\29\\28uid=\\2a)))",
+        );
+        assert_eq!(Ok(&search.filter), expected.as_ref());
+    }
+
+    #[test]
+    fn every_name_with_a_domain_leads_back_to_its_account() {
+        let entry = entry(&[("userPrincipalName", "alice@mail.example"), ("sAMAccountName", "amoreau")]);
+        assert_eq!(bind_names(&entry, &directory(Kind::OpenLdap)), ["uid=amoreau,dc=corp"]);
+        let directory = directory(Kind::ActiveDirectory);
+        let names = bind_names(&entry, &directory);
+        let with_domain =
+            ["alice@mail.example", "CORP\\amoreau", "amoreau@CORP", "corp.example\\amoreau", "amoreau@corp.example"];
+        assert_eq!(names, [&["uid=amoreau,dc=corp"][..], &with_domain, &["amoreau"]].concat());
+        let (people, found) = (People::from(&config::People::default()), [entry]);
+        for name in with_domain {
+            assert!(people.owner_of(name, &directory).unwrap().owner(&found).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_login_of_a_bind_name() {
+        for (name, login) in [
+            ("uid=alice,dc=corp", "alice"),
+            ("CN = alice , dc=corp", "alice"),
+            ("uid=alice+cn=a,dc=corp", "alice"),
+            ("CORP\\alice", "alice"),
+            ("CORP\\a=b", "a=b"),
+            ("alice@corp.example", "alice"),
+            ("alice", "alice"),
+            ("CN=Weber\\, Jonas,OU=Staff", "Weber, Jonas"),
+            ("CN=Weber\\2C Jonas,OU=Staff", "Weber, Jonas"),
+            ("CN=\"Weber, Jonas\",OU=Staff", "Weber, Jonas"),
+            ("cn=M\\C3\\BCller \\+ S\\\\,dc=corp", "Müller + S\\"),
+            ("cn=a\\", "a\\"),
+        ] {
+            assert_eq!(login_of(name), login, "{name}");
+        }
+    }
+}

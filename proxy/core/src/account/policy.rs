@@ -1,0 +1,195 @@
+//! The password policies of a directory, and the one that applies to an account.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bindproxy_codec::name::FoldedName;
+
+use super::lockout::{AccountPolicy, Lockout};
+
+/// A policy as the directory has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Policy {
+    pub(super) lockout: Lockout,
+    /// False if a lock in an entry has no effect. OpenLDAP may heed locks although it sets none.
+    pub(super) heeds_locks: bool,
+    /// `None`: until an administrator unlocks the account.
+    pub(super) lock_time: Option<Duration>,
+    /// False if 389 DS does not write `pwdUpdateTime` under it.
+    pub(super) tracks_passwords: bool,
+}
+
+impl From<Lockout> for Policy {
+    fn from(lockout: Lockout) -> Self {
+        let lock_time = lockout.policy().and_then(|policy| policy.lockout);
+        Self { lockout, heeds_locks: lockout != Lockout::Never, lock_time, tracks_passwords: true }
+    }
+}
+
+/// The policy of the accounts that name none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Usual {
+    Read(Policy),
+    /// OpenLDAP names it in `cn=config` only. It is one of those that were read.
+    OneOfSeveral,
+    #[default]
+    Unread,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policies {
+    /// `lockoutPolicy` of the configuration.
+    pub(super) written: Option<Lockout>,
+    pub(super) usual: Usual,
+    /// By folded DN. `None`: it cannot be read.
+    pub(super) named: BTreeMap<Vec<u8>, Option<Policy>>,
+    /// True if the usual policy holds for all accounts, whichever they name.
+    pub(super) ignores_names: bool,
+}
+
+/// What an entry says about its policy.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Reference<'e> {
+    Usual,
+    Named(&'e str),
+    Hidden,
+    /// It is hidden, at a directory whose policies can all be listed.
+    OneOfListed,
+}
+
+/// The policy of one account.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Applied {
+    /// What the proxy keeps to. A written policy may make it stricter than `read`.
+    pub(super) kept: AccountPolicy,
+    pub(super) read: Option<Policy>,
+    /// True if the directory may lock the account sooner than `kept` says.
+    pub(super) may_be_stricter: bool,
+}
+
+impl Applied {
+    /// Returns the best knowledge of what the directory itself does.
+    pub(super) fn in_force(self) -> Option<Policy> {
+        let told = match self.kept {
+            AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout) => Some(Policy::from(lockout)),
+            AccountPolicy::Unknown => None,
+        };
+        self.read.or(told.map(|policy| Policy { heeds_locks: true, ..policy }))
+    }
+}
+
+impl Policies {
+    /// Notes the policy with this DN, or that it cannot be read.
+    pub fn add(&mut self, dn: &str, policy: Option<Policy>) {
+        self.named.insert(folded(dn), policy);
+    }
+
+    /// Returns true if the directory was asked for the policy with this DN.
+    #[must_use]
+    pub fn has(&self, dn: &str) -> bool {
+        self.named.contains_key(&folded(dn))
+    }
+
+    /// Returns true if accounts that name no policy are known to lock no sooner than the strictest one says.
+    #[must_use]
+    pub fn covers_usual(&self) -> bool {
+        self.written.is_some() || self.usual != Usual::Unread
+    }
+
+    /// Returns true if accounts that name no policy get the strictest, because it is not known which is theirs.
+    #[must_use]
+    pub fn is_ambiguous(&self) -> bool {
+        self.written.is_none() && self.usual == Usual::OneOfSeveral
+    }
+
+    /// Returns the policy with this DN, if it could be read.
+    #[must_use]
+    pub fn get(&self, dn: &str) -> Option<Policy> {
+        *self.named.get(&folded(dn))?
+    }
+
+    /// Merges all that is known into a policy that is safe for every account under one of them.
+    pub(super) fn strictest(&self) -> Option<Lockout> {
+        let named = self.named.values().flatten().filter(|_| !self.ignores_names).copied();
+        named.chain(self.read_usual()).map(|policy| policy.lockout).chain(self.written).reduce(Lockout::strictest)
+    }
+
+    pub(super) fn read_usual(&self) -> Option<Policy> {
+        if let Usual::Read(policy) = self.usual { Some(policy) } else { None }
+    }
+
+    /// `strictest` is that of the last survey, so that reading one account changes nothing for another.
+    pub(super) fn applied(&self, reference: Reference<'_>, strictest: Option<Lockout>) -> Applied {
+        let own = |lockout, read| Applied { kept: AccountPolicy::Own(lockout), read, may_be_stricter: false };
+        let read = |policy: Policy| own(self.written.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy));
+        let kept = strictest.map_or(AccountPolicy::Unknown, AccountPolicy::Assumed);
+        let assumed = Applied { kept, read: None, may_be_stricter: true };
+        match (if self.ignores_names { Reference::Usual } else { reference }, self.usual, self.written) {
+            (Reference::Named(dn), _, _) => self.get(dn).map_or(assumed, read),
+            (Reference::Usual, Usual::Read(policy), _) => read(policy),
+            (Reference::Usual, Usual::OneOfSeveral, Some(written)) => own(self.no_laxer_than_all(written), None),
+            (Reference::Usual, Usual::OneOfSeveral, None) => Applied { may_be_stricter: false, ..assumed },
+            (Reference::Usual, Usual::Unread, Some(written)) => own(written, None),
+            (Reference::Hidden | Reference::OneOfListed, _, Some(written)) => own(strictest.unwrap_or(written), None),
+            (Reference::OneOfListed, Usual::Read(_) | Usual::OneOfSeveral, None) if self.has_read_all() => {
+                self.strictest().map_or(assumed, |lockout| own(lockout, None))
+            }
+            (Reference::Usual | Reference::Hidden | Reference::OneOfListed, _, None) => assumed,
+        }
+    }
+
+    fn has_read_all(&self) -> bool {
+        self.named.values().all(Option::is_some)
+    }
+
+    /// A written policy that is none of the directory's, and locks later than each of them, cannot be the usual one.
+    fn no_laxer_than_all(&self, written: Lockout) -> Lockout {
+        let all = || self.named.values().flatten().map(|policy| policy.lockout);
+        let is_laxer = all().all(|policy| policy.locks_before(written));
+        all().filter(|_| is_laxer).fold(written, Lockout::strictest)
+    }
+}
+
+pub(super) fn folded(dn: &str) -> Vec<u8> {
+    FoldedName::new(dn.as_bytes()).as_bytes().to_vec()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::lockout::LockoutPolicy;
+
+    fn after(max_failures: u32) -> Lockout {
+        Lockout::After(LockoutPolicy { max_failures, window: None, lockout: None })
+    }
+
+    #[test]
+    fn the_policy_of_an_account() {
+        use AccountPolicy::{Assumed, Own};
+        use Reference::{Hidden, Named};
+        let five = Usual::Read(after(5).into());
+        for (usual, written, reference, kept, may_be_stricter) in [
+            (five, None, Reference::Usual, Own(after(5)), false),
+            (five, None, Named("CN=Lax"), Own(after(9)), false),
+            (five, None, Named("cn=closed"), Assumed(after(4)), true),
+            (five, None, Hidden, Assumed(after(4)), true),
+            (five, Some(6), Reference::Usual, Own(after(5)), false),
+            (five, Some(6), Named("cn=lax"), Own(after(6)), false),
+            (five, Some(6), Named("cn=closed"), Assumed(after(4)), true),
+            (five, Some(6), Hidden, Own(after(4)), false),
+            (Usual::Unread, None, Reference::Usual, Assumed(after(4)), true),
+            (Usual::Unread, Some(6), Reference::Usual, Own(after(6)), false),
+            (Usual::OneOfSeveral, None, Reference::Usual, Assumed(after(4)), false),
+            (Usual::OneOfSeveral, Some(9), Reference::Usual, Own(after(9)), false),
+            (Usual::OneOfSeveral, Some(10), Reference::Usual, Own(after(4)), false),
+        ] {
+            let mut policies = Policies { written: written.map(after), usual, ..Policies::default() };
+            policies.add("cn=strict", Some(after(4).into()));
+            policies.add("cn=lax", Some(after(9).into()));
+            policies.add("cn=closed", None);
+            let applied = policies.applied(reference, policies.strictest());
+            assert_eq!((applied.kept, applied.may_be_stricter), (kept, may_be_stricter), "{policies:?} {reference:?}");
+        }
+        assert_eq!(Policies::default().applied(Reference::Usual, None).kept, AccountPolicy::Unknown);
+    }
+}

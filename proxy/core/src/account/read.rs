@@ -1,0 +1,354 @@
+//! Turns the entry of an account into its state.
+
+use bindproxy_codec::search::{Entry, Filter, Search};
+
+use super::directory::Directory;
+use super::gap::Gap;
+use super::kind::Kind;
+use super::lockout::{AccountPolicy, Lockout};
+use super::policy::{self, Applied, Policy, Reference};
+use super::sight::{self, Sight};
+use super::state::{AccountId, AccountState, Change, Facts, Lock, Standing, StateMark, Unreadable, Unsure};
+use super::time::DirectoryTime;
+use super::{active_directory, directory_server_389, free_ipa, openldap};
+
+/// The state of an account, and the worst that is missing in it.
+pub struct Reading {
+    pub state: AccountState,
+    pub gap: Option<Gap>,
+}
+
+/// Returns the attributes to ask for. None of them is a password.
+#[must_use]
+pub fn attributes(kind: Kind) -> Vec<&'static str> {
+    match kind {
+        Kind::OpenLdap => [&["objectClass"], openldap::STATE].concat(),
+        Kind::DirectoryServer389 => directory_server_389::STATE.to_vec(),
+        Kind::FreeIpa => [&["objectClass"], directory_server_389::STATE, free_ipa::STATE].concat(),
+        Kind::ActiveDirectory => active_directory::STATE.to_vec(),
+    }
+}
+
+/// Matches accounts. No reading account sees which entries have a password, so it goes by the usual classes, and by the
+/// traces of a password in any other entry.
+#[must_use]
+pub fn accounts(kind: Kind) -> Filter {
+    let traces: &[&str] = match kind {
+        Kind::OpenLdap => &["pwdChangedTime", "pwdFailureTime"],
+        Kind::DirectoryServer389 => &["pwdUpdateTime", "passwordRetryCount"],
+        Kind::FreeIpa => &["krbLoginFailedCount"],
+        Kind::ActiveDirectory => return Filter::equals("objectClass", "user"),
+    };
+    Filter::any([usual_accounts(kind)].into_iter().chain(traces.iter().map(|trace| Filter::present(trace))))
+}
+
+/// Matches accounts by their class alone, for which directories have an index.
+pub(super) fn usual_accounts(kind: Kind) -> Filter {
+    let own: &[&str] = if kind == Kind::OpenLdap { &[] } else { &["nsPerson", "nsAccount"] };
+    let classes = ["person", "account", "posixAccount", "shadowAccount", "simpleSecurityObject"].iter().chain(own);
+    Filter::any(classes.map(|class| Filter::equals("objectClass", class)))
+}
+
+/// Returns true for a policy of OpenLDAP, whose entry often has the class `person`.
+#[must_use]
+pub fn is_policy(entry: &Entry) -> bool {
+    entry.has_value("objectClass", "pwdPolicy")
+}
+
+/// Returns the attributes that say something by being absent, so that it matters whether they are hidden.
+#[must_use]
+pub fn watched(directory: &Directory) -> Vec<&'static str> {
+    let policies = &directory.policies;
+    let matters = |attribute: &&str| match *attribute {
+        "pwdUpdateTime" => directory.tracks_passwords,
+        // If no policy can be read, a hidden name leads to the same as none.
+        directory_server_389::REFERENCE => {
+            !policies.ignores_names && (policies.read_usual().is_some() || !policies.named.is_empty())
+        }
+        _ => true,
+    };
+    match directory.kind {
+        Kind::OpenLdap => openldap::WATCHED.to_vec(),
+        Kind::DirectoryServer389 => directory_server_389::WATCHED.iter().copied().filter(matters).collect(),
+        Kind::FreeIpa => free_ipa::WATCHED.to_vec(),
+        Kind::ActiveDirectory => Vec::new(),
+    }
+}
+
+/// Narrows `filter` to the entries in which nothing is hidden, so that one search is enough for them. Returns `None` if
+/// no filter can tell.
+#[must_use]
+pub fn in_full_sight(filter: &Filter, directory: &Directory) -> Option<Filter> {
+    let is_in_sight = |attribute: &&str| {
+        if directory.shown.contains(attribute) { sight::searchable(attribute) } else { !Filter::present(attribute) }
+    };
+    let watched = watched(directory);
+    (!watched.is_empty()).then(|| Filter::all([filter.clone()].into_iter().chain(watched.iter().map(is_in_sight))))
+}
+
+/// Returns the attributes that belong into [`Directory::shown`] now.
+#[must_use]
+pub fn newly_shown(entry: &Entry, directory: &Directory) -> Vec<&'static str> {
+    let all = watched(directory).into_iter().chain([active_directory::COUNTER]);
+    all.filter(|attribute| !directory.shown.contains(attribute) && !entry.values(attribute).is_empty()).collect()
+}
+
+/// Returns the DN of the policy that an entry names, if the directory was not asked for it yet.
+#[must_use]
+pub fn unasked_policy<'e>(entry: &'e Entry, directory: &Directory) -> Option<&'e str> {
+    let policies = &directory.policies;
+    entry.text(reference(directory.kind)).filter(|dn| !policies.ignores_names && !policies.has(dn))
+}
+
+/// Returns the attribute in which an entry names its policy.
+#[must_use]
+pub fn reference(kind: Kind) -> &'static str {
+    match kind {
+        Kind::OpenLdap => openldap::REFERENCE,
+        Kind::DirectoryServer389 => directory_server_389::REFERENCE,
+        Kind::FreeIpa => free_ipa::REFERENCE,
+        Kind::ActiveDirectory => active_directory::REFERENCE,
+    }
+}
+
+/// Returns the attributes of a policy that an entry can name.
+#[must_use]
+pub fn policy_attributes(kind: Kind) -> &'static [&'static str] {
+    match kind {
+        Kind::OpenLdap => openldap::POLICY,
+        Kind::DirectoryServer389 => directory_server_389::POLICY,
+        Kind::FreeIpa => free_ipa::POLICY,
+        Kind::ActiveDirectory => &active_directory::POLICY,
+    }
+}
+
+#[must_use]
+pub fn policy_search(dn: &str, kind: Kind) -> Search {
+    Search::of_entry(dn, policy_attributes(kind))
+}
+
+/// Reads a policy in which nothing is hidden.
+#[must_use]
+pub fn policy(entry: &Entry, kind: Kind) -> Option<Policy> {
+    match kind {
+        Kind::OpenLdap => Some(openldap::policy(entry)),
+        Kind::DirectoryServer389 => Some(directory_server_389::policy(entry)),
+        Kind::FreeIpa => Some(free_ipa::policy(entry)),
+        Kind::ActiveDirectory => active_directory::policy(entry, active_directory::POLICY),
+    }
+}
+
+/// Reads the state of an account from an entry in which nothing is hidden. `now` is the directory's time.
+pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
+    reading(Sight { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
+}
+
+/// Reads the state of an account as far as it can be seen.
+pub fn reading(sight: Sight<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
+    let is_exempt = directory.kind == Kind::FreeIpa && !sight.entry.has_value("objectClass", free_ipa::PRINCIPAL);
+    let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
+    let policy = if is_exempt { exempt(directory) } else { applied(sight, directory) };
+    let Facts { id, change, version, failures, last_failure, failures_began, lock, standing } = match kind {
+        Kind::OpenLdap => openldap::facts(sight, policy, directory, now),
+        Kind::DirectoryServer389 => directory_server_389::facts(sight, policy, directory, now),
+        Kind::FreeIpa => free_ipa::facts(sight, policy, now),
+        Kind::ActiveDirectory => active_directory::facts(sight, policy, directory, now),
+    }?;
+    let gaps = [
+        (Gap::HiddenCounter, failures.is_none()),
+        (Gap::HiddenPolicy, policy.may_be_stricter),
+        (Gap::HiddenLock, lock == Lock::Hidden),
+        (Gap::HiddenChange, change == Change::Hidden),
+    ];
+    let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
+    let is_unsure = standing == Standing::Usable && (failures.is_none() || lock == Lock::Hidden);
+    let account = AccountId::of(id);
+    let state = AccountState {
+        account,
+        dn: sight.entry.dn.as_str().into(),
+        credential: StateMark::of_version(account, change, version),
+        changed: change,
+        failures,
+        last_failure,
+        failures_began,
+        lock,
+        standing: gap.filter(|_| is_unsure).map_or(standing, |gap| Standing::Unsure(Unsure::Gap(gap))),
+        policy: policy.kept,
+        directory: kind,
+        read_at: now,
+    };
+    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && standing != Standing::Disabled) })
+}
+
+fn applied(sight: Sight<'_>, directory: &Directory) -> Applied {
+    let attribute = reference(directory.kind);
+    let reference = match sight.entry.text(attribute) {
+        Some(dn) if directory.kind == Kind::FreeIpa && free_ipa::is_global_policy(&policy::folded(dn)) => {
+            directory.policies.get(dn).map_or(Reference::Usual, |_| Reference::Named(dn))
+        }
+        Some(dn) => Reference::Named(dn),
+        None if sight.hides(attribute) && directory.kind == Kind::OpenLdap => Reference::OneOfListed,
+        None if sight.hides(attribute) => Reference::Hidden,
+        None => Reference::Usual,
+    };
+    directory.policies.applied(reference, directory.lockout)
+}
+
+/// FreeIPA leaves the lockout of 389 DS off, so nothing locks its system accounts.
+fn exempt(directory: &Directory) -> Applied {
+    let kept = AccountPolicy::Own(directory.policies.written.unwrap_or(Lockout::Never));
+    Applied { kept, read: None, may_be_stricter: false }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::lockout::LockoutPolicy;
+
+    /// 2026-12-17T19:00:00Z.
+    const NOW: i64 = 1_797_534_000;
+
+    fn at(seconds: i64) -> DirectoryTime {
+        DirectoryTime::from_unix_seconds(seconds)
+    }
+
+    fn directory(kind: Kind) -> Directory {
+        let half_an_hour = Some(std::time::Duration::from_secs(1800));
+        let policy = LockoutPolicy { max_failures: 3, window: half_an_hour, lockout: half_an_hour };
+        Directory::new(kind, Some(Lockout::After(policy)))
+    }
+
+    fn entry(attributes: &[(&str, &[&str])]) -> Entry {
+        let values = |values: &[&str]| values.iter().map(|value| value.as_bytes().to_vec()).collect();
+        let attributes = attributes.iter().map(|(name, all)| ((*name).to_owned(), values(all)));
+        Entry { dn: "cn=alice".to_owned(), attributes: attributes.collect() }
+    }
+
+    fn read(kind: Kind, attributes: &[(&str, &[&str])]) -> Result<(Change, u32, Lock), Unreadable> {
+        let state = state(&entry(attributes), &directory(kind), at(NOW))?;
+        Ok((state.changed, state.failures.unwrap(), state.lock))
+    }
+
+    #[test]
+    fn openldap() {
+        let id: (&str, &[&str]) = ("entryUUID", &["c2f0d0a0-6f9c-103f-8a3c-1f0f6c7b2f11"]);
+        let changed: (&str, &[&str]) = ("pwdChangedTime", &["20261217180000Z"]);
+        let change = Change::Password(at(NOW - 3600));
+        let failures: (&str, &[&str]) = ("pwdFailureTime", &["20261217182958.400000Z", "20261217185959.123456Z"]);
+        let locked = |since: &'static str| ("pwdAccountLockedTime", [since]);
+        let (lately, long_ago, for_good) =
+            (locked("20261217185959Z"), locked("20261217120000Z"), locked("000001010000Z"));
+        let until = Lock::Until(at(NOW - 1 + 1800));
+        for (attributes, expected) in [
+            (vec![id, changed], Ok((change, 0, Lock::Open))),
+            (vec![id], Ok((Change::Never, 0, Lock::Open))),
+            (vec![id, changed, failures], Ok((change, 1, Lock::Open))),
+            (vec![id, changed, (lately.0, &lately.1)], Ok((change, 0, until))),
+            (vec![id, changed, (long_ago.0, &long_ago.1)], Ok((change, 0, Lock::Over))),
+            (vec![id, changed, (for_good.0, &for_good.1)], Ok((change, 0, Lock::ForGood))),
+            (vec![changed], Err(Unreadable::Hidden("entryUUID"))),
+        ] {
+            assert_eq!(read(Kind::OpenLdap, &attributes), expected, "{attributes:?}");
+        }
+        let unknown = Directory::new(Kind::OpenLdap, None);
+        assert_eq!(state(&entry(&[id, changed, failures]), &unknown, at(NOW)).unwrap().failures, Some(2));
+    }
+
+    #[test]
+    fn directory_server_389() {
+        let id: (&str, &[&str]) = ("nsUniqueId", &["d2e0b001-1dd211b2-80c6f1e5-5a3b0000"]);
+        let changed: (&str, &[&str]) = ("pwdUpdateTime", &["20261217180000Z"]);
+        let modified: (&str, &[&str]) = ("modifyTimestamp", &["20261217183000Z"]);
+        let count: (&str, &[&str]) = ("passwordRetryCount", &["2"]);
+        let full: (&str, &[&str]) = ("passwordRetryCount", &["3"]);
+        let until = Lock::Until(at(NOW + 1));
+        let change = Change::Password(at(NOW - 3600));
+        for (attributes, expected) in [
+            (vec![id, changed, modified], Ok((change, 0, Lock::Open))),
+            (vec![id, modified], Ok((Change::Never, 0, Lock::Open))),
+            (vec![id, changed, count], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, count, ("retryCountResetTime", &["20261217185959Z"])], Ok((change, 2, Lock::Open))),
+            (vec![id, changed, count, ("retryCountResetTime", &["20261217185958Z"])], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, full, ("accountUnlockTime", &["20261217190001Z"])], Ok((change, 0, until))),
+            (vec![id, changed, count, ("accountUnlockTime", &["20261217190001Z"])], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, full, ("accountUnlockTime", &["20261217190000Z"])], Ok((change, 0, Lock::Open))),
+            (vec![id, changed, full, ("accountUnlockTime", &["19700101000000Z"])], Ok((change, 0, Lock::ForGood))),
+        ] {
+            assert_eq!(read(Kind::DirectoryServer389, &attributes), expected, "{attributes:?}");
+        }
+        let untracked = Directory { tracks_passwords: false, ..directory(Kind::DirectoryServer389) };
+        let changed = |attributes: Vec<_>| state(&entry(&attributes), &untracked, at(NOW)).map(|state| state.changed);
+        assert_eq!(changed(vec![id, modified]), Ok(Change::Entry(at(NOW - 1800))));
+        assert_eq!(changed(vec![id]), Ok(Change::Hidden));
+    }
+
+    #[test]
+    fn active_directory() {
+        let file_time = |seconds: i64| ((seconds + 11_644_473_600) * 10_000_000).to_string();
+        let (set, lately, long_ago) = (file_time(NOW - 3600), file_time(NOW - 60), file_time(NOW - 1802));
+        let change = Change::Password(at(NOW - 3600));
+        let state = |failed: &str, locked: &str, flags: &str| {
+            let attributes: [(&str, &[&str]); 6] = [
+                ("objectGUID", &["0123456789abcdef"]),
+                ("pwdLastSet", &[&set]),
+                ("badPwdCount", &["2"]),
+                ("badPasswordTime", &[failed]),
+                ("lockoutTime", &[locked]),
+                ("msDS-User-Account-Control-Computed", &[flags]),
+            ];
+            read(Kind::ActiveDirectory, &attributes)
+        };
+        assert_eq!(state(&lately, "0", "0"), Ok((change, 2, Lock::Open)));
+        assert_eq!(state(&long_ago, "0", "8388608"), Ok((change, 0, Lock::Open)));
+        assert_eq!(state(&lately, &lately, "16"), Ok((change, 2, Lock::Until(at(NOW - 60 + 1800)))));
+        assert_eq!(state(&lately, &lately, "0"), Ok((change, 2, Lock::Open)));
+    }
+
+    /// The entries are what Microsoft's schema says that a global catalog and a second controller have.
+    #[test]
+    fn a_missing_counter_is_zero_only_at_a_controller_that_shows_others() {
+        let mut directory = directory(Kind::ActiveDirectory);
+        let catalog = entry(&[("objectGUID", &["a"])]);
+        let unused = entry(&[("objectGUID", &["a"]), ("pwdLastSet", &["1"])]);
+        assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, None);
+        directory.shown.insert("badPwdCount");
+        assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, Some(0));
+        let hidden = state(&catalog, &directory, at(NOW)).unwrap();
+        assert_eq!((hidden.failures, hidden.lock, hidden.changed), (None, Lock::Hidden, Change::Hidden));
+    }
+
+    #[test]
+    fn active_directory_is_usable_only_if_it_shows_that() {
+        let standing = |more: &[(&str, &[&str])]| {
+            let always: [(&str, &[&str]); 4] = [
+                ("objectGUID", &["a"]),
+                ("badPwdCount", &["0"]),
+                ("pwdLastSet", &["1"]),
+                ("msDS-User-Account-Control-Computed", &["0"]),
+            ];
+            state(&entry(&[more, &always].concat()), &directory(Kind::ActiveDirectory), at(NOW)).unwrap().standing
+        };
+        let normal: (&str, &[&str]) = ("userAccountControl", &["512"]);
+        let never: (&str, &[&str]) = ("accountExpires", &["9223372036854775807"]);
+        assert_eq!(standing(&[normal, never]), Standing::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["0"])]), Standing::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["134420075494971210"])]), Standing::Expired);
+        assert_eq!(standing(&[normal]), Standing::Unsure(Unsure::Hidden("accountExpires")));
+        assert_eq!(standing(&[never]), Standing::Unsure(Unsure::Hidden("userAccountControl")));
+        // Thursday at 19:00 is hour 115 of the week: bit 3 of byte 14.
+        let hours = |byte: char| format!("{}{byte}{}", "\0".repeat(14), "\0".repeat(6));
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x08')])]), Standing::Usable);
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x77')])]), Standing::NotNow);
+    }
+
+    #[test]
+    fn only_a_change_of_the_password_changes_the_mark() {
+        let mark = |changed: &str, failed: &str| {
+            let attributes: [(&str, &[&str]); 3] =
+                [("entryUUID", &["a"]), ("pwdChangedTime", &[changed]), ("pwdFailureTime", &[failed])];
+            state(&entry(&attributes), &directory(Kind::OpenLdap), at(NOW)).unwrap().credential
+        };
+        assert_eq!(mark("20261217180000Z", "20261217182958Z"), mark("20261217180000Z", "20261217182959Z"));
+        assert_ne!(mark("20261217180000Z", "20261217182958Z"), mark("20261217180001Z", "20261217182958Z"));
+    }
+}

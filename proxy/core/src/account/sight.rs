@@ -1,0 +1,47 @@
+//! Tells an attribute without a value from one that the reading account may not see.
+//!
+//! Both are missing in an entry. But a filter about an attribute that may not be searched is Undefined, and so is its
+//! negation (RFC 4511 section 4.5.1.7). Active Directory takes such an attribute for absent, so this tells nothing there.
+
+use bindproxy_codec::search::{Entry, Filter, Search};
+
+use super::time::DirectoryTime;
+
+/// An entry, and what is missing in it for lack of a right.
+#[derive(Clone, Copy)]
+pub struct Sight<'e> {
+    pub entry: &'e Entry,
+    pub hidden: &'e [&'static str],
+}
+
+impl Sight<'_> {
+    pub(super) fn hides(self, attribute: &str) -> bool {
+        self.hidden.contains(&attribute)
+    }
+
+    pub(super) fn time(self, attribute: &str) -> Option<DirectoryTime> {
+        self.entry.text(attribute).and_then(DirectoryTime::from_generalized)
+    }
+
+    pub(super) fn count(self, attribute: &str) -> Option<u32> {
+        self.entry.text(attribute)?.parse().ok()
+    }
+}
+
+/// Matches if the attribute may be searched, whether it has a value or not.
+pub(super) fn searchable(attribute: &str) -> Filter {
+    Filter::any([Filter::present(attribute), !Filter::present(attribute)])
+}
+
+/// Returns those of `attributes` for which the entry shows no value.
+#[must_use]
+pub fn missing(entry: &Entry, attributes: &[&'static str]) -> Vec<&'static str> {
+    attributes.iter().copied().filter(|attribute| entry.values(attribute).is_empty()).collect()
+}
+
+/// Returns the search that finds the entry only if it really has none of `attributes`.
+#[must_use]
+pub fn proof_of_absence(entry: &Entry, attributes: &[&str]) -> Search {
+    let filter = Filter::all(attributes.iter().map(|attribute| !Filter::present(attribute)));
+    Search { filter, ..Search::of_entry(&entry.dn, &["objectClass"]) }
+}

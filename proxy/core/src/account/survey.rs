@@ -1,0 +1,415 @@
+//! Finds out what kind of directory a server is, and how it locks accounts.
+
+use bindproxy_codec::dn::Dn;
+use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
+
+use super::directory::{Directory, Domain};
+use super::expiry::{self, ExpiryPolicy};
+use super::gap::Gap;
+use super::kind::Kind;
+use super::lockout::Lockout;
+use super::policy::{Policy, Usual};
+use super::state::Unreadable;
+use super::time::DirectoryTime;
+use super::{active_directory, directory_server_389, free_ipa, read};
+
+/// The attributes of the rootDSE that [`begin`] needs.
+pub const ROOT: &[&str] = &[
+    "objectClass",
+    "vendorName",
+    "supportedCapabilities",
+    "namingContexts",
+    "defaultNamingContext",
+    "configurationNamingContext",
+    "currentTime",
+    "ipaDomainLevel",
+    "ipaTopologyPluginVersion",
+];
+
+/// LDAP_CAP_ACTIVE_DIRECTORY_OID ([MS-ADTS] 3.1.1.3.4.3.1).
+const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
+
+/// LDAP_CAP_ACTIVE_DIRECTORY_ADAM_OID.
+const LIGHTWEIGHT: &str = "1.2.840.113556.1.4.1851";
+
+/// SAM_NORMAL_USER_ACCOUNT ([MS-SAMR] 2.2.1.9).
+const NORMAL_USER: &str = "805306368";
+
+/// The most policies that are read.
+const MOST_POLICIES: u32 = 100;
+/// So many accounts stand for all. What is hidden in another one is found when it is read.
+pub const SAMPLE: u32 = 20;
+
+/// The administrator's part of the answer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Configured {
+    /// Empty: those of the directory.
+    pub base_dns: Vec<String>,
+    pub lockout: Option<Lockout>,
+}
+
+/// A question to the directory about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// The policy of the accounts that name none.
+    UsualPolicy,
+    /// Any Kerberos principal, by which FreeIPA is known if its rootDSE does not tell.
+    Principal,
+    /// The switches of FreeIPA.
+    Switches,
+    /// The ages at which passwords expire.
+    Expiry,
+    /// The domains of the forest, and their names.
+    Domains,
+    Trusts,
+    /// Entries of 389 DS that show when their password was changed.
+    Tracking,
+    /// An account of which a domain controller shows the counter.
+    Counter,
+    Time,
+}
+
+/// Returns true for the rootDSE of Active Directory Lightweight Directory Services.
+#[must_use]
+pub fn is_lightweight(root: &Entry) -> bool {
+    root.has_value("supportedCapabilities", LIGHTWEIGHT)
+}
+
+/// Recognises the directory by its rootDSE. Returns `None` if it is none whose accounts can be read.
+#[must_use]
+pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> Option<Directory> {
+    let kind = kind(root)?;
+    let mut directory = Directory {
+        base_dns: if configured.base_dns.is_empty() { suffixes(root) } else { configured.base_dns.clone() },
+        domain: Domain {
+            dns: root.text("defaultNamingContext").map(dns_name).unwrap_or_default(),
+            is_samba: root.text("vendorName").is_some_and(|vendor| vendor.starts_with("Samba")),
+            ..Domain::default()
+        },
+        readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
+        tracks_passwords: matches!(kind, Kind::OpenLdap | Kind::ActiveDirectory),
+        ..Directory::new(kind, configured.lockout)
+    };
+    set_clock(&mut directory, root.text("currentTime"), asked_at);
+    Some(directory)
+}
+
+/// Recognises a directory by its rootDSE.
+#[must_use]
+pub fn kind(root: &Entry) -> Option<Kind> {
+    if root.has_value("supportedCapabilities", ACTIVE_DIRECTORY) {
+        Some(Kind::ActiveDirectory)
+    } else if root.text("ipaDomainLevel").or(root.text("ipaTopologyPluginVersion")).is_some() {
+        Some(Kind::FreeIpa)
+    } else if root.has_value("vendorName", "389 Project") {
+        Some(Kind::DirectoryServer389)
+    } else {
+        root.has_value("objectClass", "OpenLDAProotDSE").then_some(Kind::OpenLdap)
+    }
+}
+
+/// Returns true if there are configured bases, and none is within a naming context of the directory.
+fn has_no_base(root: &Entry, configured: &Configured) -> bool {
+    let contexts: Option<Vec<Dn>> = root.values("namingContexts").iter().map(Dn::parse).collect();
+    let Some(contexts) = contexts.filter(|contexts| !contexts.is_empty()) else { return false };
+    let is_outside = |base: Dn| !contexts.iter().any(|context| base.is_within(context));
+    !configured.base_dns.is_empty() && configured.base_dns.iter().all(|base| Dn::parse(base).is_some_and(is_outside))
+}
+
+/// Returns the first searches for this kind of directory, in the order in which [`learn`] needs their answers.
+#[must_use]
+pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)> {
+    let mut questions = Vec::new();
+    let mut ask = |question, searches: Vec<Search>| questions.extend(searches.into_iter().map(|it| (question, it)));
+    let (bases, class) = (&directory.base_dns[..], |class| Filter::equals("objectClass", class));
+    let default = root.text("defaultNamingContext").unwrap_or_default();
+    let switches = suffixes(root).into_iter().map(|suffix| format!("cn=ipaConfig,cn=etc,{suffix}"));
+    let switches = switches.map(|dn| Search::of_entry(dn, &["ipaConfigString"])).collect();
+    let time = vec![Search::of_entry("cn=monitor", &["currentTime"])];
+    match directory.kind {
+        Kind::OpenLdap => {
+            let contexts: Vec<String> = naming_contexts(root).collect();
+            ask(Question::Expiry, below(&contexts, &expiry::filter(), expiry::ATTRIBUTES, MOST_POLICIES));
+            ask(Question::Time, vec![Search::of_entry("cn=Current,cn=Time,cn=Monitor", &["monitorTimestamp"])]);
+        }
+        Kind::DirectoryServer389 => {
+            let attributes = [directory_server_389::POLICY, &[directory_server_389::LOCAL_POLICIES]].concat();
+            ask(Question::UsualPolicy, vec![Search::of_entry("cn=config", &attributes)]);
+            ask(Question::Principal, below(bases, &class(free_ipa::PRINCIPAL), &["passwordRetryCount"], SAMPLE));
+            ask(Question::Switches, switches);
+            let attributes = ["pwdUpdateTime", directory_server_389::REFERENCE];
+            ask(Question::Tracking, below(bases, &Filter::present("pwdUpdateTime"), &attributes, SAMPLE));
+            ask(Question::Time, time);
+        }
+        Kind::FreeIpa => {
+            ask(Question::Switches, switches);
+            ask(Question::Time, time);
+        }
+        Kind::ActiveDirectory => {
+            ask(Question::UsualPolicy, vec![Search::of_entry(default, &active_directory::DOMAIN_POLICY)]);
+            let partitions = format!("CN=Partitions,{}", root.text("configurationNamingContext").unwrap_or_default());
+            let named = Filter::any(["nETBIOSName", "uPNSuffixes"].map(Filter::present));
+            let attributes = ["nETBIOSName", "dnsRoot", "uPNSuffixes"];
+            ask(Question::Domains, below(&[partitions], &named, &attributes, MOST_POLICIES));
+            let system = [format!("CN=System,{default}")];
+            ask(Question::Trusts, below(&system, &class("trustedDomain"), &["trustDirection"], MOST_POLICIES));
+            let counted = Filter::all([normal_user(), Filter::present(active_directory::COUNTER)]);
+            ask(Question::Counter, below(bases, &counted, &[active_directory::COUNTER], 1));
+        }
+    }
+    questions
+}
+
+/// Adds the answer to a question. An answer without entries changes nothing.
+pub fn learn(directory: &mut Directory, question: Question, entries: &[Entry], asked_at: DirectoryTime) {
+    let Some(first) = entries.first() else { return };
+    let policies = &mut directory.policies;
+    match question {
+        Question::UsualPolicy => {
+            let read = if directory.kind == Kind::ActiveDirectory {
+                active_directory::policy(first, active_directory::DOMAIN_POLICY)
+            } else {
+                policies.ignores_names =
+                    directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
+                directory_server_389::global_policy(first)
+            };
+            policies.usual = read.map_or(Usual::Unread, Usual::Read);
+        }
+        // A KDC may also keep its principals in a 389 DS that counts by itself.
+        Question::Principal => {
+            let counts = entries.iter().any(|entry| entry.text("passwordRetryCount").is_some());
+            if !counts && policies.read_usual().is_none_or(|policy| policy.lockout == Lockout::Never) {
+                (directory.kind, policies.usual, policies.ignores_names) = (Kind::FreeIpa, Usual::Unread, false);
+            }
+        }
+        Question::Switches => {
+            if directory.kind == Kind::FreeIpa && first.has_value("ipaConfigString", "KDC:Disable Lockout") {
+                (policies.usual, policies.ignores_names) = (Usual::Read(Lockout::Never.into()), true);
+            }
+        }
+        Question::Expiry => directory.expiry.extend(entries.iter().map(ExpiryPolicy::of)),
+        Question::Domains => entries.iter().for_each(|entry| learn_domain(directory, entry)),
+        // 1 is a trust that only lets this domain's accounts into the other ([MS-ADTS] 6.1.6.7.12).
+        Question::Trusts => {
+            let lets_in = entries.iter().any(|trust| !matches!(trust.text("trustDirection"), Some("0" | "1")));
+            directory.gaps.extend(lets_in.then_some(Gap::OtherDomains));
+        }
+        // A local policy has a switch of its own.
+        Question::Tracking => {
+            let is_usual =
+                |entry: &Entry| policies.ignores_names || entry.text(directory_server_389::REFERENCE).is_none();
+            let shows = entries.iter().any(|entry| is_usual(entry) && entry.text("pwdUpdateTime").is_some());
+            directory.tracks_passwords |= shows && policies.read_usual().is_none_or(|policy| policy.tracks_passwords);
+        }
+        Question::Counter => directory.shown.extend(read::newly_shown(first, directory)),
+        Question::Time => {
+            let time = first.text("monitorTimestamp").or_else(|| first.text("currentTime"));
+            set_clock(directory, time, asked_at);
+        }
+    }
+}
+
+fn learn_domain(directory: &mut Directory, entry: &Entry) {
+    let domain = &mut directory.domain;
+    let mut suffixes = entry.values("uPNSuffixes").to_vec();
+    match entry.text("nETBIOSName") {
+        Some(name) if entry.has_value("dnsRoot", &domain.dns) => name.clone_into(&mut domain.netbios),
+        Some(_) => {
+            directory.gaps.insert(Gap::OtherDomains);
+            suffixes.extend_from_slice(entry.values("dnsRoot"));
+        }
+        None => {}
+    }
+    if !domain.is_samba {
+        domain.suffixes.extend(suffixes.into_iter().filter_map(|suffix| String::from_utf8(suffix).ok()));
+    }
+}
+
+/// Returns the searches for the policies that accounts can name. They often stand outside of the configured bases.
+#[must_use]
+pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
+    let classes: &[&str] = match directory.kind {
+        _ if directory.policies.ignores_names => return Vec::new(),
+        Kind::OpenLdap => &["pwdPolicy"],
+        Kind::DirectoryServer389 => &["ldapSubEntry", "passwordPolicy"],
+        Kind::FreeIpa => &["krbPwdPolicy"],
+        Kind::ActiveDirectory => &["msDS-PasswordSettings"],
+    };
+    let filter = Filter::all(classes.iter().map(|class| Filter::equals("objectClass", class)));
+    let mut bases = suffixes(root);
+    bases.extend(directory.base_dns.iter().filter(|base| !suffixes(root).contains(base)).cloned());
+    below(&bases, &filter, read::policy_attributes(directory.kind), MOST_POLICIES)
+}
+
+/// Returns the searches for entries that name a policy, each in its only attribute. They find the policies that the
+/// reading account cannot list, but may have to look at every entry.
+#[must_use]
+pub fn references(directory: &Directory) -> Vec<Search> {
+    let attribute = match directory.kind {
+        _ if directory.policies.ignores_names => return Vec::new(),
+        // Every account names one, and whoever may read one policy may list them all.
+        Kind::FreeIpa => return Vec::new(),
+        Kind::ActiveDirectory => "msDS-PSOApplied",
+        Kind::OpenLdap | Kind::DirectoryServer389 => read::reference(directory.kind),
+    };
+    below(&directory.base_dns, &Filter::present(attribute), &[attribute], MOST_POLICIES)
+}
+
+/// Returns the search for the settings of OpenLDAP that name the usual policy, each in its only attribute.
+#[must_use]
+pub fn usual_reference(directory: &Directory) -> Option<Search> {
+    const DEFAULT: &str = "olcPPolicyDefault";
+    let searches = below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MOST_POLICIES);
+    searches.into_iter().find(|_| directory.kind == Kind::OpenLdap)
+}
+
+/// Works out the usual policy from those that were read. `told` are the DNs that [`usual_reference`] has found.
+pub fn settle_policies(directory: &mut Directory, told: &[String]) {
+    let policies = &mut directory.policies;
+    let candidates: Vec<Option<Policy>> = match directory.kind {
+        Kind::OpenLdap if told.is_empty() => policies.named.values().copied().collect(),
+        Kind::OpenLdap => told.iter().map(|dn| policies.get(dn)).collect(),
+        Kind::FreeIpa if !policies.ignores_names => {
+            policies.named.iter().filter(|(dn, _)| free_ipa::is_global_policy(dn)).map(|(_, policy)| *policy).collect()
+        }
+        Kind::FreeIpa | Kind::DirectoryServer389 | Kind::ActiveDirectory => Vec::new(),
+    };
+    let candidates: Vec<Policy> = candidates.into_iter().flatten().collect();
+    if let Some(first) = candidates.first() {
+        let agree = candidates.iter().all(|policy| policy == first);
+        policies.usual = if agree { Usual::Read(*first) } else { Usual::OneOfSeveral };
+    }
+    settle_strictest(directory);
+}
+
+/// Takes the policies into account that were read since [`settle_policies`].
+pub fn settle_strictest(directory: &mut Directory) {
+    directory.lockout = directory.policies.strictest();
+}
+
+/// Returns the searches for some accounts, to find out what can be read of them.
+#[must_use]
+pub fn samples(directory: &Directory, size: u32) -> Vec<Search> {
+    let accounts = read::usual_accounts(directory.kind);
+    let filter = match directory.kind {
+        Kind::OpenLdap | Kind::DirectoryServer389 => accounts,
+        Kind::FreeIpa => Filter::all([Filter::equals("objectClass", free_ipa::PRINCIPAL), accounts]),
+        Kind::ActiveDirectory => normal_user(),
+    };
+    below(&directory.base_dns, &filter, &read::attributes(directory.kind), size)
+}
+
+fn normal_user() -> Filter {
+    Filter::equals("sAMAccountType", NORMAL_USER)
+}
+
+fn below(bases: &[String], filter: &Filter, attributes: &[&str], size_limit: u32) -> Vec<Search> {
+    let search = |base: &String| Search {
+        base: base.clone(),
+        scope: Scope::Subtree,
+        filter: filter.clone(),
+        attributes: names(attributes),
+        size_limit,
+    };
+    bases.iter().map(search).collect()
+}
+
+/// Returns the default naming context, or else all.
+fn suffixes(root: &Entry) -> Vec<String> {
+    root.text("defaultNamingContext").map_or_else(|| naming_contexts(root).collect(), |dn| vec![dn.to_owned()])
+}
+
+/// The directory cuts its time down to whole seconds, so failures count up to a second longer.
+fn set_clock(directory: &mut Directory, told: Option<&str>, asked_at: DirectoryTime) {
+    if let Some(told) = told.and_then(DirectoryTime::from_generalized) {
+        directory.clock_ahead = told.0.saturating_sub(asked_at.0);
+    }
+}
+
+fn naming_contexts(root: &Entry) -> impl Iterator<Item = String> {
+    root.values("namingContexts").iter().map(|value| String::from_utf8_lossy(value).into_owned())
+}
+
+/// Returns `corp.example` for `DC=corp,DC=example`.
+fn dns_name(dn: &str) -> String {
+    let labels = dn.split(',').filter_map(|part| part.split_once('=')).map(|(_, label)| label);
+    labels.collect::<Vec<_>>().join(".")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::account::lockout::LockoutPolicy;
+
+    fn entry(attributes: &[(&str, &str)]) -> Entry {
+        let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![value.as_bytes().to_vec()]));
+        Entry { dn: String::new(), attributes: attributes.collect() }
+    }
+
+    const ASKED: DirectoryTime = DirectoryTime(1_797_534_000_500_000);
+
+    /// Runs the first questions with these entries as their answers.
+    fn survey(root: &[(&str, &str)], answers: &[(Question, &[(&str, &str)])]) -> Directory {
+        let root = entry(root);
+        let mut directory = begin(&root, &Configured::default(), ASKED).unwrap();
+        for (question, _) in questions(&directory, &root) {
+            let answers = answers.iter().filter(|(answered, _)| *answered == question);
+            learn(&mut directory, question, &answers.map(|(_, answer)| entry(answer)).collect::<Vec<_>>(), ASKED);
+        }
+        settle_policies(&mut directory, &[]);
+        directory
+    }
+
+    #[test]
+    fn a_forest_of_windows() {
+        let root = [
+            ("supportedCapabilities", ACTIVE_DIRECTORY),
+            ("defaultNamingContext", "DC=corp,DC=example"),
+            ("currentTime", "20261217190005.0Z"),
+        ];
+        let policy: &[(&str, &str)] = &[
+            ("lockoutThreshold", "5"),
+            ("lockOutObservationWindow", "-18000000000"),
+            ("lockoutDuration", "-9223372036854775808"),
+        ];
+        let own: &[(&str, &str)] = &[("nETBIOSName", "CORP"), ("dnsRoot", "corp.example")];
+        let alone = survey(&root, &[(Question::UsualPolicy, policy), (Question::Domains, own)]);
+        let expected = LockoutPolicy { max_failures: 5, window: Some(Duration::from_secs(1800)), lockout: None };
+        assert_eq!((alone.policy(), alone.clock_ahead), (Some(expected), 4_500_000));
+        assert_eq!((alone.domain.netbios.as_str(), alone.gaps.len()), ("CORP", 0));
+
+        let child: &[(&str, &str)] = &[("nETBIOSName", "EU"), ("dnsRoot", "eu.corp.example")];
+        let domains = [&[("uPNSuffixes", "mail.example")][..], child, own].map(|answer| (Question::Domains, answer));
+        let forest = survey(&root, &domains);
+        assert_eq!(forest.domain.suffixes, ["mail.example", "eu.corp.example"]);
+        assert_eq!((forest.domain.netbios.as_str(), forest.gaps.first()), ("CORP", Some(&Gap::OtherDomains)));
+        for (direction, gaps) in [("1", 0), ("2", 1), ("3", 1)] {
+            assert_eq!(survey(&root, &[(Question::Trusts, &[("trustDirection", direction)])]).gaps.len(), gaps);
+        }
+    }
+
+    #[test]
+    fn principals_mean_free_ipa_unless_389_ds_counts_itself() {
+        let root = [("vendorName", "389 Project"), ("defaultNamingContext", "dc=corp")];
+        let on = directory_server_389::POLICY.iter().map(|name| (*name, "3")).collect::<Vec<_>>();
+        for (answers, kind) in [
+            (vec![], Kind::DirectoryServer389),
+            (vec![(Question::Principal, &[][..])], Kind::FreeIpa),
+            (vec![(Question::Principal, &[("passwordRetryCount", "0")][..])], Kind::DirectoryServer389),
+            (vec![(Question::Principal, &[][..]), (Question::UsualPolicy, &on[..])], Kind::DirectoryServer389),
+        ] {
+            assert_eq!(survey(&root, &answers).kind, kind, "{answers:?}");
+        }
+    }
+
+    #[test]
+    fn other_directories_are_not_recognised() {
+        let lightweight = entry(&[("supportedCapabilities", LIGHTWEIGHT)]);
+        assert!(is_lightweight(&lightweight));
+        for root in [lightweight, entry(&[("vendorName", "somebody")])] {
+            assert_eq!(begin(&root, &Configured::default(), ASKED), None);
+        }
+    }
+}

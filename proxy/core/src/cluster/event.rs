@@ -1,0 +1,185 @@
+//! The interface between the pure node and its event loop: events go in, effects come out.
+
+use std::sync::Arc;
+
+use super::message::{AskId, Hello, KeyIds, Message};
+use super::waiter::{PeerWaiter, Waiter};
+use crate::search_cache::update::SearchUpdate;
+use crate::store::{Conclusion, Credential, Effect as BindEffect, Release, Verdict};
+use crate::time::Tick;
+
+/// One connection, for its lifetime. A node sends its facts and questions on connections that it dialled, and its
+/// answers on those that the other member dialled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LinkId(pub u64);
+
+/// The side that opened a connection, seen from this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Direction {
+    Dialled,
+    Accepted,
+}
+
+/// An input of the node.
+#[derive(Debug)]
+pub enum Event {
+    /// A connection is up: both sides have checked the certificates and exchanged greetings.
+    Linked {
+        link: LinkId,
+        direction: Direction,
+        hello: Hello,
+    },
+    Received {
+        link: LinkId,
+        message: Message,
+    },
+    Unlinked {
+        link: LinkId,
+    },
+    /// The send queue of a connection is empty again after it dropped a message.
+    Drained {
+        link: LinkId,
+    },
+    /// The number of other members that discovery expects; 0 if this node is alone.
+    Discovered {
+        others: usize,
+    },
+    /// This node's cache learned or forgot something.
+    Learned(Vec<BindEffect>),
+    /// This node's search cache has an update for the other members.
+    Searches(SearchUpdate),
+    /// Effects were dropped because too many were queued. Compare with every member instead.
+    Overran,
+    /// A session wants to try a password at the directory, and another member owns the name.
+    Ask {
+        /// Unique within this run.
+        ask: AskId,
+        credential: Credential,
+    },
+    /// A session no longer waits for the owner.
+    Withdrawn {
+        ask: AskId,
+        /// The owner did not reply before the deadline.
+        timed_out: bool,
+    },
+    /// The outcome of an attempt that another member granted.
+    Concluded {
+        ask: AskId,
+        conclusion: Conclusion,
+    },
+    /// This node's cache released another member's attempt.
+    Released {
+        waiter: PeerWaiter,
+        release: Release,
+    },
+    /// The admin API asks every member.
+    Gather {
+        /// Unique within this run; the replies carry it.
+        number: u64,
+        /// `None` only asks each member whether it has processed everything sent to it so far.
+        query: Option<Vec<u8>>,
+    },
+    /// The answer to a member's query.
+    Answered {
+        link: LinkId,
+        number: u64,
+        body: Vec<u8>,
+    },
+    /// The hashing keys were replaced.
+    Rotated(KeyIds),
+    /// Sent about every half second.
+    Ticked,
+    /// This process shuts down: hand over all facts and say goodbye.
+    Leave,
+}
+
+/// The reply to a session that asked the owner of a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Permission {
+    /// Ask the directory, and report the outcome with [`Event::Concluded`].
+    Granted,
+    /// Ask the directory; no report is needed.
+    Free,
+    /// An identical attempt is under way. Keep waiting, from now on up to the request timeout.
+    Waiting,
+    /// Answer the client with this verdict; do not ask the directory.
+    Verdict(Arc<Verdict>),
+    /// The member no longer owns the name, or its verdict is outdated by a fact known here. Ask again.
+    AskAgain,
+    /// The owner cannot decide, and asking it again would not help.
+    Unable,
+}
+
+/// An order from the node to its event loop.
+#[derive(Debug)]
+pub enum Effect<S> {
+    /// The message is encoded once for all connections.
+    Send {
+        links: Vec<LinkId>,
+        message: Message,
+        /// A full queue may drop the message, because a comparison repairs the loss.
+        repairable: bool,
+    },
+    Close {
+        link: LinkId,
+        /// For the log.
+        why: &'static str,
+    },
+    /// Pass the decision on to the session.
+    Permit {
+        ask: AskId,
+        permission: Permission,
+    },
+    /// Release waiters of this process.
+    Release(Vec<(Waiter<S>, Release)>),
+    /// Changes that came from other members, for metrics and the log. They must not be sent to peers again.
+    Merged(Vec<BindEffect>),
+    /// Pass another member's update on to the search cache.
+    Searches(SearchUpdate),
+    /// The admin API of another member asks. Reply with [`Event::Answered`].
+    Answer {
+        link: LinkId,
+        number: u64,
+        query: Vec<u8>,
+    },
+    /// A member's reply to [`Event::Gather`]. The body is `None` if there was no query.
+    Gathered {
+        number: u64,
+        /// The member's node name.
+        from: String,
+        body: Option<Vec<u8>>,
+    },
+    /// Set the cluster clock, effective from the next event. It goes backwards only while the node joins and holds
+    /// nothing yet.
+    SetClock(Tick),
+    /// This node has joined, and so have those that started with it; listeners may open.
+    Joined {
+        /// False if the time limit for joining passed first.
+        complete: bool,
+    },
+    /// Read `Node::owners` again.
+    OwnersChanged,
+    /// Read `Node::members` again.
+    MembersChanged,
+    /// The other members have processed all facts, or the time for it has passed. The process may end.
+    Left,
+    Count(Count),
+}
+
+/// An event for the metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Count {
+    /// A pushed fact was new here.
+    Propagated {
+        /// Cluster time between sending and receiving.
+        milliseconds: u64,
+    },
+    /// A fact was refused because it is dated too far in the future.
+    RefusedFuture,
+    /// Facts were refused because the members share no hashing key.
+    RefusedKey,
+    SyncDiffered,
+    SyncSame,
+    /// The cluster clock was raised by more than the bound, and this node's failures were dropped.
+    ClockJumped,
+}

@@ -1,0 +1,267 @@
+//! The messages between members. `wire` encodes them.
+
+use std::sync::Arc;
+
+use crate::search_cache::update::SearchUpdate;
+use crate::store::{Conclusion, Digest, Fact, NameKey, Verdict};
+use crate::time::Tick;
+
+/// The newest protocol version of this build.
+pub const PROTOCOL: u16 = 1;
+/// The oldest protocol version that this build still speaks.
+pub const OLDEST_PROTOCOL: u16 = 1;
+
+/// The bit in [`Hello::features`] of a member that reports its writes and understands [`Message::Searches`].
+pub const SEARCH_CACHE: u64 = 1;
+/// The bit of a member that keeps the records of accounts, and includes them in comparisons.
+pub const ACCOUNT_RECORDS: u64 = 2;
+
+/// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
+/// previous run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NodeId(pub u64);
+
+/// Identifies a hashing key without revealing it ([`crate::store::Keys`]).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct KeyId(pub u64);
+
+/// The hashing keys of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyIds {
+    /// For new entries.
+    pub current: KeyId,
+    /// The key before the last rotation, while it is still accepted.
+    pub previous: Option<KeyId>,
+}
+
+impl KeyIds {
+    /// Returns whether entries hashed with `key` are usable here.
+    #[must_use]
+    pub fn accepts(&self, key: KeyId) -> bool {
+        self.current == key || self.previous == Some(key)
+    }
+}
+
+/// The stage of a member's run. It only moves forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Standing {
+    /// It copies what the others know, and serves no clients yet.
+    Joining,
+    Joined,
+    /// It is shutting down.
+    Leaving,
+}
+
+/// The first message on a connection, from both sides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hello {
+    /// The oldest protocol version that the member speaks.
+    pub oldest: u16,
+    /// The newest protocol version that the member speaks.
+    pub newest: u16,
+    /// One bit for each optional part of the protocol. A part is used if both sides know it.
+    pub features: u64,
+    /// `cluster.name`; members of other clusters are refused.
+    pub cluster: String,
+    pub node: NodeId,
+    /// `cluster.nodeName`, at most 255 octets.
+    pub name: String,
+    pub keys: KeyIds,
+    /// The member's cluster time.
+    pub now: Tick,
+    pub standing: Standing,
+    /// The number of failed binds that the member holds.
+    pub entries: u32,
+    /// The port that the member listens on. The other side dials it back there, at the address that the connection came
+    /// from.
+    pub port: u16,
+}
+
+/// The reason why a connection is refused; sent instead of a `Hello`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// `cluster.name` differs.
+    OtherCluster,
+    /// No common protocol version.
+    Protocol,
+    /// The node has connected to itself.
+    Myself,
+    /// The limit of connections is reached.
+    TooMany,
+    /// A reason that only a later version knows.
+    Other(u16),
+}
+
+/// Identifies an attempt that a member asked a lease for. The asking member chooses it, unique within its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AskId(pub u64);
+
+/// The owner's answer to a request for a lease.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LeaseAnswer {
+    /// Ask the directory, and report the outcome.
+    Granted,
+    /// Ask the directory. No report is needed, because no other attempt waits for the outcome.
+    Free,
+    /// An identical attempt is under way. Another answer follows.
+    Waiting,
+    /// Answer the client with this verdict; do not ask the directory.
+    Verdict(Arc<Verdict>),
+    /// The owner cannot decide: it does not have the hashing key, coordinates too many attempts, or is not serving.
+    Unable,
+}
+
+/// Sums over a part of a member's facts, to find what two members do not share. The tree has a root with 256 branches
+/// of 256 leaves each. Sums of 0 are left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Sums(pub Vec<(u8, u64)>);
+
+/// Identifies a comparison; chosen by the side that began it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SyncId(pub u32);
+
+/// One leaf of the tree, with a fingerprint of each fact on it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leaf {
+    /// 256 times the branch, plus the leaf's place on it.
+    pub index: u16,
+    /// In ascending order.
+    pub fingerprints: Vec<u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Message {
+    Hello(Hello),
+    Refused(Refusal),
+    /// Facts, hashed with the sender's keys. Pushed as they happen, and sent in reply to `Want` and `Leaves`.
+    Facts {
+        /// The sender's cluster time. TTLs count from then, so the time in transit does not lengthen them.
+        sent: Tick,
+        /// At most as many as fit a frame.
+        facts: Vec<Fact>,
+    },
+    /// Asks for everything that the other member knows, from `cursor` on.
+    SnapshotRequest {
+        /// 0 at the start, then `next` of the last part.
+        cursor: u64,
+    },
+    /// The answer to `SnapshotRequest`.
+    SnapshotPart {
+        sent: Tick,
+        facts: Vec<Fact>,
+        /// The cursor of the next request; `None` in the last part.
+        next: Option<u64>,
+    },
+    /// Begins a comparison of all facts that began up to `cut` and do not end soon.
+    Compare {
+        sync: SyncId,
+        cut: Tick,
+        /// The sum at the root of the tree.
+        root: u64,
+    },
+    /// The answer to `Compare` if the sums are equal.
+    Same {
+        sync: SyncId,
+    },
+    /// The answer to `Compare` if the sums differ: those of the sender's branches.
+    Branches {
+        sync: SyncId,
+        sums: Sums,
+    },
+    /// Asks for the sums of the leaves on these branches.
+    Descend {
+        sync: SyncId,
+        cut: Tick,
+        branches: Vec<u8>,
+    },
+    /// The sums of the leaves on one branch. The answer to `Descend` is one such message for each branch.
+    LeafSums {
+        sync: SyncId,
+        branch: u8,
+        sums: Sums,
+        /// This was the last branch asked for.
+        last: bool,
+    },
+    /// The fingerprints of the sender's facts on leaves that differ. The other side sends the facts that the sender
+    /// lacks, and then asks with `Want` for those that it lacks itself.
+    Leaves {
+        sync: SyncId,
+        cut: Tick,
+        leaves: Vec<Leaf>,
+    },
+    /// The answer to `Leaves`, after the facts: the fingerprints of the facts that its sender lacks.
+    Want {
+        sync: SyncId,
+        leaves: Vec<Leaf>,
+    },
+    /// Asks the owner of a name for permission to try a password at the directory.
+    Ask {
+        ask: AskId,
+        /// The hashing key of `name` and `digest`.
+        key: KeyId,
+        name: NameKey,
+        digest: Digest,
+    },
+    /// The owner's answer to `Ask`. After `Waiting` another one follows.
+    Answer {
+        ask: AskId,
+        answer: LeaseAnswer,
+    },
+    /// The outcome of a granted attempt.
+    Concluded {
+        ask: AskId,
+        conclusion: Conclusion,
+    },
+    /// The sender no longer waits for an answer. If the attempt was granted, it was not made.
+    Withdraw {
+        ask: AskId,
+    },
+    /// Asks for `Passed` once the receiver has processed everything that the sender sent before.
+    Barrier {
+        number: u64,
+    },
+    /// The answer to `Barrier`.
+    Passed {
+        number: u64,
+    },
+    /// A question from the sender's admin API.
+    Query {
+        number: u64,
+        /// JSON.
+        body: Vec<u8>,
+    },
+    /// The answer to `Query`.
+    Reply {
+        number: u64,
+        /// JSON. Contains names, so it must not be logged.
+        body: Vec<u8>,
+    },
+    /// Checks the connection and compares clocks.
+    Ping {
+        /// The sender's cluster time.
+        now: Tick,
+        /// Repeated in the pong.
+        number: u64,
+    },
+    /// The answer to `Ping`.
+    Pong {
+        /// The sender's cluster time.
+        now: Tick,
+        number: u64,
+        /// The number of failed binds that the sender holds.
+        entries: u32,
+    },
+    /// The sender's standing or keys have changed.
+    Update {
+        standing: Standing,
+        keys: KeyIds,
+    },
+    /// An update of the sender's search cache.
+    Searches {
+        /// The sender's cluster time.
+        sent: Tick,
+        update: SearchUpdate,
+    },
+    /// A message of a kind that this version does not know and may skip.
+    Unknown(u8),
+}

@@ -1,0 +1,13 @@
+//! The rules of the cluster: members share what they learn, and ask the directory only once about the same wrong
+//! password.
+//!
+//! [`node`] makes all decisions: events in, effects out ([`event`]). [`message`] defines what members send and [`wire`]
+//! encodes it, [`members`] tracks the other members, and [`owners`] assigns each name to one of them.
+
+pub mod event;
+pub mod members;
+pub mod message;
+pub mod node;
+pub mod owners;
+pub mod waiter;
+pub mod wire;

@@ -1,0 +1,46 @@
+//! Keeps one common time for all members.
+//!
+//! Each member's cluster time runs on its own monotonic clock and is only ever raised to the time that another member
+//! sends. So all of them stay within one network delay of the fastest, whatever their wall clocks say. A joining node,
+//! which holds nothing yet, adopts the time of the first member it meets, even backwards.
+
+use std::time::Duration;
+
+use super::super::event::{Count, Effect};
+use super::super::message::Standing;
+use super::{Node, Step};
+use crate::time::Tick;
+
+/// The largest difference between two clocks at which the order of their facts can still be trusted: 5 s.
+pub(super) const BOUND: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default)]
+pub(super) struct Alignment {
+    /// Another member's time was adopted while joining.
+    adopted: bool,
+}
+
+impl Node {
+    /// Follows the time that another member sent, if it is ahead.
+    pub(super) fn align<S>(&mut self, step: &mut Step<'_, S>, standing: Standing, theirs: Tick) {
+        if standing == Standing::Joining {
+            // Its time still comes from its wall clock. It will adopt ours.
+            return;
+        }
+        let adopt = self.standing == Standing::Joining && !std::mem::replace(&mut self.clock.adopted, true);
+        if !adopt && theirs <= step.now {
+            return;
+        }
+        if !adopt && step.now.until(theirs) > BOUND {
+            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Facts
+            // that forgive stay and count as made now. Failures are dropped, which costs additional attempts but never
+            // refuses a right password.
+            if step.cache.leap(theirs) > 0 {
+                step.count(Count::ClockJumped);
+            }
+            self.sync_with_everybody();
+        }
+        step.now = theirs;
+        step.effects.push(Effect::SetClock(theirs));
+    }
+}

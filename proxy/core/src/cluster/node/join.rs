@@ -1,0 +1,179 @@
+//! The start of a run: copies what the other members know before this node serves clients.
+//!
+//! The node takes a snapshot from one member, compares with a second one to get what the first did not have, and has
+//! joined. It waits at most [`PATIENCE`]. Before it serves clients, it waits a moment for members that join at the same
+//! time: until they know of each other, each would own every name, and try the same password at the directory.
+
+use super::super::event::{Effect, LinkId};
+use super::super::members::{self, Beat, Member};
+use super::super::message::{Message, Standing};
+use super::{Node, Step};
+use crate::store::Fact;
+
+/// Beats until a node starts with what it has: 10 s.
+const PATIENCE: u64 = 20;
+/// Beats until a node stops waiting for the members that it dialled to dial it back: 2 s.
+pub(super) const DIALLED_BACK: u64 = 4;
+/// Beats that a node which has joined waits for others that are joining: 2 s.
+const TOGETHER: u64 = 4;
+/// The most facts that are taken from the cache at once.
+const EXPORT: usize = 512;
+/// Octets of one fact in a snapshot, estimated generously. The verdict of a failure is added.
+const FACT_OCTETS: usize = 128;
+/// The most octets of one part of a snapshot, by the same estimate. A frame holds 256 KiB.
+const PART_OCTETS: usize = 192 * 1024;
+
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    /// The number of other members that discovery expects; `None` until its first result.
+    others: Option<usize>,
+    stage: Stage,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Searching,
+    Snapshot(LinkId),
+    /// The first member has sent everything.
+    Complete {
+        from: LinkId,
+    },
+    Comparing(LinkId),
+    /// This node has joined, and others are still joining.
+    Together {
+        since: Beat,
+        complete: bool,
+    },
+    Over,
+}
+
+impl Joining {
+    pub(super) fn discovered(&mut self, others: usize) {
+        self.others = Some(others);
+    }
+
+    /// Lets another member provide what a lost connection was to bring.
+    pub(super) fn forget(&mut self, link: LinkId) {
+        match self.stage {
+            Stage::Snapshot(from) if from == link => self.stage = Stage::Searching,
+            Stage::Comparing(with) if with == link => self.stage = Stage::Complete { from: link },
+            Stage::Searching
+            | Stage::Snapshot(_)
+            | Stage::Complete { .. }
+            | Stage::Comparing(_)
+            | Stage::Together { .. }
+            | Stage::Over => {}
+        }
+    }
+}
+
+impl Node {
+    /// Takes the next step of joining, if one is due.
+    pub(super) fn go_on_joining<S>(&mut self, step: &mut Step<'_, S>) {
+        if let Stage::Together { since, complete } = self.joining.stage {
+            return self.go_on_together(step, since, complete);
+        }
+        if self.standing != Standing::Joining {
+            return;
+        }
+        let keys = self.settings.keys;
+        let has_everything = match self.joining.stage {
+            Stage::Searching => {
+                let serving = self.members.iter().find_map(|member| member.owner_channel(&keys));
+                if let Some(link) = serving {
+                    self.joining.stage = Stage::Snapshot(link);
+                    return self.say(step, vec![link], Message::SnapshotRequest { cursor: 0 });
+                }
+                // No connected member has anything to give either: this is the first start of a cluster.
+                let met = self.members.dialled_links().len();
+                let nobody = !self
+                    .members
+                    .iter()
+                    .any(|member| member.standing == Standing::Joined && members::share_a_key(&keys, &member.keys));
+                nobody && self.joining.others.is_some_and(|others| met >= others)
+            }
+            Stage::Complete { from } => {
+                let second =
+                    self.members.iter().filter_map(|member| member.owner_channel(&keys)).find(|&link| link != from);
+                if let Some(link) = second {
+                    self.joining.stage = Stage::Comparing(link);
+                    self.syncs.want(link);
+                }
+                second.is_none()
+            }
+            Stage::Comparing(link) => self.syncs.is_over(link),
+            Stage::Snapshot(_) | Stage::Together { .. } | Stage::Over => false,
+        };
+        // A member without a connection to this node cannot ask it for leases, so binds of its clients and of this
+        // node's would reach the directory side by side.
+        let not_heard = |member: &Member| member.dialled.is_some() && member.accepted.is_none();
+        let is_heard = self.beat.0 >= DIALLED_BACK || !self.members.iter().any(not_heard);
+        if has_everything && is_heard {
+            return self.join(step, true);
+        }
+        if self.beat.since(Beat::default()) >= PATIENCE {
+            self.join(step, false);
+        }
+    }
+
+    fn join<S>(&mut self, step: &mut Step<'_, S>, complete: bool) {
+        self.standing = Standing::Joined;
+        self.tell_standing(step);
+        step.effects.push(Effect::MembersChanged);
+        // The snapshot may lack facts that a member learned while it had no connection to this node.
+        self.sync_with_everybody();
+        self.joining.stage = Stage::Together { since: self.beat, complete };
+        self.go_on_together(step, self.beat, complete);
+    }
+
+    fn go_on_together<S>(&mut self, step: &mut Step<'_, S>, since: Beat, complete: bool) {
+        let keys = self.settings.keys;
+        let joins = |member: &Member| member.standing == Standing::Joining && member.channel(&keys).is_some();
+        let is_patient = self.beat.since(since) < TOGETHER && self.beat.0 < PATIENCE;
+        if !(is_patient && self.members.iter().any(joins)) {
+            self.joining.stage = Stage::Over;
+            step.effects.push(Effect::Joined { complete });
+        }
+    }
+
+    /// Merges a part of a member's snapshot, and requests the next one.
+    pub(super) fn take_snapshot<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, facts: &[Fact], next: Option<u64>) {
+        if self.joining.stage != Stage::Snapshot(link) {
+            return;
+        }
+        match next {
+            // Requested before this part is merged, so that the other side works meanwhile.
+            Some(cursor) => self.say(step, vec![link], Message::SnapshotRequest { cursor }),
+            None => self.joining.stage = Stage::Complete { from: link },
+        }
+        self.merge(step, link, facts);
+    }
+
+    /// Sends a part of everything that this node knows.
+    pub(super) fn send_snapshot<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, cursor: u64) {
+        let mut facts = Vec::new();
+        let mut octets = 0;
+        let mut next = Some(cursor);
+        while let Some(cursor) = next {
+            let slice = step.cache.export(cursor, EXPORT, step.now);
+            let more: usize = slice.facts.iter().map(reckoned).sum();
+            if !facts.is_empty() && octets + more > PART_OCTETS {
+                break;
+            }
+            octets += more;
+            facts.extend(slice.facts);
+            next = slice.next;
+        }
+        let sent = step.now;
+        self.say(step, vec![link], Message::SnapshotPart { sent, facts, next });
+    }
+}
+
+/// Estimates how many octets a fact takes on the wire.
+fn reckoned(fact: &Fact) -> usize {
+    match fact {
+        Fact::Failure(failure) => FACT_OCTETS + failure.verdict.len(),
+        Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => FACT_OCTETS,
+    }
+}

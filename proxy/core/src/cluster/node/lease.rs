@@ -1,0 +1,275 @@
+//! Lets only one of all members at a time try a password at the directory: the owner of the name grants a lease.
+//!
+//! The owner uses the single flight of its cache: another member's attempt leads or waits there like a session's. The
+//! outcome spreads as facts; the conclusion only releases the waiters.
+
+use std::collections::{BTreeMap, HashSet};
+
+use super::super::event::{Effect, LinkId, Permission};
+use super::super::members::Beat;
+use super::super::message::{AskId, KeyId, LeaseAnswer, Message, NodeId, Standing};
+use super::super::owners::Owner;
+use super::super::waiter::{PeerWaiter, Waiter};
+use super::{Node, Step};
+use crate::store::{Conclusion, Credential, Decision, Digest, Fact, Lease, NameKey, Release, Source};
+
+/// The most attempts of other members that an owner coordinates. Further ones go on without a lease.
+const MAX_GRANTS: usize = 100_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Leases {
+    /// Attempts of this node's sessions that other members were asked about.
+    asked: BTreeMap<AskId, Asked>,
+    /// Leases that other members hold from this node.
+    granted: BTreeMap<Holder, Grant>,
+    /// Attempts of other members that wait in this node's cache.
+    parked: HashSet<PeerWaiter>,
+}
+
+#[derive(Debug)]
+struct Asked {
+    owner: NodeId,
+    /// As it was sent to the owner.
+    digest: Digest,
+    granted: bool,
+    /// A fact known here forgives a failure that the owner holds, so a verdict from the owner's store is outdated.
+    forgiven: bool,
+}
+
+/// Ordered by member first, so that all grants of one member are found at once.
+type Holder = (NodeId, AskId);
+
+#[derive(Debug)]
+struct Grant {
+    lease: Lease,
+    since: Beat,
+}
+
+impl Leases {
+    /// Notes that `teller` sent a failure that a fact known here forgives.
+    pub(super) fn forgiven(&mut self, teller: NodeId, digest: &Digest) {
+        for asked in self.asked.values_mut().filter(|asked| asked.owner == teller && asked.digest == *digest) {
+            asked.forgiven = true;
+        }
+    }
+
+    /// Lets sessions ask again if their owner is unreachable. Attempts that it granted are under way already.
+    pub(super) fn owner_lost<S>(&mut self, step: &mut Step<'_, S>, owner: NodeId) {
+        self.asked.retain(|&ask, asked| {
+            let lost = asked.owner == owner;
+            if lost && !asked.granted {
+                step.effects.push(Effect::Permit { ask, permission: Permission::AskAgain });
+            }
+            !lost
+        });
+    }
+}
+
+impl Node {
+    /// Asks the owner of the name on behalf of a session.
+    pub(super) fn ask<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, credential: &Credential) {
+        let permission = match self.owners.owner_of(credential) {
+            // This node owns the name by now, and the session already holds a lease of this node's cache.
+            Owner::Myself => Permission::Free,
+            Owner::Other(owner) => match self.members.get(owner).and_then(|member| member.dialled) {
+                None => Permission::Unable,
+                Some(link) => {
+                    let shared = self.owners.shared(credential);
+                    let asked = Asked { owner, digest: shared.digest, granted: false, forgiven: false };
+                    self.leases.asked.insert(ask, asked);
+                    // An owner that has missed a purge would let the session wait for an attempt from before it.
+                    let facts = step.cache.recent_purges(&shared.name, self.settings.lease_life, step.now);
+                    if !facts.is_empty() {
+                        self.say(step, vec![link], Message::Facts { sent: step.now, facts });
+                    }
+                    let message = Message::Ask { ask, key: shared.key, name: shared.name, digest: shared.digest };
+                    return self.say(step, vec![link], message);
+                }
+            },
+        };
+        step.effects.push(Effect::Permit { ask, permission });
+    }
+
+    /// Withdraws the question of a session that no longer waits.
+    pub(super) fn withdrawn<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, timed_out: bool) {
+        let Some(Asked { owner, .. }) = self.leases.asked.remove(&ask) else { return };
+        let Some(member) = self.members.get_mut(owner) else { return };
+        let link = member.dialled;
+        if timed_out && !std::mem::replace(&mut member.unresponsive, true) {
+            // Until the member is heard from again, no session of this node waits for it.
+            self.reckon_owners(step);
+        }
+        if let Some(link) = link {
+            self.say(step, vec![link], Message::Withdraw { ask });
+        }
+    }
+
+    /// Reports the outcome of an attempt to the owner that granted it.
+    pub(super) fn concluded<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, conclusion: Conclusion) {
+        let Some(Asked { owner, .. }) = self.leases.asked.remove(&ask) else { return };
+        if let Some(link) = self.members.get(owner).and_then(|member| member.dialled) {
+            self.say(step, vec![link], Message::Concluded { ask, conclusion });
+        }
+    }
+
+    /// Passes the owner's answer on to the session.
+    pub(super) fn answered<S>(&mut self, step: &mut Step<'_, S>, owner: NodeId, ask: AskId, answer: LeaseAnswer) {
+        // A question that is no longer known was withdrawn, which the owner knows or will learn.
+        let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.owner == owner) else { return };
+        let permission = match answer {
+            LeaseAnswer::Granted => {
+                asked.granted = true;
+                Permission::Granted
+            }
+            LeaseAnswer::Waiting => Permission::Waiting,
+            LeaseAnswer::Free => Permission::Free,
+            LeaseAnswer::Verdict(_) if asked.forgiven => Permission::AskAgain,
+            LeaseAnswer::Verdict(verdict) => Permission::Verdict(verdict),
+            // A member that is leaving announces it before it answers `Unable`.
+            LeaseAnswer::Unable if !self.owners.has(owner) => Permission::AskAgain,
+            LeaseAnswer::Unable => Permission::Unable,
+        };
+        if !matches!(permission, Permission::Granted | Permission::Waiting) {
+            self.leases.asked.remove(&ask);
+        }
+        step.effects.push(Effect::Permit { ask, permission });
+    }
+
+    /// Decides about another member's attempt for a name that this node owns in that member's view.
+    ///
+    /// This node need not agree: it may not have noticed yet that the previous owner is gone, or still reach one that
+    /// the asking member has lost. If it refused, every such member would go to the directory on its own. No two
+    /// members can end up waiting for each other, because a member asks only one with a higher score for the name than
+    /// its own.
+    #[expect(clippy::too_many_arguments, reason = "the fields of one message")]
+    pub(super) fn asked<S>(
+        &mut self,
+        step: &mut Step<'_, S>,
+        link: LinkId,
+        node: NodeId,
+        ask: AskId,
+        key: KeyId,
+        name: NameKey,
+        digest: Digest,
+    ) {
+        let credential = Credential::of(name, digest);
+        let full = self.leases.granted.len() + self.leases.parked.len() >= MAX_GRANTS;
+        if full || self.standing != Standing::Joined || !self.settings.keys.accepts(key) {
+            return self.say(step, vec![link], Message::Answer { ask, answer: LeaseAnswer::Unable });
+        }
+        let waiter = PeerWaiter { node, ask };
+        let decision = step.cache.decide(&credential, Source::local(), step.now, || Waiter::Peer(waiter));
+        let answer = match decision {
+            Decision::Answer(verdict) => {
+                // The member would not ask if it had this failure, so the push was lost. It needs the failure to tell
+                // whether the verdict is outdated, so this message must not be lost again.
+                if let Some(failure) = step.cache.failure(&name, &digest, step.now) {
+                    let facts = vec![Fact::Failure(failure)];
+                    self.say(step, vec![link], Message::Facts { sent: step.now, facts });
+                }
+                LeaseAnswer::Verdict(verdict)
+            }
+            Decision::Wait => {
+                self.leases.parked.insert(waiter);
+                LeaseAnswer::Waiting
+            }
+            Decision::Lead(lease) => self.grant((node, ask), lease),
+        };
+        self.say(step, vec![link], Message::Answer { ask, answer });
+    }
+
+    /// Hands a lease of this node's cache to another member.
+    fn grant(&mut self, holder: Holder, lease: Lease) -> LeaseAnswer {
+        if !lease.is_shared() {
+            return LeaseAnswer::Free;
+        }
+        self.leases.granted.insert(holder, Grant { lease, since: self.beat });
+        LeaseAnswer::Granted
+    }
+
+    /// Ends a granted attempt with the outcome that the member reports.
+    pub(super) fn conclude<S>(&mut self, step: &mut Step<'_, S>, node: NodeId, ask: AskId, conclusion: Conclusion) {
+        if let Some(Grant { lease, since: _ }) = self.leases.granted.remove(&(node, ask)) {
+            self.let_go(step, lease, conclusion);
+        }
+    }
+
+    /// Ends an attempt that a member no longer waits for. If it was granted, it was not made.
+    pub(super) fn withdraw<S>(&mut self, step: &mut Step<'_, S>, node: NodeId, ask: AskId) {
+        self.leases.parked.remove(&PeerWaiter { node, ask });
+        self.conclude(step, node, ask, Conclusion::Fault);
+    }
+
+    /// Ends all attempts of a member that is unreachable.
+    pub(super) fn asker_lost<S>(&mut self, step: &mut Step<'_, S>, node: NodeId) {
+        self.leases.parked.retain(|waiter| waiter.node != node);
+        let held = (node, AskId(0))..=(node, AskId(u64::MAX));
+        let asks: Vec<AskId> = self.leases.granted.range(held).map(|(&(_, ask), _)| ask).collect();
+        for ask in asks {
+            self.conclude(step, node, ask, Conclusion::Fault);
+        }
+    }
+
+    /// Takes back leases that were held for too long.
+    pub(super) fn take_back_leases<S>(&mut self, step: &mut Step<'_, S>) {
+        let beats = u64::try_from(self.settings.lease_life.as_millis() / 500).unwrap_or(u64::MAX).saturating_add(1);
+        let beat = self.beat;
+        let overdue = |grant: &Grant| beat.since(grant.since) > beats;
+        let holders: Vec<Holder> =
+            self.leases.granted.iter().filter(|(_, grant)| overdue(grant)).map(|(&holder, _)| holder).collect();
+        for (node, ask) in holders {
+            self.conclude(step, node, ask, Conclusion::Fault);
+        }
+    }
+
+    /// Tells another member that its waiting attempt has a verdict or its turn.
+    pub(super) fn released<S>(&mut self, step: &mut Step<'_, S>, waiter: PeerWaiter, release: Release) {
+        if let Some(lease) = self.pass_on(step, waiter, release) {
+            self.let_go(step, lease, Conclusion::Fault);
+        }
+    }
+
+    /// Returns the lease if the member waits no longer.
+    fn pass_on<S>(&mut self, step: &mut Step<'_, S>, waiter: PeerWaiter, release: Release) -> Option<Lease> {
+        let channel = self.members.get(waiter.node).and_then(|member| member.accepted);
+        let waits = self.leases.parked.remove(&waiter);
+        let (link, answer) = match (channel.filter(|_| waits), release) {
+            // A verdict that is too long to send is encoded as `Free`.
+            (Some(link), Release::Answer(verdict)) => (link, LeaseAnswer::Verdict(verdict)),
+            (Some(link), Release::Forward(lease)) => (link, self.grant((waiter.node, waiter.ask), lease)),
+            (None, Release::Answer(_)) => return None,
+            (None, Release::Forward(lease)) => return Some(lease),
+        };
+        self.say(step, vec![link], Message::Answer { ask: waiter.ask, answer });
+        None
+    }
+
+    /// Ends an attempt in this node's cache, and releases those that waited for it. Members that wait no longer pass
+    /// their turn on, however many they are.
+    fn let_go<S>(&mut self, step: &mut Step<'_, S>, lease: Lease, conclusion: Conclusion) {
+        let mut sessions = Vec::new();
+        let mut ended = vec![(lease, conclusion)];
+        while let Some((lease, conclusion)) = ended.pop() {
+            for (waiter, release) in step.cache.conclude(lease, conclusion, step.now).released {
+                match waiter {
+                    Waiter::Peer(peer) => {
+                        let returned = self.pass_on(step, peer, release);
+                        ended.extend(returned.map(|lease| (lease, Conclusion::Fault)));
+                    }
+                    Waiter::Session(_) => sessions.push((waiter, release)),
+                }
+            }
+        }
+        if !sessions.is_empty() {
+            step.effects.push(Effect::Release(sessions));
+        }
+    }
+}
+
+#[cfg(test)]
+impl Node {
+    pub(super) fn leases_are_empty(&self) -> bool {
+        let Leases { asked, granted, parked } = &self.leases;
+        asked.is_empty() && granted.is_empty() && parked.is_empty()
+    }
+}

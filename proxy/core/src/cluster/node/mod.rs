@@ -1,0 +1,366 @@
+//! A member of the cluster as a pure state machine: events in, effects out. No sockets, no clock, no tasks.
+//!
+//! `clock` aligns the members' clocks, `push` exchanges new facts, `lease` asks the owner of a name before the
+//! directory, `sync` finds what push missed, `join` and `leave` begin and end a run, `gather` asks every member for the
+//! admin API, `searches` serves the search cache.
+
+mod clock;
+mod gather;
+mod join;
+mod lease;
+mod leave;
+mod push;
+mod searches;
+mod sync;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use super::event::{Count, Direction, Effect, Event, LinkId};
+use super::members::{self, Beat, Member, Members};
+use super::message::{
+    ACCOUNT_RECORDS, Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE, Standing,
+};
+use super::owners::Owners;
+use super::waiter::Waiter;
+use crate::store::BindCache;
+use crate::time::Tick;
+
+/// Beats between two pings on a connection: 2 s.
+const PING_EVERY: u64 = 4;
+
+/// The identity and settings of this node.
+#[derive(Clone, Debug)]
+pub struct NodeSettings {
+    /// `cluster.name`.
+    pub cluster: String,
+    pub node: NodeId,
+    /// `cluster.nodeName`.
+    pub name: String,
+    pub port: u16,
+    pub keys: KeyIds,
+    /// An owner takes a lease back after this time.
+    pub lease_life: Duration,
+}
+
+/// This process as a member of the cluster.
+#[derive(Debug)]
+pub struct Node {
+    settings: NodeSettings,
+    standing: Standing,
+    members: Members,
+    owners: Owners,
+    beat: Beat,
+    clock: clock::Alignment,
+    outbox: push::Outbox,
+    leases: lease::Leases,
+    syncs: sync::Syncs,
+    joining: join::Joining,
+    leaving: leave::Leaving,
+    /// The end of the last write or flush through this node.
+    last_change: Option<Tick>,
+}
+
+/// The inputs of one step, and the effects that it produces.
+struct Step<'a, S> {
+    cache: &'a BindCache<Waiter<S>>,
+    now: Tick,
+    effects: Vec<Effect<S>>,
+}
+
+impl<S> Step<'_, S> {
+    fn count(&mut self, count: Count) {
+        self.effects.push(Effect::Count(count));
+    }
+}
+
+impl Node {
+    /// Returns a node that knows no other member yet.
+    #[must_use]
+    pub fn new(settings: NodeSettings) -> Self {
+        let owners = Owners::new(settings.node, [], settings.keys, false);
+        Self {
+            settings,
+            standing: Standing::Joining,
+            members: Members::default(),
+            owners,
+            beat: Beat::default(),
+            clock: clock::Alignment::default(),
+            outbox: push::Outbox::default(),
+            leases: lease::Leases::default(),
+            syncs: sync::Syncs::default(),
+            joining: join::Joining::default(),
+            leaving: leave::Leaving::default(),
+            last_change: None,
+        }
+    }
+
+    /// Processes one event. `now` is cluster time. Call [`Self::flush`] after the last event of a batch.
+    pub fn handle<S>(
+        &mut self,
+        cache: &BindCache<Waiter<S>>,
+        event: Event,
+        now: Tick,
+        random: &mut impl rand::Rng,
+    ) -> Vec<Effect<S>> {
+        let mut step = Step { cache, now, effects: Vec::new() };
+        match event {
+            Event::Linked { link, direction, hello } => self.linked(&mut step, link, direction, &hello),
+            Event::Received { link, message } => self.received(&mut step, link, message),
+            Event::Unlinked { link } => self.unlinked(&mut step, link),
+            Event::Drained { link } => self.syncs.want(link),
+            Event::Discovered { others } => self.joining.discovered(others),
+            Event::Learned(effects) => self.learned(&mut step, effects),
+            Event::Searches(update) => self.tell_searches(&mut step, update),
+            Event::Overran => self.sync_with_everybody(),
+            Event::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
+            Event::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
+            Event::Concluded { ask, conclusion } => self.concluded(&mut step, ask, conclusion),
+            Event::Released { waiter, release } => self.released(&mut step, waiter, release),
+            Event::Gather { number, query } => self.gather(&mut step, number, query),
+            Event::Answered { link, number, body } => {
+                self.say(&mut step, vec![link], Message::Reply { number, body });
+            }
+            Event::Rotated(keys) => self.rotated(&mut step, keys),
+            Event::Ticked => self.ticked(&mut step, random),
+            Event::Leave => self.leave(&mut step),
+        }
+        self.go_on_joining(&mut step);
+        self.go_on_syncing(&mut step);
+        self.go_on_leaving(&mut step);
+        step.effects
+    }
+
+    /// Sends the facts that were collected since the last flush.
+    pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<Effect<S>> {
+        let mut step = Step { cache, now, effects: Vec::new() };
+        self.post(&mut step);
+        step.effects
+    }
+
+    /// Returns this node's greeting for a new connection.
+    #[must_use]
+    pub fn hello<S>(&self, cache: &BindCache<Waiter<S>>, now: Tick) -> Hello {
+        Hello {
+            oldest: OLDEST_PROTOCOL,
+            newest: PROTOCOL,
+            features: SEARCH_CACHE | ACCOUNT_RECORDS,
+            cluster: self.settings.cluster.clone(),
+            node: self.settings.node,
+            name: self.settings.name.clone(),
+            keys: self.settings.keys,
+            now,
+            standing: self.standing,
+            entries: live(cache),
+            port: self.settings.port,
+        }
+    }
+
+    /// Returns the owners of names, as this node sees them now.
+    #[must_use]
+    pub fn owners(&self) -> &Owners {
+        &self.owners
+    }
+
+    /// Returns the other members.
+    pub fn members(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter()
+    }
+
+    #[must_use]
+    pub fn settings(&self) -> &NodeSettings {
+        &self.settings
+    }
+
+    #[must_use]
+    pub fn standing(&self) -> Standing {
+        self.standing
+    }
+
+    fn linked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
+        if let Some(replaced) = self.members.linked(link, direction, hello) {
+            step.effects.push(Effect::Close { link: replaced, why: "the member opened another connection" });
+            self.forget_link(step, replaced, hello.node, direction);
+        }
+        self.align(step, hello.standing, hello.now);
+        step.effects.push(Effect::MembersChanged);
+        self.reckon_owners(step);
+        // The greeting was written before the connection counted as up, and may be outdated.
+        self.say(step, vec![link], Message::Update { standing: self.standing, keys: self.settings.keys });
+        if direction == Direction::Dialled {
+            self.repeat_changes(step, link);
+        }
+        // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
+        if direction == Direction::Dialled && self.standing == Standing::Joined {
+            self.syncs.want(link);
+        }
+    }
+
+    fn unlinked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
+        let Some((node, direction)) = self.members.unlinked(link, self.beat) else { return };
+        self.forget_link(step, link, node, direction);
+        step.effects.push(Effect::MembersChanged);
+        self.reckon_owners(step);
+    }
+
+    /// Ends everything that depended on a connection that is gone.
+    fn forget_link<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, node: NodeId, direction: Direction) {
+        self.syncs.forget(link);
+        self.joining.forget(link);
+        self.leaving.forget(link);
+        match direction {
+            Direction::Dialled => self.leases.owner_lost(step, node),
+            Direction::Accepted => self.asker_lost(step, node),
+        }
+    }
+
+    fn received<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, message: Message) {
+        let Some(member) = self.members.at_mut(link) else { return };
+        let (node, standing) = (member.node, member.standing);
+        let shares_a_key = members::share_a_key(&self.settings.keys, &member.keys);
+        if std::mem::take(&mut member.unresponsive) {
+            self.reckon_owners(step);
+        }
+        match message {
+            // Greetings are handled before the node sees the connection, and unknown messages are skipped.
+            Message::Hello(_) | Message::Refused(_) | Message::Unknown(_) => {}
+            Message::Facts { sent, facts } => {
+                self.align(step, standing, sent);
+                self.take_in(step, link, sent, &facts);
+            }
+            Message::Searches { sent, update } => {
+                self.align(step, standing, sent);
+                step.effects.push(Effect::Searches(update));
+            }
+            // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
+            Message::SnapshotRequest { .. }
+            | Message::Compare { .. }
+            | Message::Descend { .. }
+            | Message::Leaves { .. }
+            | Message::Want { .. }
+                if !shares_a_key =>
+            {
+                step.count(Count::RefusedKey);
+            }
+            Message::SnapshotRequest { cursor } => self.send_snapshot(step, link, cursor),
+            Message::SnapshotPart { sent, facts, next } => {
+                self.align(step, standing, sent);
+                self.take_snapshot(step, link, &facts, next);
+            }
+            Message::Compare { sync, cut, root } => self.compare(step, link, sync, cut, root),
+            Message::Same { sync } => self.same(step, link, sync),
+            Message::Branches { sync, sums } => self.branches(step, link, sync, &sums),
+            Message::Descend { sync, cut, branches } => self.descend(step, link, sync, cut, &branches),
+            Message::LeafSums { sync, branch, sums, last } => self.leaf_sums(step, link, sync, branch, &sums, last),
+            Message::Leaves { sync, cut, leaves } => self.leaves(step, link, sync, cut, &leaves),
+            Message::Want { sync, leaves } => self.wanted(step, link, sync, &leaves),
+            Message::Ask { ask, key, name, digest } => self.asked(step, link, node, ask, key, name, digest),
+            Message::Answer { ask, answer } => self.answered(step, node, ask, answer),
+            Message::Concluded { ask, conclusion } => self.conclude(step, node, ask, conclusion),
+            Message::Withdraw { ask } => self.withdraw(step, node, ask),
+            Message::Barrier { number } => self.say(step, vec![link], Message::Passed { number }),
+            Message::Passed { number } => self.passed(step, link, number),
+            Message::Query { number, body } => {
+                step.effects.push(Effect::Answer { link, number, query: body });
+            }
+            Message::Reply { number, body } => self.replied(step, link, number, body),
+            Message::Ping { now, number } => {
+                self.align(step, standing, now);
+                let (now, entries) = (step.now, live(step.cache));
+                self.say(step, vec![link], Message::Pong { now, number, entries });
+            }
+            Message::Pong { now, number: _, entries } => {
+                if let Some(member) = self.members.at_mut(link)
+                    && std::mem::replace(&mut member.entries, entries) != entries
+                {
+                    step.effects.push(Effect::MembersChanged);
+                }
+                self.align(step, standing, now);
+            }
+            Message::Update { standing, keys } => self.updated(step, link, standing, keys),
+        }
+    }
+
+    fn updated<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, standing: Standing, keys: KeyIds) {
+        let Some(member) = self.members.at_mut(link) else { return };
+        let rotated = member.keys != keys;
+        let joined = member.standing == Standing::Joining && standing == Standing::Joined;
+        member.standing = member.standing.max(standing);
+        member.keys = keys;
+        let channel = member.dialled;
+        step.effects.push(Effect::MembersChanged);
+        self.reckon_owners(step);
+        let Some(channel) = channel else { return };
+        if rotated {
+            // With the new keys it may be able to use facts that it could not use before.
+            self.syncs.want(channel);
+        }
+        if joined {
+            // Its clock counts from now on. Two members that start together need not wait for the next regular ping.
+            self.ping(step, vec![channel]);
+        }
+    }
+
+    fn rotated<S>(&mut self, step: &mut Step<'_, S>, keys: KeyIds) {
+        self.settings.keys = keys;
+        self.tell_standing(step);
+        self.reckon_owners(step);
+        self.sync_with_everybody();
+    }
+
+    /// Recomputes which members may own names.
+    fn reckon_owners<S>(&mut self, step: &mut Step<'_, S>) {
+        let keys = self.settings.keys;
+        let owners = || self.members.iter().filter(|member| member.owner_channel(&keys).is_some());
+        // Suspect members count too, because they may come back: their purges must match the entries stored here.
+        let lags = |member: &Member| {
+            let lacks = members::share_a_key(&keys, &member.keys) && !member.keys.accepts(keys.current);
+            lacks && member.state() != members::State::Left
+        };
+        let by_previous = self.members.iter().any(lags);
+        step.cache.set_by_previous(by_previous);
+        // The only release without records of accounts is also the only one that folds less.
+        let folds_less =
+            |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
+        step.cache.set_by_ascii_folding(self.members.iter().any(folds_less));
+        self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, by_previous);
+        step.effects.push(Effect::OwnersChanged);
+    }
+
+    fn tell_standing<S>(&mut self, step: &mut Step<'_, S>) {
+        let message = Message::Update { standing: self.standing, keys: self.settings.keys };
+        let links = self.members.all_links();
+        self.say(step, links, message);
+    }
+
+    fn ticked<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
+        self.beat.0 += 1;
+        if self.members.forget(self.beat) {
+            step.effects.push(Effect::MembersChanged);
+        }
+        if self.beat.0.is_multiple_of(PING_EVERY) {
+            self.ping(step, self.members.dialled_links());
+        }
+        self.take_back_leases(step);
+        self.schedule_sync(step, random);
+    }
+
+    fn ping<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>) {
+        let (now, number) = (step.now, self.beat.0);
+        self.say(step, links, Message::Ping { now, number });
+    }
+
+    /// Sends a message, after all facts that were learned before it.
+    fn say<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>, message: Message) {
+        self.post(step);
+        if !links.is_empty() {
+            step.effects.push(Effect::Send { links, message, repairable: false });
+        }
+    }
+}
+
+/// Returns the number of failed binds that a cache holds.
+fn live<S>(cache: &BindCache<Waiter<S>>) -> u32 {
+    u32::try_from(cache.stats().live).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,115 @@
+//! Sends facts to the other members as soon as they are learned, and merges those that they send.
+
+use super::super::event::{Count, Effect, LinkId};
+use super::super::message::Message;
+use super::super::{members, wire};
+use super::clock::BOUND;
+use super::{Node, Step};
+use crate::store::record::What;
+use crate::store::{Effect as BindEffect, Fact, FailureFact, Past, Stamp};
+use crate::time::Tick;
+
+/// Facts that wait for the end of a batch.
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    facts: Vec<Fact>,
+}
+
+impl Node {
+    /// Collects what this node's cache learned, for the other members.
+    pub(super) fn learned<S>(&mut self, step: &mut Step<'_, S>, effects: Vec<BindEffect>) {
+        self.outbox.facts.extend(effects.iter().filter_map(|effect| step.cache.fact_of(effect, step.now)));
+    }
+
+    /// Sends the collected facts to all members that share a hashing key.
+    pub(super) fn post<S>(&mut self, step: &mut Step<'_, S>) {
+        if self.outbox.facts.is_empty() {
+            return;
+        }
+        let facts = std::mem::take(&mut self.outbox.facts);
+        let links: Vec<LinkId> = self.members.iter().filter_map(|member| member.channel(&self.settings.keys)).collect();
+        if !links.is_empty() {
+            send_facts(step, &links, facts);
+        }
+    }
+
+    /// Merges pushed facts, and measures how long new ones took to arrive.
+    pub(super) fn take_in<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
+        let news = self.merge(step, link, facts);
+        if news {
+            let milliseconds = u64::try_from(step.now.since(sent).as_millis()).unwrap_or(u64::MAX);
+            step.count(Count::Propagated { milliseconds });
+        }
+    }
+
+    /// Merges facts, and sends back newer ones that override them. Returns whether any was new.
+    pub(super) fn merge<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, facts: &[Fact]) -> bool {
+        let Some(member) = self.members.at(link) else { return false };
+        let teller = member.node;
+        if !members::share_a_key(&self.settings.keys, &member.keys) {
+            step.count(Count::RefusedKey);
+            return false;
+        }
+        let latest = step.now.after(BOUND);
+        let mut changed = false;
+        let mut seen = Vec::new();
+        let mut newer = Vec::new();
+        for fact in facts {
+            if happened(fact) > latest {
+                step.count(Count::RefusedFuture);
+                continue;
+            }
+            let merged = step.cache.merge(fact, step.now);
+            changed |= merged.changed;
+            seen.extend(merged.effects);
+            if let (Fact::Failure(failure), Some(_)) = (fact, &merged.newer) {
+                self.leases.forgiven(teller, &failure.digest);
+            }
+            newer.extend(merged.newer);
+        }
+        if !seen.is_empty() {
+            step.effects.push(Effect::Merged(seen));
+        }
+        if !newer.is_empty() {
+            newer.dedup();
+            send_facts(step, &[link], newer);
+        }
+        changed
+    }
+}
+
+/// Sends facts in messages of limited size. Facts that forgive go first, in messages of their own: a full queue may
+/// drop failures, which a comparison brings later, but a flush that was acknowledged must have arrived.
+pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
+    let may_be_dropped = |fact: &Fact| match fact {
+        Fact::Failure(_) => true,
+        Fact::Account(fact) => fact.event.what != What::Pardoned,
+        Fact::Name(_) | Fact::FlushedAll(_) => false,
+    };
+    let (failures, pardons): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(may_be_dropped);
+    for (facts, repairable) in [(pardons, false), (failures, true)] {
+        let mut rest = facts.as_slice();
+        while !rest.is_empty() {
+            let (part, more) = rest.split_at(wire::facts_that_fit(rest, wire::PUSH_OCTETS));
+            let message = Message::Facts { sent: step.now, facts: part.to_vec() };
+            step.effects.push(Effect::Send { links: links.to_vec(), message, repairable });
+            rest = more;
+        }
+    }
+}
+
+/// Returns the time of the latest event that a fact describes.
+fn happened(fact: &Fact) -> Tick {
+    let latest = |times: &[Past]| times.iter().filter_map(|past| past.tick()).max().unwrap_or_default();
+    match fact {
+        Fact::Failure(FailureFact { name: _, digest: _, stamp, expires: _, level: _, state: _, verdict: _ }) => {
+            Stamp::at(*stamp)
+        }
+        Fact::Name(facts) => {
+            let [one, other] = facts.successes;
+            latest(&[one.at, other.at, facts.purged, facts.last_good_ended, facts.others_purged])
+        }
+        Fact::FlushedAll(at) => latest(&[*at]),
+        Fact::Account(fact) => fact.event.at,
+    }
+}

@@ -1,0 +1,108 @@
+//! Tells the other members the answers to searches, and the changes that remove them.
+
+use super::super::event::{Effect, LinkId};
+use super::super::members::{Member, State};
+use super::super::message::{Message, SEARCH_CACHE};
+use super::{Node, Step};
+use crate::search_cache::update::{Change, SearchUpdate};
+
+/// In a larger cluster, sending every answer to every member costs more than it saves.
+const MOST_SHARING_MEMBERS: usize = 5;
+
+impl Node {
+    pub(super) fn tell_searches<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
+        let (links, repairable): (Vec<LinkId>, bool) = match &update {
+            SearchUpdate::Changed(change) => {
+                self.last_change = self.last_change.max(Some(change.until));
+                // A member without a common key is told too, and removes all its answers.
+                (
+                    self.members
+                        .iter()
+                        .filter(|member| knows_searches(member))
+                        .filter_map(|member| member.dialled)
+                        .collect(),
+                    false,
+                )
+            }
+            SearchUpdate::Answered(_) => (self.sharing_links(), true),
+        };
+        if !links.is_empty() {
+            step.effects.push(Effect::Send {
+                links,
+                message: Message::Searches { sent: step.now, update },
+                repairable,
+            });
+        }
+    }
+
+    /// Makes up for the changes that a member may have missed before this connection was up.
+    pub(super) fn repeat_changes<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
+        let missed = self.last_change.filter(|_| self.members.at(link).is_some_and(knows_searches));
+        if let Some(until) = missed {
+            let message =
+                Message::Searches { sent: step.now, update: SearchUpdate::Changed(Change::of_everything(until)) };
+            self.say(step, vec![link], message);
+        }
+    }
+
+    /// Returns the connections for answers. There are none while a member of an older release does not report its writes.
+    fn sharing_links(&self) -> Vec<LinkId> {
+        let others = || self.members.iter().filter(|member| member.state() != State::Left);
+        if others().count() >= MOST_SHARING_MEMBERS || !others().all(knows_searches) {
+            return Vec::new();
+        }
+        let same_key = others().filter(|member| member.keys.current == self.settings.keys.current);
+        same_key.filter_map(|member| member.dialled).collect()
+    }
+}
+
+fn knows_searches(member: &Member) -> bool {
+    member.features & SEARCH_CACHE != 0
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use rand::SeedableRng as _;
+
+    use super::super::super::event::{Direction, Event};
+    use super::super::super::message::{Hello, KeyId, KeyIds, NodeId};
+    use super::super::super::waiter::Waiter;
+    use super::super::NodeSettings;
+    use super::*;
+    use crate::store::BindCache;
+    use crate::time::Tick;
+
+    /// Returns how many of these members get answers, and how many get changes.
+    fn told(others: &[(u64, KeyId)]) -> (usize, usize) {
+        let keys = |current| KeyIds { current, previous: None };
+        let cache = BindCache::<Waiter<()>>::new(1, super::super::tests::policy());
+        let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        let mut node = Node::new(NodeSettings {
+            cluster: "corp".into(),
+            node: NodeId(0),
+            name: "own".into(),
+            port: 1,
+            keys: keys(KeyId(1)),
+            lease_life: Duration::ZERO,
+        });
+        for (number, &(features, key)) in (1..).zip(others) {
+            let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
+            node.members.linked(LinkId(number), Direction::Dialled, &hello);
+        }
+        let event = Event::Searches(SearchUpdate::Changed(Change::of_everything(Tick(1))));
+        let effects = node.handle(&cache, event, Tick(1), &mut random);
+        let [Effect::Send { links, repairable: false, .. }] = &effects[..] else { panic!("{effects:?}") };
+        (node.sharing_links().len(), links.len())
+    }
+
+    #[test]
+    fn changes_go_to_all_that_understand_them_and_answers_only_where_it_pays() {
+        let (usual, older, other_key) = ((SEARCH_CACHE, KeyId(1)), (0, KeyId(1)), (SEARCH_CACHE, KeyId(2)));
+        assert_eq!(told(&[usual; 4]), (4, 4));
+        assert_eq!(told(&[usual; 5]), (0, 5));
+        assert_eq!(told(&[usual, older]), (0, 1));
+        assert_eq!(told(&[usual, other_key]), (1, 2));
+    }
+}

@@ -1,0 +1,128 @@
+//! Encodes messages as `u32 length of the rest | u8 kind | u8 flags | body`, little endian.
+//!
+//! The format is written by hand, so that members of different versions understand each other: a body may be longer
+//! than this version knows, records carry their size, a kind with bit 7 set may be skipped, and unknown flags are
+//! ignored. `tests/golden/cluster-v1` pins it.
+//!
+//! Nothing here trusts the sender: every length is checked before anything is allocated for it, and a verdict is parsed
+//! again as the directory's answer that it claims to be.
+
+mod body;
+mod events;
+mod facts;
+mod member;
+mod octets;
+mod searches;
+mod tree;
+
+use super::message::Message;
+use crate::store::fact::Fact;
+use crate::store::verdict::VerdictError;
+
+/// The longest frame, without its length field.
+pub const MAX_FRAME_OCTETS: usize = 262_144;
+/// The longest frame of pushed facts. A longer one would delay the messages behind it.
+pub const PUSH_OCTETS: usize = 65_536;
+/// The longest query or reply of the admin API.
+pub const MAX_QUERY_OCTETS: usize = 200 * 1024;
+
+/// The size of a frame's length field.
+pub const LENGTH_OCTETS: usize = 4;
+/// The size of kind and flags.
+const HEADER_OCTETS: usize = 2;
+/// Kinds with this bit may be skipped by members that do not know them.
+const OPTIONAL: u8 = 0x80;
+/// Octets of a frame of facts besides the facts: length, kind, flags, `sent`, and `next` of a snapshot.
+const AROUND_FACTS: usize = LENGTH_OCTETS + HEADER_OCTETS + 8 + 9;
+
+/// A message could not be encoded. Nothing was appended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum EncodeError {
+    /// See [`facts_that_fit`].
+    #[error("the message is longer than a frame of {MAX_FRAME_OCTETS} octets")]
+    TooLong,
+    /// The name of the cluster or of a member.
+    #[error("a name is longer than {} octets", octets::MAX_TEXT_OCTETS)]
+    LongText,
+    /// See [`crate::store::Verdict::travels`].
+    #[error("the verdict of a failure is too long, or not a refusal")]
+    Verdict,
+    /// [`Message::Unknown`] is only ever received.
+    #[error("the message is of a kind that this version does not know")]
+    Unknown,
+}
+
+/// A frame could not be decoded. The connection has to be closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    /// Longer than [`MAX_FRAME_OCTETS`], or too short for kind and flags.
+    #[error("the frame has {0} octets; allowed are {HEADER_OCTETS} to {MAX_FRAME_OCTETS}")]
+    Length(usize),
+    #[error("the frame ends in the middle of its message")]
+    Truncated,
+    /// Unknown, and not marked as one that may be skipped.
+    #[error("unknown message kind {0:#04x}")]
+    Kind(u8),
+    /// Shorter than in any version.
+    #[error("the records have {size} octets but need {needed}")]
+    ShortRecord { size: usize, needed: usize },
+    /// A field has a value that is not allowed.
+    #[error("invalid {0}")]
+    Value(&'static str),
+    #[error(transparent)]
+    Verdict(#[from] VerdictError),
+}
+
+/// Appends `message` as one frame. After an error, `out` is unchanged.
+///
+/// A verdict that members do not share ([`crate::store::Verdict::travels`]) becomes a fault in `Concluded` and `Free` in
+/// `Answer`. No member records it, so every member may ask the directory itself.
+pub fn encode(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeError> {
+    let start = out.len();
+    out.extend_from_slice(&[0; LENGTH_OCTETS]);
+    let written = body::put(message, out).and_then(|()| {
+        let length = out.len() - start - LENGTH_OCTETS;
+        if length > MAX_FRAME_OCTETS {
+            return Err(EncodeError::TooLong);
+        }
+        let length = u32::try_from(length).map_err(|_| EncodeError::TooLong)?;
+        out[start..start + LENGTH_OCTETS].copy_from_slice(&length.to_le_bytes());
+        Ok(())
+    });
+    if written.is_err() {
+        out.truncate(start);
+    }
+    written
+}
+
+/// Returns how many of `facts`, from the first on, fit a frame of `budget` octets. At least one if there are any,
+/// because a fact never takes more than about 4,200 octets.
+#[must_use]
+pub fn facts_that_fit(facts: &[Fact], budget: usize) -> usize {
+    let budget = budget.min(MAX_FRAME_OCTETS + LENGTH_OCTETS).saturating_sub(AROUND_FACTS);
+    facts::that_fit(facts, budget).max(facts.len().min(1))
+}
+
+/// Returns the length of the first frame in `buffer`, with its length field; `None` if `buffer` is too short to tell.
+/// [`decode`] expects the frame without the first [`LENGTH_OCTETS`].
+///
+/// A frame that is too long is an error before a buffer is allocated for it.
+pub fn frame_length(buffer: &[u8]) -> Result<Option<usize>, DecodeError> {
+    let Some(length) = buffer.first_chunk::<LENGTH_OCTETS>() else { return Ok(None) };
+    let length = u32::from_le_bytes(*length) as usize;
+    if !(HEADER_OCTETS..=MAX_FRAME_OCTETS).contains(&length) {
+        return Err(DecodeError::Length(length));
+    }
+    Ok(Some(LENGTH_OCTETS + length))
+}
+
+/// Decodes one complete frame without its length field.
+///
+/// TTLs are read in the sender's cluster time, to which this member's clock is aligned. Times are not judged here,
+/// only limited to 557 years.
+pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
+    if frame.len() > MAX_FRAME_OCTETS {
+        return Err(DecodeError::Length(frame.len()));
+    }
+    body::read(frame)
+}

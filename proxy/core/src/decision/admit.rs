@@ -1,0 +1,432 @@
+//! Decides whether a password that the cache has not answered may go to a directory. Pure: it is told what happened and
+//! returns the next step, so the session and the simulation drive the same rules.
+//!
+//! A password that is known to be right is sent at once. Any other waits for a lock on its account, has the account read,
+//! and is then judged by the account's [`Record`] and its [`Budget`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_config::{SoftLockout, UnresolvedNames};
+
+use super::accounts::{Accounts, Found, Read};
+use super::budget::{Budget, Claim};
+use super::forwarded::Forwarded;
+use crate::account::decide::{self, Present};
+use crate::account::{AccountId, AccountPolicy, AccountState, Change, Kind, Lock, Lockout, StateMark};
+use crate::decision::forwarded::Unprotected;
+use crate::store::record::{Holder, Holds, Presented, Record, What, Wrong};
+use crate::store::sprays::Tried;
+use crate::store::{BindCache, Credential, Effect, PasswordTag, PasswordTags, Source, Verdict};
+use crate::time::Tick;
+
+/// Replicas may disagree for a while about the account that a name leads to.
+const MOST_LOCKS: u32 = 4;
+/// The time in which a login that was sent without a lock has failed, and all members know.
+pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
+
+/// What the configuration asks for.
+#[derive(Clone, Debug)]
+pub enum Protection {
+    /// There is no `directory`.
+    ByName,
+    /// Every bind is sent. The soft lockout is left out, because the directory's counter includes the failures that
+    /// `Enforce` would have kept from it.
+    Shadow,
+    ByAccount,
+    SoftLockout(SoftLockout),
+}
+
+/// A simple bind.
+#[derive(Clone, Copy)]
+pub struct Bind<'a> {
+    pub credential: Credential,
+    /// As it went into `credential`. Not needed for [`Protection::ByName`].
+    pub password: &'a [u8],
+    pub source: Source,
+}
+
+/// The next step of a bind.
+#[derive(Debug)]
+pub enum Next {
+    /// Give up an earlier lock, wait for this one, and call [`Admit::locked`].
+    Lock(AccountLock),
+    /// Read the account on the connection that would carry the bind, and call [`Admit::read`].
+    Read,
+    /// Keep the lock, wait so long, and then do as for [`Self::Read`].
+    ReadAfter(Duration),
+    /// Send the bind, and keep the lock until [`Forwarded::record`] has reached the other members.
+    Send(Forwarded),
+    Refuse(Arc<Verdict>, Refusal),
+    /// Answer "busy": it is not known whether a failure would lock the account.
+    Busy,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// The password has failed for this account.
+    StillWrong,
+    /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
+    HeldBack { began_at: Option<u32> },
+    /// The password has failed for many other accounts.
+    Sprayed,
+}
+
+/// What one session of all members may do at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AccountLock {
+    /// Try any password that is not known to be right, so that each sees the failures of the one before.
+    Budget(Holder),
+    /// Try this password, under whatever name. It only saves failures, so a bind may go on without it.
+    Password(Holder, PasswordTag),
+}
+
+/// The decision about one bind.
+pub struct Admit<'a, W> {
+    cache: &'a BindCache<W>,
+    accounts: &'a Accounts,
+    protection: Protection,
+    bind: Bind<'a>,
+    is_last_good: bool,
+    is_account_locked: bool,
+    holder: Option<(Holder, PasswordTags)>,
+    lock: Option<AccountLock>,
+    locks_taken: u32,
+    has_waited_for_logins: bool,
+    effects: Vec<Effect>,
+}
+
+impl<'a, W> Admit<'a, W> {
+    #[must_use]
+    pub fn new(cache: &'a BindCache<W>, accounts: &'a Accounts, protection: Protection, bind: Bind<'a>) -> Self {
+        let is_last_good = cache.is_last_good(&bind.credential);
+        Self {
+            cache,
+            accounts,
+            protection,
+            bind,
+            is_last_good,
+            is_account_locked: false,
+            holder: None,
+            lock: None,
+            locks_taken: 0,
+            has_waited_for_logins: false,
+            effects: Vec::new(),
+        }
+    }
+
+    /// Returns the refusal of a sprayed password, which comes before [`Self::start`] so that it reads no account and uses
+    /// none of its budget. `is_sprayed` is asked only if the password would be refused, and gets the account if known.
+    pub fn refuse_sprayed(&self, now: Tick, is_sprayed: impl FnOnce(Option<AccountId>) -> bool) -> Option<Next> {
+        let credential = &self.bind.credential;
+        if self.is_last_good || self.cache.is_after_flush(&credential.name, now) {
+            return None;
+        }
+        let recorded = || self.cache.record_of(credential)?.0.account();
+        let account = match self.protection {
+            Protection::ByName => None,
+            _ => recorded().or_else(|| self.accounts.id(&credential.name)),
+        };
+        let is_proven = account.map(Holder::Account).is_some_and(|holder| {
+            let record = self.cache.record(holder);
+            self.is_proven(&record, self.cache.password_tags(holder, self.bind.password), record.last_mark())
+        });
+        (!is_proven && is_sprayed(account)).then(|| Next::Refuse(self.refusal(None), Refusal::Sprayed))
+    }
+
+    /// Returns what a refusal says about the password. One that was held back counts as wrong.
+    #[must_use]
+    pub fn tried(&self, refusal: Refusal) -> Option<Tried> {
+        let counts = matches!(refusal, Refusal::HeldBack { .. })
+            && !self.is_account_locked
+            && !self.cache.was_right(&self.bind.credential);
+        counts.then(|| Tried::Guess(self.holder.and_then(|(holder, _)| holder.account())))
+    }
+
+    /// Returns the first step.
+    pub fn start(&mut self, now: Tick) -> Next {
+        if matches!(self.protection, Protection::ByName) {
+            return Next::Send(self.forwarded(None, now));
+        }
+        let known = self.cache.record_of(&self.bind.credential);
+        let is_usual = |(_, record): &(Holder, Arc<Record>)| {
+            record.is_calm() && record.changed_since_login().is_none() && !self.has_other_logins(record)
+        };
+        if self.is_last_good && known.as_ref().is_none_or(is_usual) {
+            return Next::Send(self.forwarded(None, now));
+        }
+        let seen = || Some(Holder::Account(self.accounts.id(&self.bind.credential.name)?));
+        let Some(holder) = known.map(|(holder, _)| holder).or_else(seen) else { return Next::Read };
+        let (password, record) = (self.turn_to(holder), self.cache.record(holder));
+        let is_proven = self.is_proven(&record, password, record.last_mark());
+        // After a change, the former password would otherwise fail under all of its names at the same moment.
+        let may_race = self.has_other_logins(&record) && !self.cache.was_right_a_moment_ago(&self.bind.credential, now);
+        match self.lock_for(holder, password, is_proven) {
+            Some(lock) if may_race || !(is_proven && self.is_last_good) => self.wait_for(lock),
+            Some(_) | None => self.locked(now),
+        }
+    }
+
+    /// Continues with the lock that was asked for.
+    pub fn locked(&mut self, now: Tick) -> Next {
+        let is_trusted = self.is_last_good
+            && self.holder.is_some_and(|(holder, password)| {
+                let record = self.cache.record(holder);
+                self.is_proven(&record, password, record.last_mark())
+            });
+        if is_trusted { Next::Send(self.forwarded(None, now)) } else { Next::Read }
+    }
+
+    /// Continues with what the directory says about the account.
+    pub fn read(&mut self, read: Read, now: Tick) -> Next {
+        let name = self.bind.credential.name;
+        let present = self.accounts.note(self.cache, name, &read, now);
+        self.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
+        let holder = match &read.found {
+            Found::Account(state) => Holder::Account(state.account),
+            Found::Nobody => Holder::Name(name),
+            Found::Unreadable | Found::Late => self.holder.map_or(Holder::Name(name), |(holder, _)| holder),
+        };
+        let password = self.turn_to(holder);
+        self.note_shown_failures(holder, &read);
+        self.note_change(holder, &read, now);
+        let record = self.cache.record(holder);
+        if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present, now)) {
+            return match self.protection {
+                Protection::Shadow => {
+                    Next::Send(Forwarded { was_known_wrong: true, ..self.forwarded(Some(read), now) })
+                }
+                _ => Next::Refuse(verdict, Refusal::StillWrong),
+            };
+        }
+        let is_proven = self.is_proven(&record, password, read.state().map(|state| state.credential));
+        let soft_lockout = match (&self.protection, &read.found) {
+            (Protection::SoftLockout(_), Found::Late) if !is_proven => return Next::Busy,
+            (Protection::SoftLockout(settings), _) if !is_proven => Some(settings.clone()),
+            _ => None,
+        };
+        let lock = self.lock_for(holder, password, is_proven).filter(|_| soft_lockout.is_some() || present.is_some());
+        if let Some(lock) = lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(holder))].contains(&self.lock)) {
+            return self.wait_for(lock);
+        }
+        if let Some(pause) = self.wait_for_logins(&record, password, &read, now).filter(|_| lock.is_some()) {
+            self.has_waited_for_logins = true;
+            return Next::ReadAfter(pause);
+        }
+        match soft_lockout {
+            Some(settings) => self.spend(&settings, holder, record, read, now),
+            None => Next::Send(self.forwarded(Some(read), now)),
+        }
+    }
+
+    /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
+    #[must_use]
+    pub fn counted_account(&self) -> Option<AccountId> {
+        match (&self.protection, self.holder) {
+            (Protection::SoftLockout(_), Some((Holder::Account(account), _))) => Some(account),
+            _ => None,
+        }
+    }
+
+    /// Returns what the other members must know. Call it after each step.
+    pub fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+
+    fn turn_to(&mut self, holder: Holder) -> PasswordTags {
+        let known = self.holder.filter(|(known, _)| *known == holder);
+        let password = known.map_or_else(|| self.cache.password_tags(holder, self.bind.password), |(_, tags)| tags);
+        self.holder = Some((holder, password));
+        password
+    }
+
+    fn has_other_logins(&self, record: &Record) -> bool {
+        record.logins().any(|name| !self.bind.credential.name_keys().has(name))
+    }
+
+    /// Returns true if the password was right, and nothing says that it has been changed.
+    fn is_proven(&self, record: &Record, password: PasswordTags, mark: Option<StateMark>) -> bool {
+        match record.right(password) {
+            Some(right) => right.mark.zip(mark).is_none_or(|(then, now)| then == now),
+            None => self.is_last_good && record.wrong(password).is_none(),
+        }
+    }
+
+    fn lock_for(&self, holder: Holder, password: PasswordTags, is_proven: bool) -> Option<AccountLock> {
+        match (&self.protection, holder) {
+            (Protection::SoftLockout(_), _) if !is_proven => Some(AccountLock::Budget(holder)),
+            (Protection::ByName | Protection::Shadow, _) | (_, Holder::Name(_)) => None,
+            (_, Holder::Account(_)) => Some(AccountLock::Password(holder, password.current)),
+        }
+    }
+
+    fn wait_for(&mut self, lock: AccountLock) -> Next {
+        self.lock = Some(lock);
+        self.locks_taken += 1;
+        if self.locks_taken > MOST_LOCKS { Next::Busy } else { Next::Lock(lock) }
+    }
+
+    /// From now on this server's counter alone speaks for these failures, so that an unlock there ends them.
+    fn note_shown_failures(&mut self, holder: Holder, read: &Read) {
+        let Some(counter) = read.state().and_then(|state| state.failures) else { return };
+        let is_shown = |(_, wrong): &(Tick, Wrong)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
+        let shown: Vec<_> = self.cache.record(holder).failures().filter(is_shown).collect();
+        for (at, wrong) in shown {
+            self.effects.extend(self.cache.note(
+                holder,
+                What::Wrong(Wrong { shown_by: Some(read.server), ..wrong }),
+                at,
+            ));
+        }
+    }
+
+    /// From now on the former password takes the lock too, at all members.
+    fn note_change(&mut self, holder: Holder, read: &Read, now: Tick) {
+        let Some(mark) = read.state().map(|state| state.credential) else { return };
+        let known = Some(self.cache.record(holder)).and_then(|record| record.last_success().and(record.last_mark()));
+        if known.is_some_and(|known| known != mark) {
+            self.effects.extend(self.cache.note(holder, What::Changed(mark), now));
+        }
+    }
+
+    /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment. Returns
+    /// how long to wait for that, if this is the same password or if two failures would lock the account.
+    fn wait_for_logins(&self, record: &Record, password: PasswordTags, read: &Read, now: Tick) -> Option<Duration> {
+        let (state, pause) = (read.state()?, now.until(record.changed_since_login()?.after(LOGIN_ENDS)));
+        let failures = state.failures.unwrap_or_else(|| record.failures().count() as u32);
+        let is_close = state.policy.limits().is_some_and(|policy| failures.saturating_add(2) >= policy.max_failures);
+        let matters = is_close || record.right(password).is_some();
+        (matters && !pause.is_zero() && !self.has_waited_for_logins).then(|| pause.min(LOGIN_ENDS))
+    }
+
+    /// Returns the answer if the password has failed under this name or another one, and still would.
+    fn still_wrong(
+        &mut self,
+        record: &Record,
+        password: PasswordTags,
+        read: &Read,
+        present: Present,
+        now: Tick,
+    ) -> Option<Arc<Verdict>> {
+        let credential = &self.bind.credential;
+        // The first decision may rest on another server, to which a change came earlier.
+        if let Some(remembered) = self.cache.remembered(credential, now)
+            && decide::repeated(&remembered.failure, Some(present)).refuses()
+            && record.right(password).is_none_or(|right| now.since(right.at) > remembered.failure.age)
+        {
+            return Some(remembered.verdict);
+        }
+        let state = read.state()?;
+        let (at, wrong) = record.wrong_under(password, state.credential)?;
+        let pardoned = record.pardoned().max(self.cache.flushed_all().tick());
+        let is_void = pardoned >= Some(at) || record.changed_unseen(state.credential) > Some(at);
+        // A second change would have cleared the counter, or made another password right.
+        let has_settled =
+            !decide::is_settling(state) && (state.failures > Some(0) || record.has_success_under(state.credential, at));
+        let mark = match wrong.holds {
+            _ if is_void => return None,
+            Holds::UntilChange => state.credential,
+            Holds::Settling if has_settled => state.credential,
+            Holds::Settling if decide::is_settling(state) => decide::for_ttl(state.credential),
+            Holds::Settling | Holds::ForTtl
+                if now < wrong.until || decide::is_retry_too_risky(state, now.since(at)) =>
+            {
+                decide::for_ttl(state.credential)
+            }
+            Holds::Settling | Holds::ForTtl | Holds::NotAtAll => return None,
+        };
+        let is_live = now < wrong.until || (wrong.holds == Holds::Settling && decide::is_settling(state));
+        let failure = decide::Remembered {
+            credential: mark,
+            expired: !is_live,
+            is_live,
+            has_failed_again: false,
+            age: now.since(at),
+        };
+        if !decide::repeated(&failure, Some(present)).refuses() {
+            return None;
+        }
+        let verdict = self.refusal(read.kind);
+        let mark = Some(mark).filter(|_| wrong.holds != Holds::Settling || has_settled);
+        self.effects.extend(self.cache.adopt(credential, (at, wrong), mark, &verdict, now));
+        self.effects.extend(self.cache.note_names(credential.name, state, now));
+        Some(verdict)
+    }
+
+    /// Applies the soft lockout.
+    fn spend(&mut self, settings: &SoftLockout, holder: Holder, record: Arc<Record>, read: Read, now: Tick) -> Next {
+        let &SoftLockout { reserve, unresolved_names } = settings;
+        let (password, state) = (self.turn_to(holder), read.state());
+        if matches!(read.found, Found::Nobody) && unresolved_names == UnresolvedNames::Refuse {
+            return Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at: None });
+        }
+        let unprotected = unprotected(&read);
+        let lockout = match state.map(|state| state.policy) {
+            Some(AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout)) => Some(lockout),
+            Some(AccountPolicy::Unknown) | None => read.lockout,
+        };
+        let Some(policy) = lockout.and_then(Lockout::policy) else {
+            return Next::Send(Forwarded { unprotected, ..self.forwarded(Some(read), now) });
+        };
+        let pardoned = match holder {
+            Holder::Account(_) => record.pardoned(),
+            Holder::Name(name) => self.cache.purged_at(&name),
+        };
+        let budget = Budget { policy, reserve, record: &record, state, server: read.server, pardoned, now };
+        let mark = state.map(|state| state.credential);
+        let (source, is_old, spent) = (self.bind.source.tag(), record.is_old(password, mark), budget.spent());
+        let was_right = record.right(password).is_some();
+        if budget.allows(&Claim { password, source, was_right, is_old }) {
+            return Next::Send(Forwarded { unprotected, spent: Some(spent), ..self.forwarded(Some(read), now) });
+        }
+        let began_at = record.hold_began(spent).is_none().then_some(spent);
+        // A record that somebody holds is copied when it changes.
+        drop(record);
+        let held_back = What::HeldBack(Presented { password: password.current, source, mark, is_old });
+        let events = began_at.map(|spent| What::HoldBegan { spent }).into_iter().chain([held_back]);
+        self.effects.extend(events.filter_map(|what| self.cache.note(holder, what, now)));
+        self.effects
+            .extend(state.into_iter().flat_map(|state| self.cache.note_names(self.bind.credential.name, state, now)));
+        Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at })
+    }
+
+    /// Returns an answer that cannot be told from the directory's own to a wrong password.
+    fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {
+        let is_active_directory = kind == Some(Kind::ActiveDirectory);
+        self.cache.usual_refusal(&self.bind.credential.name).unwrap_or_else(|| {
+            Arc::new(if is_active_directory { Verdict::of_active_directory() } else { Verdict::invalid_credentials() })
+        })
+    }
+
+    fn forwarded(&self, before: Option<Read>, now: Tick) -> Forwarded {
+        Forwarded {
+            reads_accounts: !matches!(self.protection, Protection::ByName),
+            was_last_good: self.is_last_good,
+            was_known_wrong: false,
+            unprotected: None,
+            holder: self.holder.map(|(holder, _)| holder),
+            spent: None,
+            before: before.map(Box::new),
+            sent_at: now,
+        }
+    }
+}
+
+/// Returns the reason why the soft lockout cannot be sure about this account.
+fn unprotected(read: &Read) -> Option<Unprotected> {
+    match &read.found {
+        Found::Nobody => Some(Unprotected::UnresolvedName),
+        Found::Unreadable | Found::Late => Some(Unprotected::Unreadable),
+        Found::Account(AccountState { policy: AccountPolicy::Own(Lockout::Never), .. }) => None,
+        Found::Account(AccountState { failures: None, .. }) => Some(Unprotected::HiddenCounter),
+        Found::Account(AccountState { policy: AccountPolicy::Assumed(_) | AccountPolicy::Unknown, .. }) => {
+            Some(Unprotected::UnknownPolicy)
+        }
+        Found::Account(AccountState { lock: Lock::Hidden, .. }) => Some(Unprotected::HiddenLock),
+        Found::Account(AccountState { changed: Change::Hidden, .. }) => Some(Unprotected::HiddenChange),
+        Found::Account(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,232 @@
+use bindproxy_codec::{build, code, frame};
+
+use super::*;
+use crate::account::decide::tests::{NOW, account};
+use crate::decision::forwarded::Answered;
+use crate::store::record::ServerTag;
+use crate::store::{FlushScope, LdapVersion, Outcome, fixture};
+
+/// One account at OpenLDAP, which locks at 5 failures, and whose password is "right".
+struct Site {
+    cache: Arc<BindCache<()>>,
+    accounts: Accounts,
+    protection: Protection,
+    state: AccountState,
+    right: &'static str,
+    /// What reads find in place of the account.
+    found: Option<Found>,
+    answers: bool,
+    counts: bool,
+    now: Tick,
+    unprotected: Option<Unprotected>,
+    counted_account: Option<AccountId>,
+}
+
+impl Site {
+    fn new(protection: Protection) -> Self {
+        Self {
+            cache: Arc::new(BindCache::new(10, fixture::policy())),
+            accounts: Accounts::default(),
+            protection,
+            state: account(Kind::OpenLdap, 5, 0, Lock::Open),
+            right: "right",
+            found: None,
+            answers: true,
+            counts: true,
+            now: Tick(1_000_000_000),
+            unprotected: None,
+            counted_account: None,
+        }
+    }
+
+    fn soft() -> Self {
+        Self::new(Protection::SoftLockout(SoftLockout { reserve: 2, unresolved_names: UnresolvedNames::Limit }))
+    }
+
+    fn wait(&mut self, time: Duration) {
+        self.now = self.now.after(time);
+        self.state.read_at = self.state.read_at.after(time);
+    }
+
+    fn change(&mut self, changed: i64, failures: u32) {
+        let read_at = self.state.read_at;
+        self.state = AccountState { read_at, ..account(Kind::OpenLdap, changed, failures, Lock::Open) };
+        self.right = "new";
+    }
+
+    fn read(&self) -> Read {
+        let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
+        let lockout = self.state.policy.limits().map(Lockout::After);
+        Read { found, server: ServerTag(1), kind: Some(Kind::OpenLdap), lockout }
+    }
+
+    /// Returns the steps of a bind that the cache has not answered.
+    fn bind(&mut self, name: &str, password: &str) -> String {
+        self.wait(Duration::from_millis(10));
+        let (cache, accounts) = (self.cache.clone(), std::mem::take(&mut self.accounts));
+        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let bind = Bind { credential, password: password.as_bytes(), source: Source::local() };
+        let mut admit = Admit::new(&cache, &accounts, self.protection.clone(), bind);
+        let (mut steps, mut next) = (Vec::new(), admit.start(self.now));
+        let last = loop {
+            let (step, following) = match next {
+                Next::Lock(AccountLock::Budget(_)) => ("budget", admit.locked(self.now)),
+                Next::Lock(AccountLock::Password(..)) => ("password", admit.locked(self.now)),
+                Next::Read => ("read", admit.read(self.read(), self.now)),
+                Next::ReadAfter(pause) => {
+                    self.wait(pause);
+                    ("wait", Next::Read)
+                }
+                Next::Send(forwarded) => {
+                    self.unprotected = forwarded.unprotected;
+                    self.answer(&accounts, bind, &forwarded);
+                    break "send";
+                }
+                Next::Refuse(_, Refusal::StillWrong) => break "wrong",
+                Next::Refuse(..) => break "held",
+                Next::Busy => break "busy",
+            };
+            steps.push(step);
+            next = following;
+        };
+        self.counted_account = admit.counted_account();
+        self.accounts = accounts;
+        steps.push(last);
+        steps.join(" ")
+    }
+
+    fn answer(&mut self, accounts: &Accounts, Bind { credential, password, source }: Bind<'_>, forwarded: &Forwarded) {
+        if !self.answers {
+            return;
+        }
+        let is_right = password == self.right.as_bytes();
+        if is_right {
+            self.state.failures = Some(0);
+        } else if self.counts {
+            self.state.failures = self.state.failures.map(|failures| failures + 1);
+            self.state.last_failure = Some(self.state.read_at);
+        }
+        let answer = build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
+        let verdict = Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap();
+        let (cache, now, after) = (&*self.cache, self.now, forwarded.needs_read(&verdict).then(|| self.read()));
+        let answered = Answered { cache, accounts, credential, password, source, after, now };
+        let (retention, (_, lease)) =
+            (forwarded.retention(&answered), cache.decide_in_shadow(&credential, source, |_| None, now));
+        let settled = cache.settle_by_state(lease, Outcome::Verdict { verdict, upstream: "dc".into() }, retention, now);
+        forwarded.record(&answered, (settled.class, retention), &settled.effects);
+    }
+
+    fn guesses_sent(&mut self, round: u32) -> usize {
+        (0..10).filter(|number| self.bind("a", &format!("guess {round} {number}")).ends_with("send")).count()
+    }
+}
+
+#[test]
+fn the_last_good_password_is_sent_without_a_read() {
+    let mut site = Site::soft();
+    assert_eq!(site.bind("a", "right"), "read budget read send");
+    assert_eq!(site.counted_account, Some(site.state.account));
+    assert_eq!(site.bind("a", "right"), "send");
+    assert_eq!(site.guesses_sent(0), 2);
+    assert_eq!(site.bind("a", "right"), "send");
+}
+
+#[test]
+fn names_with_the_same_password_take_turns() {
+    let mut site = Site::soft();
+    site.bind("a", "right");
+    assert_eq!(site.bind("b", "right"), "read password read send");
+    site.wait(Duration::from_secs(2));
+    assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["password send", "send"]);
+    assert_eq!(Site::new(Protection::ByAccount).bind("a", "wrong"), "read password read send");
+}
+
+#[test]
+fn the_former_password_waits_for_logins_that_may_be_on_their_way() {
+    let mut site = Site::soft();
+    site.bind("a", "right");
+    site.change(6, 0);
+    site.answers = false;
+    assert_eq!(site.bind("b", "right"), "read budget read wait read send");
+    site.answers = true;
+    assert_eq!([site.bind("a", "right"), site.bind("b", "right")], ["budget read send", "budget read wrong"]);
+}
+
+#[test]
+fn a_new_password_waits_for_them_only_close_to_a_lock() {
+    for (failures, steps) in [(2, "password read send"), (3, "password read wait read send")] {
+        let mut site = Site::new(Protection::ByAccount);
+        site.bind("a", "right");
+        site.change(6, failures);
+        assert_eq!(site.bind("a", "new"), steps);
+    }
+}
+
+#[test]
+fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
+    let mut site = Site::soft();
+    assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read budget read send", "read wrong"]);
+    site.change(6, 0);
+    assert_eq!([site.bind("c", "old"), site.bind("d", "old")], ["read budget read send", "read wrong"]);
+    site.cache.flush(FlushScope::Name(b"c"), site.now);
+    site.wait(Duration::from_secs(1));
+    assert_eq!(site.bind("e", "old"), "read budget read send");
+}
+
+#[test]
+fn a_failure_that_was_not_counted_holds_for_its_ttl() {
+    let mut site = Site { counts: false, ..Site::new(Protection::ByAccount) };
+    assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read password read send", "read wrong"]);
+    site.wait(Duration::from_secs(1_000));
+    assert_eq!(site.bind("c", "old"), "read password read send");
+}
+
+#[test]
+fn a_failure_right_after_a_change_is_tried_again_unless_that_locks() {
+    for (failures, steps) in [(0, "read password read send"), (3, "read wrong")] {
+        let mut site = Site::new(Protection::ByAccount);
+        site.change(NOW, failures);
+        site.bind("a", "old");
+        site.wait(Duration::from_secs(60));
+        assert_eq!(site.bind("b", "old"), steps);
+    }
+}
+
+#[test]
+fn a_password_that_was_held_back_is_tried_when_it_comes_again() {
+    let mut site = Site::soft();
+    site.guesses_sent(0);
+    assert_eq!(site.bind("a", "right"), "budget read held");
+    site.wait(Duration::from_secs(1));
+    assert_eq!(site.bind("a", "right"), "budget read send");
+}
+
+#[test]
+fn a_password_that_was_right_is_tried_after_a_change_unless_that_locks() {
+    for (failures, last) in [(3, "send"), (4, "held")] {
+        let mut site = Site::soft();
+        site.bind("a", "right");
+        site.change(6, failures);
+        assert_eq!(site.bind("b", "right"), format!("read budget read wait read {last}"));
+    }
+}
+
+#[test]
+fn an_unlock_ends_failures_that_the_counter_showed_late() {
+    let mut site = Site { counts: false, ..Site::soft() };
+    assert_eq!([site.guesses_sent(0), site.guesses_sent(1)], [2, 0]);
+    site.state.failures = Some(2);
+    assert_eq!(site.guesses_sent(2), 0);
+    site.state.failures = Some(0);
+    assert_eq!(site.guesses_sent(3), 2);
+}
+
+#[test]
+fn an_account_that_is_not_read_is_not_taken_for_safe() {
+    assert_eq!(Site { found: Some(Found::Late), ..Site::soft() }.bind("a", "guess"), "read busy");
+    for (found, reason) in [(Found::Unreadable, Unprotected::Unreadable), (Found::Nobody, Unprotected::UnresolvedName)]
+    {
+        let mut site = Site { found: Some(found), ..Site::soft() };
+        assert_eq!((site.guesses_sent(0), site.unprotected), (2, Some(reason)));
+    }
+}

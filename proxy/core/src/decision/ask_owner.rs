@@ -1,0 +1,167 @@
+//! The rules for asking the owner of a name before a bind goes to the directory. Pure, so that sessions and the
+//! simulation share them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::cluster::event::Permission;
+use crate::store::Verdict;
+use crate::time::Tick;
+
+/// Time limit for an owner's first reply under `coordination: Lease`. After it the next owner is asked, and then the
+/// directory. Many times longer than a round trip within one site.
+pub const LEASE_DEADLINE: Duration = Duration::from_millis(100);
+/// Time limit for reaching the owner of a name under `coordination: Strict`.
+pub const STRICT_DEADLINE: Duration = Duration::from_secs(2);
+/// Under `Strict`, the pause before an owner that could not answer is asked again.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The state of one attempt that asks the owner of its name.
+#[derive(Clone, Debug)]
+pub struct AskOwner {
+    strict: bool,
+    give_up_at: Tick,
+    first_reply_by: Tick,
+    told_to_wait: bool,
+    one_was_silent: bool,
+}
+
+/// The next step of an attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// Ask the current owner.
+    Ask,
+    /// Ask the current owner after a pause.
+    AskAfter(Duration),
+    /// Wait for a reply until [`AskOwner::due`].
+    Await,
+    /// Done.
+    Decided(Permit, LeaseResult),
+}
+
+/// The result of a bind whose name another member owns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LeaseResult {
+    /// The owner allowed it at once.
+    Granted,
+    /// The owner allowed it after an identical bind had finished.
+    Waited,
+    /// The owner knew the answer.
+    Verdict,
+    /// It was forwarded without permission, because no owner could answer in time.
+    Unleased,
+    /// It was refused with busy (51) under `coordination: Strict`.
+    Busy,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Permit {
+    /// Ask the directory.
+    Go,
+    /// Answer with the verdict of an identical attempt.
+    Answer(Arc<Verdict>),
+    /// Refuse the bind, because `Strict` does not allow it without an owner.
+    Busy,
+    /// Refuse the bind, because an identical attempt exceeded the request timeout.
+    TimedOut,
+}
+
+impl AskOwner {
+    /// Starts an attempt that ends after `limit`. The first step is [`Next::Ask`].
+    #[must_use]
+    pub fn new(strict: bool, now: Tick, limit: Duration) -> Self {
+        let give_up_at = now.after(limit);
+        let mut attempt = Self { strict, give_up_at, first_reply_by: now, told_to_wait: false, one_was_silent: false };
+        attempt.start_over(now);
+        attempt
+    }
+
+    fn start_over(&mut self, now: Tick) -> Next {
+        self.told_to_wait = false;
+        self.first_reply_by = now.after(if self.strict { STRICT_DEADLINE } else { LEASE_DEADLINE });
+        Next::Ask
+    }
+
+    /// Returns the time at which [`Self::late`] must be called.
+    #[must_use]
+    pub fn due(&self) -> Tick {
+        if self.told_to_wait { self.give_up_at } else { self.first_reply_by.min(self.give_up_at) }
+    }
+
+    /// Processes the owner's reply.
+    pub fn told(&mut self, permission: Permission, now: Tick) -> Next {
+        let went = if self.told_to_wait { LeaseResult::Waited } else { LeaseResult::Granted };
+        match permission {
+            Permission::Waiting => {
+                self.told_to_wait = true;
+                Next::Await
+            }
+            Permission::Granted | Permission::Free => Next::Decided(Permit::Go, went),
+            Permission::Verdict(verdict) => Next::Decided(Permit::Answer(verdict), LeaseResult::Verdict),
+            // The owner went away while this attempt waited. All attempts that waited there ask the next owner, which
+            // lets one of them continue.
+            Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),
+            Permission::AskAgain => Next::Ask,
+            Permission::Unable if self.strict => Next::AskAfter(PAUSE),
+            Permission::Unable => Next::Decided(Permit::Go, LeaseResult::Unleased),
+        }
+    }
+
+    /// Processes the absence of a reply until [`Self::due`].
+    pub fn late(&mut self, now: Tick) -> Next {
+        if now >= self.give_up_at {
+            Next::Decided(Permit::TimedOut, LeaseResult::Waited)
+        } else if self.strict {
+            Next::Decided(Permit::Busy, LeaseResult::Busy)
+        } else if self.one_was_silent {
+            Next::Decided(Permit::Go, LeaseResult::Unleased)
+        } else {
+            // The silent owner is skipped from now on, so this asks the next one.
+            self.one_was_silent = true;
+            self.start_over(now)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMIT: Duration = Duration::from_secs(10);
+
+    #[test]
+    fn two_silent_owners_are_enough() {
+        let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
+        assert_eq!(attempt.due(), Tick(100));
+        assert_eq!(attempt.late(Tick(100)), Next::Ask);
+        assert_eq!(attempt.due(), Tick(200));
+        assert_eq!(attempt.late(Tick(200)), Next::Decided(Permit::Go, LeaseResult::Unleased));
+    }
+
+    #[test]
+    fn strict_never_goes_on_without_an_owner() {
+        let mut attempt = AskOwner::new(true, Tick(0), LIMIT);
+        assert_eq!(attempt.told(Permission::Unable, Tick(1)), Next::AskAfter(PAUSE));
+        assert_eq!(attempt.due(), Tick(2_000));
+        assert_eq!(attempt.late(Tick(2_000)), Next::Decided(Permit::Busy, LeaseResult::Busy));
+    }
+
+    #[test]
+    fn who_waits_for_an_owner_that_goes_away_asks_the_next_one() {
+        for gone in [Permission::Unable, Permission::AskAgain] {
+            let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
+            assert_eq!(attempt.told(Permission::Waiting, Tick(1)), Next::Await);
+            assert_eq!(attempt.due(), Tick(10_000));
+            assert_eq!(attempt.told(gone, Tick(5_000)), Next::Ask);
+            assert_eq!(attempt.due(), Tick(5_100));
+            assert_eq!(attempt.told(Permission::Granted, Tick(5_001)), Next::Decided(Permit::Go, LeaseResult::Granted));
+        }
+    }
+
+    #[test]
+    fn nobody_waits_longer_than_a_request_may_take() {
+        let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
+        attempt.told(Permission::Waiting, Tick(1));
+        assert_eq!(attempt.late(Tick(10_000)), Next::Decided(Permit::TimedOut, LeaseResult::Waited));
+    }
+}

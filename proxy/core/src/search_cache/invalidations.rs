@@ -1,0 +1,82 @@
+//! The times of the last changes. A change only moves a mark, so it costs the same however many answers it removes, and
+//! it also covers answers that are still on their way.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bindproxy_config::SearchCache;
+
+use super::update::{Bucket, ChangeScope, Question};
+use crate::time::Tick;
+
+/// The reason why the answer to a search was removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SearchRemoval {
+    Expired,
+    Evicted,
+    Written,
+    Flushed,
+}
+
+impl SearchRemoval {
+    pub const ALL: [Self; 4] = [Self::Expired, Self::Evicted, Self::Written, Self::Flushed];
+}
+
+/// A write whose answer the proxy will not see counts as going on for this long.
+pub const DOUBT: Duration = Duration::from_secs(10);
+
+pub(super) struct Invalidations {
+    rules: [Tick; SearchCache::MOST_RULES],
+    any_write: Tick,
+    names: BTreeMap<Bucket, Tick>,
+    flushed: Tick,
+    /// No mark is later.
+    latest: Tick,
+}
+
+impl Invalidations {
+    /// Returns invalidations that cover every request up to `until`.
+    pub(super) fn new(until: Tick) -> Self {
+        Self { rules: [until; _], any_write: until, names: BTreeMap::new(), flushed: Tick(0), latest: until }
+    }
+
+    pub(super) fn latest(&self) -> Tick {
+        self.latest
+    }
+
+    pub(super) fn set(&mut self, scope: ChangeScope, until: Tick) {
+        let raise = |mark: &mut Tick| *mark = until.max(*mark);
+        raise(&mut self.latest);
+        match scope {
+            ChangeScope::Written(rules) => {
+                raise(&mut self.any_write);
+                let invalidations = self.rules.iter_mut().enumerate();
+                invalidations.filter(|(position, _)| rules >> position & 1 == 1).for_each(|(_, mark)| raise(mark));
+            }
+            ChangeScope::FlushedName(name) => raise(self.names.entry(name).or_default()),
+            ChangeScope::FlushedAll => raise(&mut self.flushed),
+        }
+    }
+
+    /// Returns the kind of change that covers a request which began at `began`.
+    pub(super) fn covering(&self, question: &Question, began: Tick) -> Option<SearchRemoval> {
+        if began > self.latest {
+            return None;
+        }
+        let Question { rule_set: _, key: _, rule, depends_on_everything, identity, base } = question;
+        let of_rule = self.rules.get(usize::from(*rule)).filter(|_| !depends_on_everything);
+        let mut flushes = [identity, base].into_iter().filter_map(|name| self.names.get(name)).chain([&self.flushed]);
+        if flushes.any(|&flushed| began <= flushed) {
+            Some(SearchRemoval::Flushed)
+        } else {
+            (began <= *of_rule.unwrap_or(&self.any_write)).then_some(SearchRemoval::Written)
+        }
+    }
+
+    /// Takes back marks that a wrong clock has set far ahead. They would switch the cache off until then.
+    pub(super) fn limit(&mut self, now: Tick) {
+        if now.until(self.latest) > 2 * DOUBT {
+            *self = Self::new(now.after(DOUBT));
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! Remembers the answers to searches, for the identity that asked.
+//!
+//! One rule keeps it right: **an answer counts only if its request began after every change that covers it.** So a write
+//! between question and answer, a late answer and a late copy from another member are all harmless.
+//!
+//! [`rule`] and [`rule_set`] turn a search into a question and a write into a change ([`update`]), [`recording`] decides
+//! whether an answer may be kept, and [`store`] holds answers ([`segmented_lru`]) while no change covers them
+//! ([`invalidations`]).
+
+pub mod invalidations;
+pub mod recording;
+pub mod rule;
+pub mod rule_set;
+mod segmented_lru;
+pub mod store;
+pub mod update;

@@ -1,0 +1,91 @@
+//! Collects the messages of an answer while they pass, and decides whether the answer may be kept.
+
+use std::time::Duration;
+
+use bindproxy_codec::attribute::may_be_secret;
+use bindproxy_codec::frame::Peek;
+use bindproxy_codec::search_request::entry_has;
+use bindproxy_codec::{code, edit, op, paged, result};
+use bindproxy_config::SearchRule;
+
+use super::update::Answer;
+
+/// Room for the usual last message, so that an answer of one entry needs one allocation.
+const RESULT_BYTES: usize = 24;
+
+/// The answer must not be kept, and the recording must be dropped.
+pub struct Unfit;
+
+#[derive(Default)]
+pub struct Recording {
+    octets: Vec<u8>,
+    /// The octets up to here are entries without a secret.
+    checked: usize,
+    /// The header of the entry behind them, of which only a part has arrived.
+    unfinished: Option<Peek>,
+}
+
+impl Recording {
+    /// Adds a message before the last one, or its start.
+    pub fn add(&mut self, start: &[u8], peek: &Peek) -> Result<(), Unfit> {
+        if self.unfinished.replace(*peek).is_some() {
+            return Err(Unfit);
+        }
+        self.octets.reserve(peek.total + RESULT_BYTES);
+        self.add_rest(start)
+    }
+
+    pub fn is_mid_message(&self) -> bool {
+        self.unfinished.is_some()
+    }
+
+    pub fn add_rest(&mut self, piece: &[u8]) -> Result<(), Unfit> {
+        self.octets.extend_from_slice(piece);
+        let entry = &self.octets[self.checked..];
+        if let Some(peek) = self.unfinished.take_if(|peek| entry.len() >= peek.total) {
+            if !is_harmless_entry(entry, &peek) {
+                return Err(Unfit);
+            }
+            self.checked = self.octets.len();
+        }
+        Ok(())
+    }
+
+    /// Adds the last message. Returns the answer and the time for which `rule` keeps it.
+    pub fn finish(mut self, last: &[u8], peek: &Peek, rule: &SearchRule) -> Option<(Box<[u8]>, Duration)> {
+        if self.is_mid_message() || !is_complete_result(last, peek) {
+            return None;
+        }
+        let life = if self.octets.is_empty() { rule.effective_negative_ttl() } else { rule.ttl_seconds };
+        self.octets.extend_from_slice(last);
+        Some((self.octets.into(), life.duration()))
+    }
+}
+
+/// Returns true if this member would have kept another member's answer too, and for as long.
+pub fn would_keep(answer: &Answer, rule: &SearchRule) -> bool {
+    let mut recording = Recording::default();
+    for (message, peek) in answer.messages() {
+        if !op::is_intermediate(peek.op) {
+            let kept = recording.finish(message, &peek, rule);
+            return kept
+                .is_some_and(|(octets, life)| octets == answer.octets && answer.expires <= answer.began.after(life));
+        }
+        if recording.add(message, &peek).is_err() {
+            break;
+        }
+    }
+    false
+}
+
+/// A search reference is no entry. A control may hold the secrets of other entries, as that for dereferencing does.
+fn is_harmless_entry(message: &[u8], peek: &Peek) -> bool {
+    entry_has(message, peek, may_be_secret) == Ok(false)
+        && edit::split(message, peek).is_ok_and(|(_, controls)| controls.is_empty())
+}
+
+fn is_complete_result(message: &[u8], peek: &Peek) -> bool {
+    peek.op == op::SEARCH_RESULT_DONE
+        && matches!(result::code_of(message, peek), Some(code::SUCCESS | code::NO_SUCH_OBJECT))
+        && paged::cookie(message, peek).is_ok_and(<[u8]>::is_empty)
+}

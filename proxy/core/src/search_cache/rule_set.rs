@@ -1,0 +1,127 @@
+//! The rules and the hashing key of one configuration. They turn a search into a question, and a write into its scope.
+
+use std::hash::{DefaultHasher, Hasher as _};
+use std::time::Duration;
+
+use bindproxy_codec::attribute::{may_be_computed, may_be_secret};
+use bindproxy_codec::dn::Dn;
+use bindproxy_codec::search_request::SearchRequest;
+use bindproxy_codec::{oid, shape};
+use bindproxy_config as config;
+use zeroize::Zeroizing;
+
+use super::rule::{Asked, Identity, Rule};
+use super::update::{Bucket, ChangeScope, Key, Question, RuleSetId};
+use crate::store::Keys;
+
+/// Change it when a release computes questions differently, so that members do not mix them during an update.
+const KEY_CONTEXT: &str = "bindproxy 2026 search cache: keys of answers";
+
+/// Limit for a request that is compared with the rules.
+pub const MAX_REQUEST_BYTES: usize = 16 * 1024;
+
+/// Input up to this length is hashed in one call, without blake3's incremental state of 2 KB.
+const INLINE_BYTES: usize = 384;
+
+pub struct RuleSet {
+    pub id: RuleSetId,
+    pub config: config::SearchCache,
+    pub rules: Vec<Rule>,
+    key: Zeroizing<[u8; 32]>,
+}
+
+impl RuleSet {
+    /// Returns `None` if there is no rule.
+    #[must_use]
+    pub fn new(config: &config::SearchCache, keys: &Keys) -> Option<Self> {
+        let rules = config.rules.iter().take(config::SearchCache::MOST_RULES).map(Rule::new);
+        let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
+        let key = keys.derived(KEY_CONTEXT).into_iter().next()?;
+        let mut rule_set = Self { id: RuleSetId::default(), config: config.clone(), rules, key };
+        // Another compiler may hash names differently, and its members then have another rule set.
+        let described = serde_json::to_vec(&(&config.rules, rule_set.name_hash(KEY_CONTEXT.as_bytes()))).ok()?;
+        rule_set.id =
+            RuleSetId(u64::from_le_bytes(*blake3::keyed_hash(&rule_set.key, &described).as_bytes().first_chunk()?));
+        Some(rule_set)
+    }
+
+    /// Returns the position of the first rule that takes the search.
+    pub fn rule_for(&self, asked: &Asked<'_>) -> Option<u8> {
+        u8::try_from(self.rules.iter().position(|rule| rule.mismatch(asked).is_none())?).ok()
+    }
+
+    /// Returns `None` if the answer must not be kept, although `rule` takes the search.
+    pub fn question(&self, rule: u8, asked: &Asked<'_>) -> Option<Question> {
+        if !may_be_kept(asked.request) {
+            return None;
+        }
+        let config = &self.rules[usize::from(rule)].config;
+        Some(Question {
+            rule_set: self.id,
+            key: self.key_of(asked.identity, asked.request.octets, config.ttl_seconds.duration())?,
+            rule,
+            depends_on_everything: config.depends_on.is_none() || depends_on_everything(asked.request),
+            identity: self.bucket(asked.name().unwrap_or_default()),
+            base: self.bucket(asked.base()?.folded().as_bytes()),
+        })
+    }
+
+    fn key_of(&self, identity: Identity<'_>, request: &[u8], ttl: Duration) -> Option<Key> {
+        let (kind, name) = match identity {
+            Identity::Uncertain => return None,
+            Identity::Anonymous => (0_u32, &[][..]),
+            Identity::Bound(name) => (1, name),
+            Identity::BoundAt(name, login) => (u32::try_from(2 + u128::from(login.0) / ttl.as_millis()).ok()?, name),
+        };
+        let parts = [&kind.to_le_bytes(), &u32::try_from(name.len()).ok()?.to_le_bytes(), name, request];
+        let hash = match [0; INLINE_BYTES].get_mut(..parts.iter().map(|part| part.len()).sum()) {
+            Some(input) => {
+                let mut rest = &mut *input;
+                for part in parts {
+                    rest.split_off_mut(..part.len())?.copy_from_slice(part);
+                }
+                blake3::keyed_hash(&self.key, input)
+            }
+            None => blake3::keyed_hash(&self.key, &parts.concat()),
+        };
+        Some(Key(u128::from_le_bytes(*hash.as_bytes().first_chunk()?)))
+    }
+
+    pub fn bucket(&self, folded_name: &[u8]) -> Bucket {
+        Bucket(self.name_hash(folded_name) as u16)
+    }
+
+    fn name_hash(&self, name: &[u8]) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&self.key[..8]);
+        hasher.write(name);
+        hasher.finish()
+    }
+
+    /// Returns what adding or modifying `entry` may change.
+    pub fn reach_of(&self, entry: &Dn) -> ChangeScope {
+        let concerned = self.rules.iter().enumerate().filter(|(_, rule)| rule.depends_on(entry));
+        ChangeScope::Written(concerned.fold(0, |bits, (position, _)| bits | 1 << position))
+    }
+}
+
+/// Returns false for a search whose controls tie it to a connection or are unknown, and for one that tests a password.
+#[must_use]
+pub fn may_be_kept(request: &SearchRequest<'_>) -> bool {
+    request
+        .controls
+        .iter()
+        .all(|control| control.oid == oid::PAGED_RESULTS || oid::WITHOUT_TRACES.contains(&control.oid))
+        && !request.has_cookie
+        && !shape::may_test(request.filter, may_be_secret)
+}
+
+/// Returns true if a write outside `dependsOn` may change the answer: joining a group changes the user's `memberOf`.
+#[must_use]
+pub fn depends_on_everything(request: &SearchRequest<'_>) -> bool {
+    /// Paging and ManageDsaIT. Other controls may carry a filter, or lead to other entries.
+    const PLAIN: [&[u8]; 2] = [oid::PAGED_RESULTS, b"2.16.840.1.113730.3.4.2"];
+    request.attributes().any(may_be_computed)
+        || shape::may_test(request.filter, may_be_computed)
+        || request.controls.iter().any(|control| !PLAIN.contains(&control.oid))
+}

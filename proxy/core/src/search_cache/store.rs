@@ -1,0 +1,161 @@
+//! The answers that are still right, and the searches that are on their way. All times are those of the cluster.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_config::SearchCache;
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
+
+use super::invalidations::Invalidations;
+use super::segmented_lru::SegmentedLru;
+use super::update::{Answer, Change, ChangeScope, Key, Question, RuleSetId};
+use crate::search_cache::invalidations::SearchRemoval;
+use crate::time::Tick;
+
+/// Time limit for waiting for an equal search. Its client may not read, and then its answer never arrives.
+pub const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
+/// Numbers of removed answers, by rule and reason.
+pub type Removed = [[u64; SearchRemoval::ALL.len()]; SearchCache::MOST_RULES];
+
+pub struct Store<Waiter> {
+    rule_set: RuleSetId,
+    lru: SegmentedLru,
+    invalidations: Invalidations,
+    /// At most one for each outstanding search of a session.
+    flights: HashTable<Flight<Waiter>>,
+    last_flight: FlightId,
+    removed: Removed,
+}
+
+struct Flight<Waiter> {
+    key: Key,
+    id: FlightId,
+    began: Tick,
+    waiters: Vec<Waiter>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FlightId(u64);
+
+pub enum Decision<'a, Waiter> {
+    Hit(Arc<Answer>),
+    /// Ask the directory, then call [`Store::land`].
+    Lead(FlightId),
+    /// An equal search is on its way. To wait for it, join these.
+    Follow(&'a mut Vec<Waiter>),
+    /// An answer could not be kept.
+    Bypass,
+}
+
+impl<Waiter> Store<Waiter> {
+    pub fn new() -> Self {
+        Self {
+            rule_set: RuleSetId::default(),
+            lru: SegmentedLru::new(0),
+            invalidations: Invalidations::new(Tick(0)),
+            flights: HashTable::new(),
+            last_flight: FlightId(0),
+            removed: [[0; _]; _],
+        }
+    }
+
+    /// Begins anew under another rule set. Returns the old answers, so that they can be freed outside a lock.
+    pub fn reset(&mut self, rule_set: RuleSetId, max_bytes: usize) -> SegmentedLru {
+        self.rule_set = rule_set;
+        // The rules may have other positions now, and a write may still be in doubt.
+        self.invalidations = Invalidations::new(self.invalidations.latest());
+        std::mem::replace(&mut self.lru, SegmentedLru::new(max_bytes))
+    }
+
+    pub fn decide(&mut self, question: &Question, now: Tick) -> Decision<'_, Waiter> {
+        if question.rule_set != self.rule_set || self.invalidations.covering(question, now).is_some() {
+            return Decision::Bypass;
+        }
+        if let Some(slot) = self.lru.find(question.key)
+            && let Some(answer) = self.checked(slot, now).cloned()
+        {
+            self.lru.touch(slot);
+            return Decision::Hit(answer);
+        }
+        let is_of_use =
+            |began| now.since(began) < LONGEST_WAIT && self.invalidations.covering(question, began).is_none();
+        let key = question.key;
+        match self.flights.entry(key.0 as u64, |flight| flight.key == key, |flight| flight.key.0 as u64) {
+            Entry::Occupied(flight) if is_of_use(flight.get().began) => {
+                Decision::Follow(&mut flight.into_mut().waiters)
+            }
+            entry => {
+                self.last_flight.0 += 1;
+                entry.insert(Flight { key, id: self.last_flight, began: now, waiters: Vec::new() });
+                Decision::Lead(self.last_flight)
+            }
+        }
+    }
+
+    /// Ends a flight, and returns the searches that wait for it.
+    pub fn land(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
+        let flight = self.flights.find_entry(key.0 as u64, |flight| flight.id == id);
+        flight.map(|flight| flight.remove().0.waiters).unwrap_or_default()
+    }
+
+    /// Keeps an answer, unless it is outdated or there is one already. Returns whether it did.
+    pub fn insert(&mut self, answer: &Arc<Answer>, now: Tick) -> bool {
+        // An answer from the future would outlive the changes until then.
+        let is_right =
+            answer.question.rule_set == self.rule_set && answer.began <= now && self.end_of(answer, now).is_none();
+        if !is_right || self.lru.find(answer.question.key).is_some_and(|slot| self.checked(slot, now).is_some()) {
+            return false;
+        }
+        self.lru.insert(answer.clone(), |evicted| count(&mut self.removed, evicted, SearchRemoval::Evicted))
+    }
+
+    pub fn apply(&mut self, Change { rule_set, scope, until }: Change, now: Tick) {
+        let scope = match scope {
+            _ if rule_set == self.rule_set => scope,
+            ChangeScope::Written(_) => ChangeScope::WRITTEN_ANYWHERE,
+            ChangeScope::FlushedName(_) | ChangeScope::FlushedAll => ChangeScope::FlushedAll,
+        };
+        // All that this member has asked so far is covered, however far the clock of the other one is behind.
+        self.invalidations.set(scope, until.max(now));
+    }
+
+    /// Frees the outdated answers in these slots.
+    pub fn sweep(&mut self, slots: Range<u32>, now: Tick) {
+        self.invalidations.limit(now);
+        for slot in slots {
+            self.checked(slot, now);
+        }
+    }
+
+    pub fn lru(&self) -> &SegmentedLru {
+        &self.lru
+    }
+
+    /// Returns what was removed since the last call.
+    pub fn take_removed(&mut self) -> Removed {
+        std::mem::replace(&mut self.removed, [[0; _]; _])
+    }
+
+    /// Returns the answer in a slot if it is still right, and otherwise removes it.
+    fn checked(&mut self, slot: u32, now: Tick) -> Option<&Arc<Answer>> {
+        if let Some(reason) = self.end_of(self.lru.get(slot)?, now) {
+            count(&mut self.removed, &*self.lru.remove(slot)?, reason);
+        }
+        self.lru.get(slot)
+    }
+
+    fn end_of(&self, answer: &Answer, now: Tick) -> Option<SearchRemoval> {
+        self.invalidations
+            .covering(&answer.question, answer.began)
+            .or((now >= answer.expires).then_some(SearchRemoval::Expired))
+    }
+}
+
+fn count(removed: &mut Removed, answer: &Answer, reason: SearchRemoval) {
+    if let Some(of_rule) = removed.get_mut(usize::from(answer.question.rule)) {
+        of_rule[reason as usize] += 1;
+    }
+}

@@ -1,0 +1,278 @@
+//! Counts the failed binds of each name as a directory does, with and without the cache. This shows which lockouts the
+//! cache prevents.
+//!
+//! The result may be too low but never too high, so an unclear case is no prevented lockout. Directories differ: some
+//! forget each failure after the window, others forget all of them after a window without any. A lockout without the
+//! cache must follow from both rules, and the cache must prevent it by both.
+
+use std::collections::VecDeque;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::offenders::Failed;
+use crate::account::{LockoutPolicy, ROUNDING};
+use crate::store::NameKey;
+use crate::time::Tick;
+
+/// Names that are counted at the same time: `GROUPS * GROUP`. Of the names in a full group, the one with the fewest
+/// failures makes room, so that a crowd of names does not displace one that repeats.
+const GROUPS: usize = 1024;
+const GROUP: usize = 4;
+/// The most failures that are counted for a name. Active Directory's threshold is at most 999.
+const MOST_FAILURES: u32 = 1000;
+/// An administrator unlocks an account within this time, if it does not end by itself.
+const UNLOCKED_WITHIN: Duration = Duration::from_secs(86_400);
+/// Binds that reach the directory within this time may all see that they locked the account.
+const AT_ONCE: Duration = Duration::from_secs(10);
+
+/// The failures of the names that failed lately.
+pub struct Lockouts(LazyLock<Box<[Mutex<Group>]>>);
+
+type Group = [Option<Run>; GROUP];
+
+/// The failures of one name since its last success, without a pause after which the directory forgets them.
+#[derive(Debug)]
+struct Run {
+    name: NameKey,
+    /// When clients sent the latest of them; no more than lock an account.
+    sent: VecDeque<Tick>,
+    /// Those that reached the directory.
+    reached: u32,
+    /// Those that `Enforce` lets through.
+    needed: u32,
+    last: Tick,
+    /// Until then, the account would be locked without the cache, and the directory would count nothing.
+    locked_until: Tick,
+}
+
+impl Default for Lockouts {
+    fn default() -> Self {
+        Self(LazyLock::new(|| (0..GROUPS).map(|_| Mutex::default()).collect()))
+    }
+}
+
+/// Returns the time for which an account stays locked.
+#[must_use]
+pub fn duration(policy: &LockoutPolicy) -> Duration {
+    policy.lockout.unwrap_or(UNLOCKED_WITHIN)
+}
+
+impl Lockouts {
+    /// Counts a failed bind. Returns true if the account would be locked now without the cache.
+    ///
+    /// `known` is called before that. It returns the number of failures that all members together sent to the directory
+    /// within the window, or `None` if there may be no account of this name.
+    pub fn failed(
+        &self,
+        name: &NameKey,
+        failed: Failed,
+        policy: &LockoutPolicy,
+        known: impl FnOnce() -> Option<u32>,
+        now: Tick,
+    ) -> bool {
+        if policy.max_failures > MOST_FAILURES {
+            return false;
+        }
+        let mut group = self.group(name).lock();
+        let run = Run::of(&mut group, name, policy, now);
+        if now < run.locked_until {
+            return false;
+        }
+        run.count(failed, policy, now);
+        let would_lock = run.sent.len() >= policy.max_failures as usize;
+        let is_prevented = would_lock
+            && run.reached < policy.max_failures
+            && known().is_some_and(|reached| reached < policy.max_failures);
+        if is_prevented {
+            run.begin_anew(now.after(duration(policy)));
+        }
+        is_prevented
+    }
+
+    /// Notes that the directory locked the account just now, in shadow mode. Returns whether `Enforce` would have
+    /// prevented it, or `None` if the lockout is known already. `known` is that of [`Self::failed`].
+    pub fn locked(&self, name: &NameKey, policy: &LockoutPolicy, known: u32, now: Tick) -> Option<bool> {
+        let mut group = self.group(name).lock();
+        let run = Run::of(&mut group, name, policy, now);
+        if now < run.locked_until {
+            return None;
+        }
+        let is_preventable = run.reached > run.needed && run.needed.max(known) < policy.max_failures;
+        run.begin_anew(now.after(AT_ONCE));
+        Some(is_preventable)
+    }
+
+    /// Forgets the failures of a name after a success, as directories do.
+    pub fn succeeded(&self, name: &NameKey, now: Tick) {
+        let mut group = self.group(name).lock();
+        // Without the cache, the account would be locked, and the bind would have failed.
+        let is_over = |run: &mut Run| run.name == *name && now >= run.locked_until;
+        for place in group.iter_mut() {
+            place.take_if(is_over);
+        }
+    }
+
+    fn group(&self, name: &NameKey) -> &Mutex<Group> {
+        &self.0[name.short() as usize % GROUPS]
+    }
+}
+
+impl Run {
+    /// Returns the run of a name, and begins a new one if there is none or the directory has forgotten it.
+    fn of<'a>(group: &'a mut Group, name: &NameKey, policy: &LockoutPolicy, now: Tick) -> &'a mut Self {
+        let is_forgotten = |run: &Self| {
+            now >= run.locked_until && policy.window.is_some_and(|window| now > run.last.after(window + ROUNDING))
+        };
+        let weight = |place: &Option<Self>| match place {
+            Some(run) if run.name == *name => (0, 0),
+            None => (1, 0),
+            Some(run) if is_forgotten(run) => (1, 1),
+            Some(run) if now < run.locked_until => (3, 0),
+            Some(run) => (2, run.sent.len()),
+        };
+        let at = (0..GROUP).min_by_key(|&at| weight(&group[at])).unwrap_or_default();
+        let place = &mut group[at];
+        place.take_if(|run| run.name != *name || is_forgotten(run));
+        place.get_or_insert_with(|| Self {
+            name: *name,
+            sent: VecDeque::new(),
+            reached: 0,
+            needed: 0,
+            last: now,
+            locked_until: Tick(0),
+        })
+    }
+
+    fn count(&mut self, failed: Failed, policy: &LockoutPolicy, now: Tick) {
+        let (reached, needed) = match failed {
+            Failed::Here(_) => (0, 0),
+            Failed::Forwarded(_) => (1, 1),
+            Failed::InShadow { passwords: _, avoidable } => (1, u32::from(!avoidable)),
+        };
+        self.reached = self.reached.saturating_add(reached);
+        self.needed = self.needed.saturating_add(needed);
+        self.last = now;
+        let counts = |sent: &Tick| policy.window.is_none_or(|window| now < sent.after(window));
+        while self.sent.len() >= policy.max_failures as usize || self.sent.front().is_some_and(|sent| !counts(sent)) {
+            self.sent.pop_front();
+        }
+        self.sent.push_back(now);
+    }
+
+    fn begin_anew(&mut self, locked_until: Tick) {
+        let Self { name: _, sent, reached, needed, last: _, locked_until: locked } = self;
+        sent.clear();
+        (*reached, *needed, *locked) = (0, 0, locked_until);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stats::PasswordCounter;
+
+    const MINUTE: u64 = 60_000;
+    const ALICE: NameKey = NameKey([1; 16]);
+    const HERE: Failed = Failed::Here(NONE);
+    const FORWARDED: Failed = Failed::Forwarded(NONE);
+    const NONE: PasswordCounter = PasswordCounter::NONE;
+
+    fn in_shadow(avoidable: bool) -> Failed {
+        Failed::InShadow { passwords: NONE, avoidable }
+    }
+
+    /// Five failures within 30 minutes lock for 30 minutes.
+    fn policy() -> LockoutPolicy {
+        let half_an_hour = Some(Duration::from_secs(1800));
+        LockoutPolicy { max_failures: 5, window: half_an_hour, lockout: half_an_hour }
+    }
+
+    /// Returns the minutes at which a lockout was prevented.
+    fn prevented(policy: &LockoutPolicy, binds: impl IntoIterator<Item = (u64, Failed)>) -> Vec<u64> {
+        let lockouts = Lockouts::default();
+        let counts = |&(minute, failed): &(u64, Failed)| {
+            lockouts.failed(&ALICE, failed, policy, || Some(1), Tick(minute * MINUTE))
+        };
+        binds.into_iter().filter(counts).map(|(minute, _)| minute).collect()
+    }
+
+    #[test]
+    fn a_device_with_an_old_password() {
+        let every = |minutes: u64, last: u64| {
+            (0..=last).step_by(minutes as usize).map(|minute| (minute, if minute == 0 { FORWARDED } else { HERE }))
+        };
+        // The fifth failure locks for 30 minutes, then it begins anew.
+        assert_eq!(prevented(&policy(), every(5, 120)), [20, 70, 120]);
+        // Some directories forget each failure after half an hour, and never count five.
+        assert_eq!(prevented(&policy(), every(10, 600)), [] as [u64; 0]);
+        let for_good = LockoutPolicy { window: None, lockout: None, ..policy() };
+        assert_eq!(prevented(&for_good, every(60, 60 * 48)), [240, 240 + 60 * 28]);
+        let huge = LockoutPolicy { max_failures: 1_000_000, ..policy() };
+        assert_eq!(prevented(&huge, every(1, 2000)), [] as [u64; 0]);
+    }
+
+    #[test]
+    fn guesses_reach_the_directory_and_lock_the_account() {
+        assert_eq!(prevented(&policy(), (0..20).map(|minute| (minute, FORWARDED))), [] as [u64; 0]);
+        let mixed = [FORWARDED, HERE, FORWARDED, HERE, FORWARDED];
+        assert_eq!(prevented(&policy(), (0..).zip(mixed)), [4]);
+    }
+
+    #[test]
+    fn what_is_not_certain_does_not_count() {
+        let lockouts = Lockouts::default();
+        let fail =
+            |known: Option<u32>, minute| lockouts.failed(&ALICE, HERE, &policy(), || known, Tick(minute * MINUTE));
+        assert!((0..6).all(|minute| !fail(None, minute)), "there may be no such account");
+        assert!(!fail(Some(5), 6), "other members sent enough to lock it");
+        assert!(fail(Some(4), 7));
+    }
+
+    #[test]
+    fn a_success_in_between_ends_the_run() {
+        let lockouts = Lockouts::default();
+        let fail = |minute| lockouts.failed(&ALICE, HERE, &policy(), || Some(1), Tick(minute * MINUTE));
+        assert!((0..4).all(|minute| !fail(minute)));
+        lockouts.succeeded(&ALICE, Tick(4 * MINUTE));
+        assert!((4..8).all(|minute| !fail(minute)));
+        assert!(fail(8));
+        lockouts.succeeded(&ALICE, Tick(9 * MINUTE));
+        assert!((9..30).all(|minute| !fail(minute)), "without the cache, it would still be locked");
+    }
+
+    #[test]
+    fn lockouts_in_shadow_mode() {
+        let lock = |avoidable: [bool; 5], known| {
+            let lockouts = Lockouts::default();
+            for (minute, avoidable) in (0..).zip(avoidable) {
+                let failed = in_shadow(avoidable);
+                assert!(!lockouts.failed(&ALICE, failed, &policy(), || Some(0), Tick(minute * MINUTE)));
+            }
+            let told = lockouts.locked(&ALICE, &policy(), known, Tick(5 * MINUTE));
+            assert_eq!(lockouts.locked(&ALICE, &policy(), known, Tick(5 * MINUTE)), None, "it is the same");
+            told
+        };
+        assert_eq!(lock([false, true, true, true, true], 1), Some(true));
+        assert_eq!(lock([false; 5], 5), Some(false), "different passwords each time");
+        assert_eq!(lock([false, true, true, false, true], 5), Some(false), "other members would have sent more");
+        assert_eq!(lock([false, false, false, false, true], 4), Some(true));
+    }
+
+    #[test]
+    fn a_crowd_of_names_does_not_displace_one_that_repeats() {
+        let lockouts = Lockouts::default();
+        let fail = |name: NameKey, minute| lockouts.failed(&name, HERE, &policy(), || Some(1), Tick(minute * MINUTE));
+        assert!(!fail(ALICE, 0));
+        for minute in 0..3 {
+            assert!(!fail(ALICE, minute));
+            for other in 2..=200_u8 {
+                let mut octets = [1; 16];
+                octets[15] = other;
+                assert!(!fail(NameKey(octets), minute));
+            }
+        }
+        assert!(fail(ALICE, 3));
+    }
+}

@@ -1,0 +1,10 @@
+//! Counts failed binds for the reports: by device, by day, and the lockouts that they would have caused. Pure. No decision
+//! about a bind uses any of it.
+
+pub mod days;
+pub mod lockouts;
+pub mod offenders;
+mod password_counter;
+
+pub use offenders::{Device, Failed, Offender, Offenders};
+pub use password_counter::PasswordCounter;

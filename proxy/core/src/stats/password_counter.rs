@@ -1,0 +1,64 @@
+//! Counts the different passwords of a device without keeping their hashes.
+
+use std::array;
+
+use crate::store::Digest;
+
+/// A set of different passwords, of which only the approximate number is known.
+///
+/// A password sets one bit in each word, and the fullest word counts. Three passwords tell guesses from an old password,
+/// and with one word they would look like two in 5 % of the cases. With three words it is 0.01 %.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct PasswordCounter([u64; 3]);
+
+impl PasswordCounter {
+    pub const NONE: Self = Self([0; _]);
+
+    #[must_use]
+    pub fn one(digest: &Digest) -> Self {
+        Self(array::from_fn(|word| 1 << (digest.0[word] % 64)))
+    }
+
+    #[must_use]
+    pub fn and(self, Self(others): Self) -> Self {
+        Self(array::from_fn(|word| self.0[word] | others[word]))
+    }
+
+    /// Estimates the number of passwords (linear counting). It is never too high for up to 7, and at most 300.
+    #[must_use]
+    pub fn number(self) -> u32 {
+        let free = self.0.into_iter().map(u64::count_zeros).fold(64, u32::min);
+        (64.0 * (64.0 / f64::from(free).max(0.6)).ln()).round() as u32
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{RngExt as _, SeedableRng as _};
+
+    use super::*;
+
+    /// Returns the estimates for many devices with this number of passwords.
+    fn estimates(passwords: u32) -> impl Iterator<Item = u32> {
+        let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        std::iter::repeat_with(move || {
+            let sets = (0..passwords).map(|_| PasswordCounter::one(&Digest(random.random())));
+            sets.fold(PasswordCounter::NONE, PasswordCounter::and).number()
+        })
+    }
+
+    #[test]
+    fn three_guesses_are_told_from_two_old_passwords() {
+        for passwords in 0..=3 {
+            let wrong = estimates(passwords).take(10_000).filter(|&estimate| estimate != passwords).count();
+            assert!(wrong <= 5, "{passwords} passwords were miscounted {wrong} times");
+        }
+    }
+
+    #[test]
+    fn many_are_estimated_up_to_a_limit() {
+        assert!(estimates(30).take(1_000).all(|estimate| (20..=40).contains(&estimate)));
+        assert_eq!(estimates(5_000).next(), Some(299));
+        assert_eq!([0, 1, 0b101, u64::MAX].map(|set| PasswordCounter([set; _]).number()), [0, 1, 2, 299]);
+    }
+}

@@ -1,0 +1,457 @@
+//! The failed-bind cache. Callers ask it before they forward a bind, and report the outcome afterwards.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use zeroize::Zeroizing;
+
+use super::effect::Effect;
+use super::explain::{Explanation, NameQuery};
+use super::fact::Origin;
+use super::flight::{Decision, Lease};
+use super::intern::Interner;
+use super::key::{Credential, Keys, LdapVersion, NameKey, NameKeys};
+use super::name_hash_cache::NameHashCache;
+use super::record::Records;
+use super::rules::VerdictRules;
+use super::shard::{SWEEP_BATCH, Shard};
+use super::source::Source;
+use super::trust::Upstreams;
+use super::ttl::{Servers, Ttls};
+use super::verdict::Verdict;
+use crate::account::{StateMark, decide};
+use crate::time::Tick;
+
+/// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
+const MAX_SHARDS: usize = 64;
+/// Minimum number of entries per shard.
+const MIN_QUOTA: usize = 64;
+
+/// Time for which a flush gives an attempt.
+pub const FLUSH_COUNTS: Duration = Duration::from_secs(600);
+/// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
+/// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
+pub const SWEEP_SLOTS: usize = 512;
+
+/// Settings that can change while the cache runs.
+#[derive(Clone, Debug)]
+pub struct Policy {
+    /// TTL of a password's first failure.
+    pub ttl: Duration,
+    /// Upper limit of the TTL, which doubles with each failure. Purges are remembered for the same time.
+    pub max_ttl: Duration,
+    /// TTL of a failure that may soon be outdated, such as the first one of the last good password.
+    pub first_ttl: Duration,
+    pub servers: Servers,
+    /// How far a purge reaches ahead of this node's clock. It must also cover attempts of peers whose clocks are ahead
+    /// by a network delay.
+    pub forgiveness: Duration,
+    pub rules: VerdictRules,
+    pub keys: Keys,
+}
+
+impl Policy {
+    pub(super) fn ttls(&self) -> Ttls {
+        Ttls { ttl: self.ttl, max_ttl: self.max_ttl, first_ttl: self.first_ttl, servers: self.servers }
+    }
+}
+
+/// A failure that is valid until the account changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Remembered {
+    pub verdict: Arc<Verdict>,
+    pub failure: decide::Remembered,
+}
+
+/// Fill level of the store, and counters since its creation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// Entries that answer binds, as of the last sweep.
+    pub live: usize,
+    /// Expired entries, which only keep count of their failures.
+    pub dormant: usize,
+    /// Maximum of `live + dormant`.
+    pub capacity: usize,
+    /// Names with facts other than failures. Also limited by `capacity`.
+    pub names: usize,
+    /// Attempts that identical binds can wait for.
+    pub in_flight: usize,
+    /// Binds that wait for an attempt.
+    pub waiting: usize,
+    /// Different answers that the entries share.
+    pub verdicts: usize,
+    /// Entries removed to make room.
+    pub evicted: u64,
+    /// Entries that reached the end of their TTL.
+    pub expired: u64,
+    /// Leases that were never settled. Each of them is a bug in the caller.
+    pub leases_lost: u64,
+}
+
+/// The failed-bind cache. `W` is the caller's handle for a waiting client.
+pub struct BindCache<W> {
+    pub(super) shards: Box<[Mutex<Shard<W>>]>,
+    pub(super) policy: ArcSwap<Policy>,
+    pub(super) verdicts: Mutex<Interner>,
+    pub(super) records: RwLock<Records>,
+    pub(super) upstreams: Upstreams,
+    /// This node's [`Origin`], for the stamps of its attempts.
+    origin: AtomicU32,
+    by_previous: AtomicBool,
+    pub(super) by_ascii_folding: AtomicBool,
+}
+
+impl<W> BindCache<W> {
+    /// Creates an empty store for at most `max_entries` failed binds. With 0 it stores nothing, but identical attempts
+    /// still wait for each other.
+    #[must_use]
+    pub fn new(max_entries: u32, policy: Policy) -> Self {
+        let wanted = (max_entries as usize / MIN_QUOTA).clamp(1, MAX_SHARDS);
+        // A power of two, so that bits of the name's hash select the shard.
+        let count = 1 << wanted.ilog2();
+        let quota = max_entries as usize / count;
+        Self {
+            shards: (0..count).map(|_| Mutex::new(Shard::new(quota))).collect(),
+            policy: ArcSwap::from_pointee(policy),
+            verdicts: Mutex::new(Interner::default()),
+            records: RwLock::default(),
+            upstreams: Upstreams::default(),
+            origin: AtomicU32::new(0),
+            by_previous: AtomicBool::new(false),
+            by_ascii_folding: AtomicBool::new(false),
+        }
+    }
+
+    /// Sets the tag that distinguishes this node's stamps from those of its peers.
+    pub fn set_origin(&self, origin: Origin) {
+        self.origin.store(origin.bits(), Ordering::Relaxed);
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        Origin::new(u64::from(self.origin.load(Ordering::Relaxed)))
+    }
+
+    /// Replaces the policy. Existing entries keep their TTL.
+    pub fn set_policy(&self, policy: Policy) {
+        self.policy.store(Arc::new(policy));
+    }
+
+    /// Derives keys for another purpose, see [`Keys::derived`].
+    #[must_use]
+    pub fn derived_keys(&self, context: &'static str) -> Vec<Zeroizing<[u8; 32]>> {
+        self.policy.load().keys.derived(context)
+    }
+
+    /// Returns identifiers of the hashing keys in use, see [`Keys::ids`].
+    #[must_use]
+    pub fn key_ids(&self) -> (u64, Option<u64>) {
+        self.policy.load().keys.ids()
+    }
+
+    /// Changes the maximum number of entries. If it is lower, the next sweeps remove the excess. The number of shards
+    /// does not change, so a tiny store that has to become huge should be created anew.
+    pub fn set_max_entries(&self, max_entries: u32) {
+        let quota = (max_entries as usize / self.shards.len()).max(usize::from(max_entries > 0));
+        for shard in &self.shards {
+            shard.lock().set_quota(quota);
+        }
+    }
+
+    /// Like [`Self::credential`], but reuses the hashes of recently seen names.
+    #[must_use]
+    pub fn credential_with(
+        &self,
+        memo: &mut NameHashCache,
+        version: LdapVersion,
+        name: &[u8],
+        password: &[u8],
+    ) -> Credential {
+        self.in_order(self.policy.load().keys.credential_with(memo, version, name, password))
+    }
+
+    /// Hashes the credential of one attempt with the current keys.
+    #[must_use]
+    pub fn credential(&self, version: LdapVersion, name: &[u8], password: &[u8]) -> Credential {
+        self.in_order(self.policy.load().keys.credential(version, name, password))
+    }
+
+    /// Gives an attempt that has outlasted a change of the hashing key its hashes under the new one, so that it sees and
+    /// forgives what was learned since. `hash` must hash its name and password anew. Returns false if it lacked nothing.
+    pub fn rehash(&self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
+        let Some(Credential { name, digest, previous: Some(previous), twins: [twin, previous_twin] }) =
+            self.policy.load().keys.has_previous().then(hash).flatten()
+        else {
+            return false;
+        };
+        // Its own hashes stay first, because its waiters are filed under them.
+        let own = &mut lease.credential;
+        let (other, twins) = match (own.name, own.digest) {
+            hashes if hashes == (name, digest) => (previous, [twin, previous_twin]),
+            hashes if hashes == previous => ((name, digest), [previous_twin, twin]),
+            _ => return false,
+        };
+        own.twins = twins;
+        own.previous.replace(other) != Some(other)
+    }
+
+    /// Lets the bind of `lease` wait for an identical attempt under the other hashing key, if there is one. The caller
+    /// then gives the lease back.
+    pub fn join_under_other_key(&self, lease: &Lease, waiter: impl FnOnce() -> W) -> bool {
+        let Some((name, digest)) = lease.credential.previous.filter(|_| lease.is_shared()) else { return false };
+        let mut shard = self.shard(&name);
+        let Some(flight) = shard.flights.open(&digest) else { return false };
+        flight.waiters.push_back((waiter(), lease.source));
+        true
+    }
+
+    /// Sets whether new entries are hashed with the previous key. This is necessary while a peer does not have the
+    /// current key, because purges from that peer would not match the entries otherwise.
+    pub fn set_by_previous(&self, by_previous: bool) {
+        self.by_previous.store(by_previous, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_by_previous(&self) -> bool {
+        self.by_previous.load(Ordering::Relaxed)
+    }
+
+    fn in_order(&self, credential: Credential) -> Credential {
+        let Credential { name, digest, previous, twins } = credential;
+        let ((name, digest), previous, twins) = self.common_first((name, digest), previous, twins);
+        Credential { name, digest, previous, twins }
+    }
+
+    /// Moves the hashes that all members compute to the first place.
+    fn common_first<H>(
+        &self,
+        mut first: H,
+        mut previous: Option<H>,
+        mut twins: [Option<H>; 2],
+    ) -> (H, Option<H>, [Option<H>; 2]) {
+        if let [Some(twin), previous_twin] = &mut twins
+            && self.by_ascii_folding.load(Ordering::Relaxed)
+        {
+            std::mem::swap(&mut first, twin);
+            std::mem::swap(&mut previous, previous_twin);
+        }
+        if let Some(previous) = &mut previous
+            && self.is_by_previous()
+        {
+            std::mem::swap(&mut first, previous);
+            twins.swap(0, 1);
+        }
+        (first, previous, twins)
+    }
+
+    /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
+    pub fn decide(&self, credential: &Credential, source: Source, now: Tick, waiter: impl FnOnce() -> W) -> Decision {
+        self.decide_by_state(credential, source, |_| None, now, waiter)
+    }
+
+    /// Like [`Self::decide`], for callers that can read the state of the account. `is_same` tells whether the state
+    /// under which a password failed is the present one. Unless it returns true, the attempt leads, and
+    /// [`Self::remembered`] has the failure for a decision after the account was read.
+    pub fn decide_by_state(
+        &self,
+        credential: &Credential,
+        source: Source,
+        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        now: Tick,
+        waiter: impl FnOnce() -> W,
+    ) -> Decision {
+        // `join` calls `waiter` at most once, and then returns a decision.
+        let mut waiter = Some(waiter);
+        if let Some((name, digest)) = &credential.previous {
+            // The two shards are locked one after the other. If an attempt under the previous key ends at the very
+            // moment of a rotation, an identical one may therefore be sent once more.
+            if let Some(decision) = self.shard(name).join(name, digest, |_| None, source, now, &mut waiter) {
+                return decision;
+            }
+        }
+        let mut shard = self.shard(&credential.name);
+        let decision = shard.join(&credential.name, &credential.digest, is_same, source, now, &mut waiter);
+        decision.unwrap_or_else(|| Decision::Lead(shard.flights.lead(*credential, source, now)))
+    }
+
+    /// Decides about an attempt that is forwarded in any case. It waits for no other one, and none waits for it. Returns
+    /// true if [`Self::decide_by_state`] would answer it.
+    pub fn decide_in_shadow(
+        &self,
+        credential: &Credential,
+        source: Source,
+        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        now: Tick,
+    ) -> (bool, Lease) {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_| None, now);
+        let answer = previous.and_then(by_previous);
+        let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, is_same, now));
+        (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
+    }
+
+    /// Returns the failure of this password if it is tied to a state of the account.
+    #[must_use]
+    pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<Remembered> {
+        let ttls = self.policy.load().ttls();
+        let fact =
+            self.shard(&credential.name).entries.fact(&credential.name, &credential.digest, ttls.max_ttl, now)?;
+        let sent = fact.stamp.at();
+        Some(Remembered {
+            verdict: fact.verdict,
+            failure: decide::Remembered {
+                credential: fact.state?,
+                expired: now >= sent.after(ttls.of_level(fact.level)),
+                is_live: now < fact.expires,
+                has_failed_again: fact.level > 1,
+                age: now.since(sent),
+            },
+        })
+    }
+
+    /// Notes that this password is refused once more. If it `is_proven` to be still wrong, its TTL begins anew.
+    pub fn confirm(&self, credential: &Credential, is_proven: bool, now: Tick) {
+        let ttl = if is_proven { self.policy.load().ttl } else { Duration::ZERO };
+        self.shard(&credential.name).entries.confirm(&credential.name, &credential.digest, now.after(ttl), now);
+    }
+
+    /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
+    pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<Effect> {
+        let ttls = self.policy.load().ttls();
+        self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &ttls, now)
+    }
+
+    /// Returns whether this is the password with which the name last logged in.
+    #[must_use]
+    pub fn is_last_good(&self, credential: &Credential) -> bool {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
+        is((name, digest)) || previous.is_some_and(is)
+    }
+
+    /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
+    #[must_use]
+    pub fn was_right(&self, credential: &Credential) -> bool {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let was = |(name, digest)| self.shard(&name).names.was_right(&name, &digest);
+        was((name, digest)) || previous.is_some_and(was)
+    }
+
+    /// Returns true if the name was flushed lately, and no password has failed since.
+    #[must_use]
+    pub fn is_after_flush(&self, name: &NameKey, now: Tick) -> bool {
+        let since = self.purged_at(name).map(|purged| now.since(purged));
+        since.is_some_and(|since| since < FLUSH_COUNTS && self.attempts_within(name, Some(since), now) == 0)
+    }
+
+    /// Returns true if a password of this name was right since it is remembered.
+    #[must_use]
+    pub fn has_logged_in(&self, name: &NameKey) -> bool {
+        self.shard(name).names.had_a_good_one(name)
+    }
+
+    /// Returns how many failures of this name the members sent to a directory within `window`, as far as they are
+    /// remembered. Repetitions in shadow mode do not count.
+    #[must_use]
+    pub fn attempts_within(&self, name: &NameKey, window: Option<Duration>, now: Tick) -> u32 {
+        let ttls = self.policy.load().ttls();
+        self.shard(name).entries.attempts_within(name, window, &ttls, now)
+    }
+
+    /// Returns the key that identifies a name in effects, logs and reports.
+    #[must_use]
+    pub fn name_key(&self, name: &[u8]) -> NameKey {
+        self.name_keys(name).current
+    }
+
+    /// Returns the keys of a name under the current and, during a rotation, the previous hashing key.
+    #[must_use]
+    pub fn name_keys(&self, name: &[u8]) -> NameKeys {
+        let NameKeys { current, previous, twins } = self.policy.load().keys.name_keys(name);
+        let (current, previous, twins) = self.common_first(current, previous, twins);
+        NameKeys { current, previous, twins }
+    }
+
+    /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a
+    /// time. Call it every second with [`SWEEP_SLOTS`].
+    pub fn sweep(&self, now: Tick, slots_per_shard: usize) {
+        let max_ttl = self.policy.load().max_ttl;
+        self.records.write().sweep(slots_per_shard, now);
+        for shard in &self.shards {
+            let mut left = slots_per_shard;
+            while left > 0 {
+                let batch = left.min(SWEEP_BATCH);
+                shard.lock().sweep(batch, max_ttl, now);
+                left -= batch;
+            }
+        }
+    }
+
+    /// Returns how often something was removed to make room, in the records of accounts too.
+    #[must_use]
+    pub fn evictions(&self) -> u64 {
+        self.stats().evicted + self.records.read().evicted()
+    }
+
+    #[must_use]
+    pub fn stats(&self) -> Stats {
+        let mut stats = Stats { verdicts: self.verdicts.lock().len(), ..Stats::default() };
+        for shard in &self.shards {
+            let shard = shard.lock();
+            stats.live += shard.entries.live();
+            stats.dormant += shard.entries.len() - shard.entries.live();
+            stats.capacity += shard.entries.quota();
+            stats.names += shard.names.len();
+            stats.in_flight += shard.flights.len();
+            stats.waiting += shard.flights.waiting();
+            stats.evicted += shard.entries.evicted();
+            stats.expired += shard.entries.expired();
+            stats.leases_lost += shard.flights.lost();
+        }
+        stats
+    }
+
+    /// Returns what is known about a name, or `None` if there is nothing.
+    #[must_use]
+    pub fn explain(&self, query: NameQuery<'_>, now: Tick) -> Option<Explanation> {
+        match query {
+            NameQuery::Name(name) => {
+                let keys: Vec<NameKey> = self.name_keys(name).all().collect();
+                self.explain(NameQuery::Keys(&keys), now)
+            }
+            NameQuery::Keys(keys) => {
+                keys.iter().filter_map(|key| self.explain_key(*key, now)).reduce(Explanation::merged)
+            }
+            NameQuery::Short(short) => {
+                let name = self.shards[self.shard_of(short)].lock().entries.find_short(short)?;
+                self.explain_key(name, now)
+            }
+        }
+    }
+
+    fn explain_key(&self, name: NameKey, now: Tick) -> Option<Explanation> {
+        let shard = self.shard(&name);
+        let explanation = Explanation {
+            name,
+            entries: shard.entries.explain(&name, now),
+            last_good: shard.names.last_good_at(&name).map(|at| now.since(at)),
+            in_flight: shard.flights.in_flight(&name),
+        };
+        (!explanation.is_empty()).then_some(explanation)
+    }
+
+    pub(super) fn shard(&self, name: &NameKey) -> MutexGuard<'_, Shard<W>> {
+        self.shards[self.shard_of(name.short())].lock()
+    }
+
+    pub(super) fn shard_of(&self, short: u32) -> usize {
+        short as usize & (self.shards.len() - 1)
+    }
+}
+
+impl<W> std::fmt::Debug for BindCache<W> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("BindCache").field("stats", &self.stats()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,157 @@
+//! What the cache learned and forgot, as values for metrics, logs and peers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::fact::{Fact, Stamp};
+use super::key::{Digest, NameKey, PasswordDigest};
+use super::record::{AccountFact, What};
+use super::verdict::Verdict;
+use crate::account::StateMark;
+
+/// A change to what [`super::BindCache`] knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Learned {
+        name: NameKey,
+        digest: Digest,
+        /// Start of the attempt.
+        stamp: Stamp,
+        /// The answer for further binds with this password.
+        verdict: Arc<Verdict>,
+        /// TTL, starting now.
+        life: Duration,
+        /// Failures of this password in a row, see [`super::FailureFact::level`].
+        level: u8,
+        /// See [`super::FailureFact::state`].
+        state: Option<StateMark>,
+    },
+    /// The directory reported a wrong password, but the failure was not recorded.
+    NotRecorded { name: NameKey, reason: NotRecorded },
+    /// A bind succeeded. Its password becomes the last good one, and all nodes forget its failure.
+    Succeeded {
+        name: NameKey,
+        digest: Digest,
+        /// Whether a live failure was removed.
+        removed: bool,
+        /// Whether to tell peers. False if they already know that this is the last good password.
+        told: bool,
+        /// Time for which the fact must be remembered.
+        life: Duration,
+    },
+    /// The bind failed although the password was right (the account is not usable now). All nodes forget its failure.
+    PasswordWasRight {
+        name: NameKey,
+        digest: Digest,
+        /// Whether a live failure was removed.
+        removed: bool,
+        /// Whether to tell peers. False if they already know that this is the last good password.
+        told: bool,
+        /// Time for which the fact must be remembered.
+        life: Duration,
+    },
+    /// The record of an account has a new event.
+    Recorded(AccountFact),
+    /// What was known under one folding of a name is now known under the other one too.
+    Copied(Box<Fact>),
+    /// The last good password failed, so the name has none now.
+    LastGoodEnded { name: NameKey },
+    /// An upstream rejected known good passwords of several names at once. From now on its failures are remembered for
+    /// `firstTTLSeconds` at most.
+    UpstreamDistrusted {
+        /// The configured name.
+        upstream: Arc<str>,
+    },
+    /// A distrusted upstream accepts passwords again, so its failures get their normal TTL again.
+    UpstreamTrusted {
+        /// The configured name.
+        upstream: Arc<str>,
+    },
+    Purged {
+        /// `None` means all names.
+        name: Option<NameKey>,
+        /// A password whose failure was kept.
+        except: Option<PasswordDigest>,
+        cause: PurgeCause,
+        /// Number of live failures removed on this node.
+        removed: usize,
+        /// Time for which the fact must be remembered.
+        life: Duration,
+    },
+}
+
+/// How much the other members need an effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Telling {
+    Never,
+    /// Any client can cause it, at any rate. A comparison makes up for its loss.
+    IfRoom,
+    /// It forgives, and a member that acknowledges a flush must have received that.
+    Always,
+}
+
+impl Effect {
+    #[must_use]
+    pub fn telling(&self) -> Telling {
+        match self {
+            Self::Purged { .. } | Self::LastGoodEnded { .. } => Telling::Always,
+            Self::Succeeded { told, .. } | Self::PasswordWasRight { told, .. } => {
+                if *told {
+                    Telling::Always
+                } else {
+                    Telling::Never
+                }
+            }
+            Self::Recorded(fact) if fact.event.what == What::Pardoned => Telling::Always,
+            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Telling::Always,
+            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Telling::IfRoom,
+            Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => Telling::Never,
+        }
+    }
+
+    /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
+    #[must_use]
+    pub fn name_to_tell(&self) -> Option<NameKey> {
+        match self {
+            Self::Succeeded { name, told: true, .. }
+            | Self::PasswordWasRight { name, told: true, .. }
+            | Self::LastGoodEnded { name } => Some(*name),
+            Self::Purged { name, .. } => *name,
+            Self::Learned { .. }
+            | Self::NotRecorded { .. }
+            | Self::Recorded(_)
+            | Self::Copied(_)
+            | Self::UpstreamDistrusted { .. }
+            | Self::UpstreamTrusted { .. }
+            | Self::Succeeded { told: false, .. }
+            | Self::PasswordWasRight { told: false, .. } => None,
+        }
+    }
+}
+
+/// The reason why a wrong password was not recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotRecorded {
+    /// The attempt began before a purge, or before a newer attempt with the same password.
+    Late,
+    /// The answer is longer than the store accepts.
+    TooLarge,
+    /// The store already holds the maximum number of different answers.
+    TooManyVerdicts,
+    /// The store has no capacity (`maxEntries` is 0).
+    NoCapacity,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PurgeCause {
+    /// The directory accepted a password change or the end of a lock.
+    PasswordChanged,
+    /// The directory shows another state of the account than at the time of the failures.
+    AccountChanged,
+    /// The last good password failed, so the valid one may be among those cached as wrong.
+    LastGoodFailed,
+    /// The upstream that rejected the passwords is no longer trusted.
+    UpstreamDistrusted,
+    /// An administrator asked for it.
+    Flush,
+}

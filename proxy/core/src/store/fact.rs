@@ -1,0 +1,111 @@
+//! The facts about binds that peers exchange. They merge in any order and any number of times with the same result.
+//!
+//! Of two failures with the same digest the later one wins. Facts about a name merge by maximum, and void the failures
+//! that they cover and that began no later. All times are cluster time (`crate::cluster::clock`), so ticks of different
+//! nodes can be compared.
+
+use std::sync::Arc;
+
+use super::key::{Digest, NameKey, PasswordDigest};
+use super::record::AccountFact;
+use super::ttl::Past;
+use super::verdict::Verdict;
+use crate::account::StateMark;
+use crate::time::Tick;
+
+/// A 20-bit node tag that orders stamps of the same millisecond.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Origin(u32);
+
+impl Origin {
+    /// Keeps the lowest 20 bits of `bits`.
+    #[must_use]
+    pub fn new(bits: u64) -> Self {
+        Self((bits & 0xF_FFFF) as u32)
+    }
+
+    pub(super) fn bits(self) -> u32 {
+        self.0
+    }
+}
+
+/// The start of an attempt and the node that made it. Stamps order the failures of one digest.
+///
+/// The upper 44 bits are milliseconds (enough for 557 years), the lower 20 are the [`Origin`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Stamp(u64);
+
+impl Stamp {
+    #[must_use]
+    pub fn new(at: Tick, origin: Origin) -> Self {
+        Self(at.0.min((1 << 44) - 1) << 20 | u64::from(origin.0))
+    }
+
+    #[must_use]
+    pub fn from_bits(bits: u64) -> Self {
+        Self(bits)
+    }
+
+    #[must_use]
+    pub fn bits(self) -> u64 {
+        self.0
+    }
+
+    /// Returns the tick at which the attempt began.
+    #[must_use]
+    pub fn at(self) -> Tick {
+        Tick(self.0 >> 20)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureFact {
+    pub name: NameKey,
+    pub digest: Digest,
+    /// Start of the attempt.
+    pub stamp: Stamp,
+    /// End of the TTL. If it has passed, the failure is dormant and only its level counts.
+    pub expires: Tick,
+    /// Escalation level: it grows by one with each failure in a row, and doubles the TTL. At level 0 the TTL is
+    /// `firstTTLSeconds`, because the failure may soon be outdated.
+    pub level: u8,
+    /// The state of the account under which the password is wrong, if it is known.
+    pub state: Option<StateMark>,
+    /// The answer for further binds with this password.
+    pub verdict: Arc<Verdict>,
+}
+
+/// A password that the directory accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Success {
+    pub digest: PasswordDigest,
+    /// Time of the latest success.
+    pub at: Past,
+}
+
+/// All facts about a name except its failures. Always complete: a receiver needs nothing else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NameFacts {
+    pub name: NameKey,
+    /// The last two passwords that succeeded, the latest first.
+    pub successes: [Success; 2],
+    /// Attempts that began up to this time are void, because of a flush or a password change.
+    pub purged: Past,
+    /// Time at which the last good password stopped being valid.
+    pub last_good_ended: Past,
+    /// Attempts that began up to this time are void unless they used `others_except`: the last good password failed, so
+    /// the other passwords get a new chance.
+    pub others_purged: Past,
+    /// The last good password whose failure caused that purge.
+    pub others_except: PasswordDigest,
+}
+
+/// One piece of knowledge that a node shares with its peers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fact {
+    Failure(FailureFact),
+    Name(NameFacts),
+    /// Everything was flushed: attempts that began up to this time are void.
+    FlushedAll(Past),
+    Account(AccountFact),
+}

@@ -1,0 +1,111 @@
+//! Merges what two nodes know about a name, and decides which failures that knowledge overrides.
+
+use super::fact::{NameFacts, Success};
+use super::key::{Digest, NameKey, PasswordDigest};
+use super::ttl::Past;
+use crate::time::Tick;
+
+/// The effect of a name's facts on one of its failures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cover {
+    /// The failure counts.
+    Open,
+    /// The failure expired at this tick. Its level is kept.
+    Ended(Tick),
+    /// The failure is void, because the name was purged after the attempt began.
+    Purged,
+    /// The failure is void, because the same password succeeded later.
+    Right,
+}
+
+impl Success {
+    pub(super) const NEVER: Self = Self { digest: PasswordDigest::NONE, at: Past::NEVER };
+
+    fn order(&self) -> (Past, [u8; 16]) {
+        (self.at, *self.digest.octets())
+    }
+}
+
+impl NameFacts {
+    pub(super) fn nothing(name: NameKey) -> Self {
+        Self {
+            name,
+            successes: [Success::NEVER; 2],
+            purged: Past::NEVER,
+            last_good_ended: Past::NEVER,
+            others_purged: Past::NEVER,
+            others_except: PasswordDigest::NONE,
+        }
+    }
+
+    /// Merges the facts that a peer knows about the same name.
+    ///
+    /// The result must not depend on the order of merging. Facts for which there is no room are therefore widened to a
+    /// purge of the name: the oldest of three successful passwords, and the earlier of two purges that spare different
+    /// passwords.
+    pub(super) fn join(&mut self, other: &Self) {
+        let Self { name: _, successes, purged, last_good_ended, others_purged, others_except } = other;
+        self.purged = self.purged.max(*purged);
+        self.last_good_ended = self.last_good_ended.max(*last_good_ended);
+        self.join_others(*others_purged, *others_except);
+        for success in successes {
+            self.join_success(*success);
+        }
+    }
+
+    pub(super) fn join_success(&mut self, new: Success) {
+        if new.at == Past::NEVER {
+            return;
+        }
+        let [first, second] = &mut self.successes;
+        if first.digest == new.digest && first.at != Past::NEVER {
+            first.at = first.at.max(new.at);
+        } else if second.digest == new.digest && second.at != Past::NEVER {
+            second.at = second.at.max(new.at);
+        } else {
+            let (kept, displaced) = if new.order() > second.order() { (new, *second) } else { (*second, new) };
+            *second = kept;
+            self.purged = self.purged.max(displaced.at);
+        }
+        if second.order() > first.order() {
+            std::mem::swap(first, second);
+        }
+    }
+
+    pub(super) fn join_others(&mut self, at: Past, except: PasswordDigest) {
+        if at == Past::NEVER {
+            return;
+        }
+        let ours = (self.others_purged, self.others_except);
+        let ((at, except), (earlier, other)) =
+            if (at, except.octets()) > (ours.0, ours.1.octets()) { ((at, except), ours) } else { (ours, (at, except)) };
+        if except != other {
+            self.purged = self.purged.max(earlier);
+        }
+        (self.others_purged, self.others_except) = (at, except);
+    }
+
+    /// Returns how the facts affect a failure of `digest` whose attempt began at `sent`.
+    pub(super) fn cover(&self, digest: &Digest, sent: Tick) -> Cover {
+        if self.purged.covers(sent) {
+            return Cover::Purged;
+        }
+        let password = digest.password();
+        if self.successes.iter().any(|success| success.digest == password && success.at.covers(sent)) {
+            return Cover::Right;
+        }
+        self.ended_at(digest, sent).map_or(Cover::Open, Cover::Ended)
+    }
+
+    /// Returns when a purge of the name's other passwords ended such a failure.
+    pub(super) fn ended_at(&self, digest: &Digest, sent: Tick) -> Option<Tick> {
+        self.others_purged.tick().filter(|&tick| sent <= tick && digest.password() != self.others_except)
+    }
+
+    /// Returns the time of the latest fact.
+    pub(super) fn touched(&self) -> Past {
+        let Self { name: _, successes, purged, last_good_ended, others_purged, others_except: _ } = self;
+        // Successes are sorted, the latest first.
+        successes[0].at.max(*purged).max(*last_good_ended).max(*others_purged)
+    }
+}

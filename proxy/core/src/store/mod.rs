@@ -1,0 +1,54 @@
+//! Decides about each bind: answer it from the cache, let it wait for an identical attempt, or forward it.
+//!
+//! Pure: no tasks, no clock, no randomness. Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded,
+//! [`BindCache::settle`] when its outcome is known. [`rules`] says what a directory's answer means.
+
+mod accounts;
+mod cache;
+mod effect;
+mod entries;
+mod eviction;
+mod explain;
+pub(crate) mod fact;
+#[cfg(test)]
+pub(crate) mod fixture;
+mod flight;
+mod intern;
+pub(crate) mod key;
+mod merge;
+mod name_hash_cache;
+mod name_table;
+mod purge;
+pub mod record;
+mod replicate;
+pub(crate) mod rules;
+mod settle;
+mod shard;
+mod slab;
+mod source;
+mod spelling;
+pub mod sprays;
+mod tree;
+mod trust;
+mod ttl;
+mod twins;
+pub mod verdict;
+
+pub use cache::{BindCache, FLUSH_COUNTS, Policy, Remembered, SWEEP_SLOTS, Stats};
+pub use effect::{Effect, NotRecorded, PurgeCause, Telling};
+pub use explain::{EntryExplanation, Explanation, NameQuery};
+pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
+pub use flight::{Conclusion, Decision, Lease, Release};
+pub use key::{
+    Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, PasswordTag,
+    PasswordTags, ShortHash,
+};
+pub use name_hash_cache::NameHashCache;
+pub use purge::{FlushScope, Flushed};
+pub use replicate::{Compared, Export};
+pub use rules::{Class, VerdictRules};
+pub use settle::{Outcome, Settled};
+pub use source::Source;
+pub use tree::Tree;
+pub use ttl::{Past, Servers};
+pub use verdict::{PolicyError, Verdict};

@@ -1,0 +1,375 @@
+//! Stores the facts about names other than their failures: digests of good passwords, and the times of purges.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use hashbrown::HashTable;
+
+use super::fact::{NameFacts, Success};
+use super::key::{Digest, NameKey, PasswordDigest};
+use super::merge::Cover;
+use super::slab::{Hand, Slab};
+use super::ttl::Past;
+use crate::time::Tick;
+
+/// Facts about a name are kept for `maxTTL` plus this time. A failure that a fact voids may be recorded a request
+/// timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about the fact.
+pub(super) const REMEMBERED_LONGER: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub(super) struct Known {
+    pub(super) facts: NameFacts,
+    /// A later success of the latest good password that peers were not told about.
+    refreshed: Past,
+}
+
+impl Known {
+    /// Returns the time of the latest fact.
+    fn touched(&self) -> Past {
+        self.facts.touched().max(self.refreshed)
+    }
+
+    /// Adds the success that was held back, and returns facts that can be sent to peers.
+    fn unfold(&mut self) -> &mut NameFacts {
+        let latest = &mut self.facts.successes[0];
+        latest.at = latest.at.max(std::mem::take(&mut self.refreshed));
+        &mut self.facts
+    }
+
+    fn last_good(&self) -> Option<Success> {
+        let [latest, _] = self.facts.successes;
+        let at = latest.at.max(self.refreshed);
+        (at > self.facts.last_good_ended).then_some(Success { digest: latest.digest, at })
+    }
+
+    fn cover(&self, digest: &Digest, sent: Tick) -> Cover {
+        match self.facts.cover(digest, sent) {
+            Cover::Open | Cover::Ended(_)
+                if self.refreshed.covers(sent) && self.facts.successes[0].digest == digest.password() =>
+            {
+                Cover::Right
+            }
+            cover => cover,
+        }
+    }
+}
+
+/// A name's facts before and after a merge with those of a peer.
+#[derive(Debug)]
+pub(super) struct Joined {
+    pub(super) before: NameFacts,
+    pub(super) after: NameFacts,
+}
+
+#[derive(Debug)]
+pub(super) struct NameTable {
+    slab: Slab<Known>,
+    by_name: HashTable<u32>,
+    quota: usize,
+    /// Position of the next eviction.
+    hand: Hand,
+    /// Position of the next sweep.
+    broom: Hand,
+    /// Time of the last flush of everything. Peers know it too.
+    flushed_all: Past,
+    /// Attempts that began up to this time are void for all names, because the facts about some names were evicted.
+    /// Peers do not know this time.
+    horizon: Past,
+}
+
+impl NameTable {
+    pub(super) fn new(quota: usize) -> Self {
+        Self {
+            slab: Slab::new(),
+            by_name: HashTable::new(),
+            quota,
+            hand: Hand::default(),
+            broom: Hand::default(),
+            flushed_all: Past::NEVER,
+            horizon: Past::NEVER,
+        }
+    }
+
+    pub(super) fn set_quota(&mut self, quota: usize) {
+        self.quota = quota;
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.slab.len()
+    }
+
+    pub(super) fn slots(&self) -> u32 {
+        self.slab.slots()
+    }
+
+    pub(super) fn at(&self, slot: u32) -> Option<&Known> {
+        self.slab.get(slot)
+    }
+
+    /// Returns whether an attempt sent at `sent` is outdated by a purge or by a success with the same password.
+    pub(super) fn is_late(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
+        self.is_beyond(sent) || self.cover(name, digest, sent) != Cover::Open
+    }
+
+    /// Returns whether an attempt sent at `sent` is outdated by a purge.
+    pub(super) fn is_purged(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
+        self.is_beyond(sent) || matches!(self.cover(name, digest, sent), Cover::Purged | Cover::Ended(_))
+    }
+
+    /// Like [`Self::is_purged`], also where a success of the same password hides the purge in [`Self::cover`].
+    pub(super) fn is_closed(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
+        self.is_purged(name, digest, sent)
+            || self.get(name).is_some_and(|known| known.facts.ended_at(digest, sent).is_some())
+    }
+
+    /// Returns whether an attempt sent at `sent` is outdated for all names, by a flush or by evicted facts.
+    pub(super) fn is_beyond(&self, sent: Tick) -> bool {
+        self.flushed_all.max(self.horizon).covers(sent)
+    }
+
+    /// Returns how the facts about the name affect a failure.
+    pub(super) fn cover(&self, name: &NameKey, digest: &Digest, sent: Tick) -> Cover {
+        self.get(name).map_or(Cover::Open, |known| known.cover(digest, sent))
+    }
+
+    /// Records that a password was valid at `now`. Returns whether to tell peers. Repeated successes of the last good
+    /// password are not worth telling, unless `forgives` says that a failure was stored.
+    pub(super) fn succeeded(
+        &mut self,
+        name: &NameKey,
+        digest: PasswordDigest,
+        forgives: bool,
+        ttl: Duration,
+        now: Tick,
+    ) -> bool {
+        let flushed_all = self.flushed_all;
+        let Some(known) = self.get_or_insert(name) else { return false };
+        let [latest, earlier] = known.facts.successes;
+        let at = Past::at(now);
+        if !forgives {
+            let is_last_good = known.last_good().is_some_and(|good| good.digest == digest);
+            if is_last_good && latest.at.within(ttl, now) {
+                known.refreshed = known.refreshed.max(at);
+                return false;
+            }
+            let third = latest.digest != digest && earlier.digest != digest;
+            if third && earlier.at.within(ttl, now) && earlier.at > known.facts.purged.max(flushed_all) {
+                // More than two valid passwords are in use. Do not record the third: whenever one displaces another,
+                // the name is purged up to the time of the displaced success.
+                return false;
+            }
+        }
+        known.unfold().join_success(Success { digest, at });
+        true
+    }
+
+    pub(super) fn is_last_good(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.get(name).and_then(Known::last_good).is_some_and(|good| good.digest == digest.password())
+    }
+
+    pub(super) fn was_right(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.get(name).is_some_and(|known| known.facts.successes.iter().any(|good| good.digest == digest.password()))
+    }
+
+    /// Returns whether this is the last good password of the name and was valid less than `time` ago.
+    pub(super) fn was_right_within(&self, name: &NameKey, digest: &Digest, time: Duration, now: Tick) -> bool {
+        let last_good = self.get(name).and_then(Known::last_good);
+        last_good.is_some_and(|good| good.digest == digest.password() && good.at.within(time, now))
+    }
+
+    /// Records that the last good password failed in an attempt sent at `sent`.
+    pub(super) fn last_good_failed(&mut self, name: &NameKey, sent: Tick) {
+        if let Some(known) = self.get_mut(name) {
+            let facts = known.unfold();
+            facts.last_good_ended = facts.last_good_ended.max(Past::before(sent));
+        }
+    }
+
+    /// Returns whether the name has a good password, or had one less than `time` ago.
+    pub(super) fn had_a_good_one_within(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
+        let is = |known: &Known| known.last_good().is_some() || known.facts.last_good_ended.within(time, now);
+        self.get(name).is_some_and(is)
+    }
+
+    /// Returns whether the name has or had a good password.
+    pub(super) fn had_a_good_one(&self, name: &NameKey) -> bool {
+        self.get(name).is_some_and(|known| known.facts.successes[0].at != Past::NEVER)
+    }
+
+    /// Returns the time of the last good password's latest success.
+    pub(super) fn last_good_at(&self, name: &NameKey) -> Option<Tick> {
+        self.get(name)?.last_good()?.at.tick()
+    }
+
+    /// Records a purge of the name. After a password change, the last good password is not good any longer.
+    pub(super) fn purged(&mut self, name: &NameKey, at: Past, password_changed: bool) {
+        let Some(known) = self.get_or_insert(name) else {
+            self.horizon = self.horizon.max(at);
+            return;
+        };
+        let facts = known.unfold();
+        facts.purged = facts.purged.max(at);
+        if password_changed {
+            facts.last_good_ended = facts.last_good_ended.max(at);
+        }
+    }
+
+    /// Returns the time of the name's last purge.
+    pub(super) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
+        self.get(name)?.facts.purged.tick()
+    }
+
+    /// Records a flush of everything. Last good passwords stay, because they are not failures.
+    pub(super) fn purged_all(&mut self, at: Past) {
+        self.flushed_all = self.flushed_all.max(at);
+    }
+
+    pub(super) fn flushed_all(&self) -> Past {
+        self.flushed_all
+    }
+
+    /// Returns whether the name's other failures may be purged because its last good password failed. This is allowed
+    /// once per `ttl`.
+    pub(super) fn may_purge_others(&self, name: &NameKey, ttl: Duration, now: Tick) -> bool {
+        self.get(name).is_none_or(|known| !known.facts.others_purged.within(ttl, now))
+    }
+
+    /// Records such a purge.
+    pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: Past) {
+        match self.get_or_insert(name) {
+            Some(known) => known.unfold().join_others(at, except),
+            None => self.horizon = self.horizon.max(at),
+        }
+    }
+
+    /// Returns the facts about the name that peers know too.
+    pub(super) fn told(&self, name: &NameKey) -> Option<NameFacts> {
+        self.get(name).map(|known| known.facts)
+    }
+
+    /// Returns all facts about the name for peers, including a success that was held back.
+    pub(super) fn tell(&mut self, name: &NameKey) -> Option<NameFacts> {
+        self.get_mut(name).map(|known| *known.unfold())
+    }
+
+    /// Merges a peer's facts about a name. Returns `None` if there is no room for them.
+    pub(super) fn join(&mut self, facts: &NameFacts) -> Option<Joined> {
+        if self.slot(&facts.name).is_none() && !self.make_room_for(facts.touched()) {
+            self.horizon = self.horizon.max(facts.touched());
+            return None;
+        }
+        let known = self.get_or_insert(&facts.name)?;
+        let before = known.facts;
+        let mut after = before;
+        after.join(facts);
+        if after.successes[0].digest != before.successes[0].digest {
+            // The success that was held back belongs to the password that was the latest so far. Add it before the
+            // merge.
+            after = *known.unfold();
+            after.join(facts);
+        }
+        known.facts = after;
+        Some(Joined { before, after })
+    }
+
+    /// Treats all purges as made at `now`.
+    pub(super) fn restamp(&mut self, now: Tick) {
+        let raise = |past: &mut Past| {
+            if *past != Past::NEVER {
+                *past = Past::at(now).max(*past);
+            }
+        };
+        for slot in 0..self.slab.slots() {
+            if let Some(known) = self.slab.get_mut(slot) {
+                raise(&mut known.facts.purged);
+                raise(&mut known.facts.others_purged);
+            }
+        }
+        raise(&mut self.flushed_all);
+        raise(&mut self.horizon);
+    }
+
+    /// Visits the next `slots` slots. Frees names whose facts are older than any failure that they could void, and
+    /// evicts names that exceed a lowered quota.
+    pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
+        for _ in 0..slots.min(self.slab.slots() as usize) {
+            let slot = self.broom.advance(&self.slab);
+            let Some(known) = self.slab.get(slot) else { continue };
+            if known.last_good().is_none() && !known.touched().within(max_ttl + REMEMBERED_LONGER, now) {
+                self.free(slot);
+            } else if self.slab.len() > self.quota {
+                self.evict();
+            }
+        }
+    }
+
+    fn slot(&self, name: &NameKey) -> Option<u32> {
+        let is_of = |&slot: &u32| self.slab.get(slot).is_some_and(|known| known.facts.name == *name);
+        self.by_name.find(name.table_hash(), is_of).copied()
+    }
+
+    fn get(&self, name: &NameKey) -> Option<&Known> {
+        self.slab.get(self.slot(name)?)
+    }
+
+    fn get_mut(&mut self, name: &NameKey) -> Option<&mut Known> {
+        let slot = self.slot(name)?;
+        self.slab.get_mut(slot)
+    }
+
+    /// Returns `None` only if the quota is zero.
+    fn get_or_insert(&mut self, name: &NameKey) -> Option<&mut Known> {
+        if let Some(slot) = self.slot(name) {
+            return self.slab.get_mut(slot);
+        }
+        if self.quota == 0 {
+            return None;
+        }
+        if self.slab.len() >= self.quota {
+            self.evict();
+        }
+        let slot = self.slab.insert(Known { facts: NameFacts::nothing(*name), refreshed: Past::NEVER });
+        let Self { slab, by_name, .. } = self;
+        by_name.insert_unique(name.table_hash(), slot, |&slot| {
+            slab.get(slot).map_or(0, |known| known.facts.name.table_hash())
+        });
+        slab.get_mut(slot)
+    }
+
+    /// Evicts the least recently updated of the next names. Its facts may have voided failures, so from now on attempts
+    /// up to their time are void for all names.
+    fn evict(&mut self) {
+        if let Some((at, slot)) = self.oldest() {
+            self.horizon = self.horizon.max(at);
+            self.free(slot);
+        }
+    }
+
+    /// Makes room for a name that was last updated at `touched`. Returns false if none of the next names is older.
+    fn make_room_for(&mut self, touched: Past) -> bool {
+        if self.slab.len() < self.quota {
+            return true;
+        }
+        match self.oldest() {
+            Some((at, slot)) if at < touched => {
+                self.horizon = self.horizon.max(at);
+                self.free(slot);
+                true
+            }
+            Some(_) | None => false,
+        }
+    }
+
+    /// Returns the least recently updated of the next names.
+    fn oldest(&mut self) -> Option<(Past, u32)> {
+        let oldest = self.hand.find_highest(&self.slab, |known| Reverse(known.touched()));
+        oldest.map(|(Reverse(at), slot)| (at, slot))
+    }
+
+    fn free(&mut self, slot: u32) {
+        let Some(known) = self.slab.remove(slot) else { return };
+        if let Ok(entry) = self.by_name.find_entry(known.facts.name.table_hash(), |&other| other == slot) {
+            entry.remove();
+        }
+    }
+}

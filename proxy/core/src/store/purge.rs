@@ -1,0 +1,92 @@
+//! The part of the cache that makes failures void: on request, or because a password was changed.
+
+use super::cache::BindCache;
+use super::effect::{Effect, PurgeCause};
+use super::key::{NameKey, NameKeys};
+use super::record::{AccountFact, Event, Holder, What};
+use super::ttl::Past;
+use crate::time::Tick;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FlushScope<'a> {
+    All,
+    /// The name as a client sends it.
+    Name(&'a [u8]),
+    /// The short hash that logs show. Matches the first name with stored failures.
+    Short(u32),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Flushed {
+    /// Number of live entries removed.
+    pub removed: usize,
+    /// The purges to send to peers.
+    pub effects: Vec<Effect>,
+}
+
+impl<W> BindCache<W> {
+    /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
+    /// now.
+    pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<Effect> {
+        self.purge_name(name, PurgeCause::PasswordChanged, now).effects
+    }
+
+    /// Purges failures on request.
+    pub fn flush(&self, scope: FlushScope<'_>, now: Tick) -> Flushed {
+        match scope {
+            FlushScope::Name(name) => self.purge_name(name, PurgeCause::Flush, now),
+            FlushScope::Short(short) => {
+                let found = self.shards[self.shard_of(short)].lock().entries.find_short(short);
+                self.purge(found, PurgeCause::Flush, now)
+            }
+            FlushScope::All => {
+                let policy = self.policy.load();
+                let until = Past::at(now.after(policy.forgiveness));
+                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
+                let life = policy.max_ttl;
+                let effect = Effect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, life };
+                Flushed { removed, effects: vec![effect] }
+            }
+        }
+    }
+
+    fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
+        let NameKeys { current, previous, twins } = self.name_keys(name);
+        let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
+        // They hold copies of the same failures.
+        let of_twins = self.purge(twins.into_iter().flatten(), cause, now);
+        flushed.removed = flushed.removed.max(of_twins.removed);
+        flushed.effects.extend(of_twins.effects);
+        flushed
+    }
+
+    /// Purges the names, and all others of their accounts.
+    pub(super) fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
+        let policy = self.policy.load();
+        let until = now.after(policy.forgiveness);
+        let mut flushed = Flushed { removed: 0, effects: Vec::new() };
+        let mut names: Vec<NameKey> = names.into_iter().collect();
+        let mut records = self.records.write();
+        for place in 0..names.len() {
+            let Some((holder @ Holder::Account(_), record)) = records.of_name(names[place]) else { continue };
+            for other in record.names() {
+                names.extend((!names.contains(&other)).then_some(other));
+            }
+            let pardon = AccountFact { holder, event: Event { at: until, what: What::Pardoned } };
+            flushed.effects.extend(records.add(&pardon, now).then_some(Effect::Recorded(pardon)));
+        }
+        drop(records);
+        for name in names {
+            let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
+            flushed.removed += removed;
+            flushed.effects.push(Effect::Purged {
+                name: Some(name),
+                except: None,
+                cause,
+                removed,
+                life: policy.max_ttl,
+            });
+        }
+        flushed
+    }
+}

@@ -1,0 +1,180 @@
+//! The events of which the record of an account consists. Members exchange them one by one.
+
+use crate::account::{AccountId, StateMark};
+use crate::store::key::{NameKey, PasswordTag};
+use crate::time::Tick;
+
+/// Whose record it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Holder {
+    Account(AccountId),
+    /// A name for which no account could be read.
+    Name(NameKey),
+}
+
+impl Holder {
+    #[must_use]
+    pub fn account(self) -> Option<AccountId> {
+        match self {
+            Self::Account(account) => Some(account),
+            Self::Name(_) => None,
+        }
+    }
+
+    #[must_use]
+    pub fn octets(self) -> [u8; 16] {
+        match self {
+            Self::Account(AccountId(octets)) | Self::Name(NameKey(octets)) => octets,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AccountFact {
+    pub holder: Holder,
+    pub event: Event,
+}
+
+/// Of two events about the same subject the greater one wins, which is the later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Event {
+    pub at: Tick,
+    pub what: What,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum What {
+    /// Somebody logged in under this name.
+    LoggedInAs(NameKey),
+    /// The name leads to the account, and a password has failed since. Guessers cannot displace the names of logins.
+    Named(NameKey),
+    Right {
+        password: PasswordTag,
+        mark: Option<StateMark>,
+    },
+    Wrong(Wrong),
+    HeldBack(Presented),
+    /// The soft lockout began to hold passwords back, at so many failures.
+    HoldBegan {
+        spent: u32,
+    },
+    /// Another password has become right while the directory showed this same state.
+    ChangedUnseen(StateMark),
+    /// A flush, or a change of the password through a member.
+    Pardoned,
+    /// A read showed this state for the first time, so the passwords that were right are in doubt.
+    Changed(StateMark),
+}
+
+/// A password that was not known to be right.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Presented {
+    pub password: PasswordTag,
+    pub source: SourceTag,
+    /// The state of the account at that time, if it was read.
+    pub mark: Option<StateMark>,
+    /// True if it had failed before, or was in use before the last change. Such a password comes from a device.
+    pub is_old: bool,
+}
+
+/// A password that a directory refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Wrong {
+    pub presented: Presented,
+    pub holds: Holds,
+    /// End of its TTL.
+    pub until: Tick,
+    /// See [`crate::store::FailureFact::level`].
+    pub level: u8,
+    /// The failures of the account with this one; 0 if the directory did not count it.
+    pub spent: u32,
+    /// The server whose counter was seen to include it. The last field, so that the event that has it wins.
+    pub shown_by: Option<ServerTag>,
+}
+
+/// For how long a failure holds under the other names of its account. A change of the account ends each of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Holds {
+    /// The name may have been at fault, and not the password.
+    NotAtAll,
+    ForTtl,
+    /// The former password failed right after a change, and a second change could carry the same time. It holds until
+    /// the next change once something shows that there was no second one.
+    Settling,
+    UntilChange,
+}
+
+/// Stands for a client's address, or for its IPv6 /64.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SourceTag(pub u32);
+
+/// Stands for the configured name of a directory server. Never 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ServerTag(pub u32);
+
+impl ServerTag {
+    #[must_use]
+    pub fn of(server: &str) -> Self {
+        let [a, b, c, d, ..] = *blake3::hash(server.as_bytes()).as_bytes();
+        Self(u32::from_le_bytes([a, b, c, d]).max(1))
+    }
+}
+
+impl What {
+    /// Returns the number of events of this kind that a record keeps.
+    pub(super) fn limit(&self) -> usize {
+        match self {
+            Self::HoldBegan { .. } | Self::ChangedUnseen(_) | Self::Pardoned | Self::Changed(_) => 1,
+            Self::Right { .. } => 2,
+            Self::LoggedInAs(_) | Self::Wrong(_) => 16,
+            Self::Named(_) => 32,
+            // So many guesses may come between two tries of the owner.
+            Self::HeldBack(_) => 1024,
+        }
+    }
+
+    pub(super) fn is_of_kind(&self, other: &Self) -> bool {
+        std::mem::discriminant(self) == std::mem::discriminant(other)
+    }
+
+    /// Returns true if a record keeps only one of the two.
+    pub(super) fn has_subject_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::HeldBack(one), Self::HeldBack(two)) => one.password == two.password,
+            (Self::Wrong(Wrong { presented: one, .. }), Self::Wrong(Wrong { presented: two, .. })) => {
+                (one.password, one.mark) == (two.password, two.mark)
+            }
+            _ => self.is_of_kind(other) && self.name() == other.name() && self.password() == other.password(),
+        }
+    }
+
+    pub(in crate::store) fn is_held_back(&self) -> bool {
+        matches!(self, Self::HeldBack(_))
+    }
+
+    /// Returns true if it stays, however old it is.
+    pub(in crate::store) fn lasts(&self) -> bool {
+        matches!(self, Self::LoggedInAs(_) | Self::Right { .. } | Self::ChangedUnseen(_))
+    }
+
+    pub(super) fn name(&self) -> Option<NameKey> {
+        match self {
+            Self::LoggedInAs(name) | Self::Named(name) => Some(*name),
+            _ => None,
+        }
+    }
+
+    pub(super) fn password(&self) -> Option<PasswordTag> {
+        match self {
+            Self::Right { password, .. } => Some(*password),
+            other => other.presented().map(|presented| presented.password),
+        }
+    }
+
+    pub(super) fn presented(&self) -> Option<&Presented> {
+        match self {
+            Self::Wrong(Wrong { presented, .. }) | Self::HeldBack(presented) => Some(presented),
+            _ => None,
+        }
+    }
+}

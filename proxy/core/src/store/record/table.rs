@@ -1,0 +1,244 @@
+//! The records of all accounts, within a bound on memory.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::event::{AccountFact, Event, Holder};
+use super::{KEPT, Record};
+use crate::store::key::NameKey;
+use crate::store::slab::{Hand, Slab};
+use crate::time::Tick;
+
+/// The most events of all accounts. A login and its name are two.
+const ACCOUNT_EVENTS: usize = 200_000;
+/// The most events of names without an account. Anybody can make up such names, so they cannot displace accounts.
+const NAME_EVENTS: usize = 20_000;
+/// In a full table, a record with more events than this makes room for its next one itself.
+const FAIR_SHARE: usize = 16;
+
+#[derive(Debug)]
+pub(in crate::store) struct Records {
+    accounts: Table,
+    names: Table,
+}
+
+#[derive(Debug)]
+struct Table {
+    slab: Slab<(Holder, Arc<Record>)>,
+    by_holder: HashMap<Holder, u32>,
+    by_name: HashMap<NameKey, u32>,
+    events: usize,
+    quota: usize,
+    evicted: u64,
+    /// Position of the next eviction.
+    hand: Hand,
+    /// Position of the next sweep.
+    broom: Hand,
+}
+
+impl Default for Records {
+    fn default() -> Self {
+        Self { accounts: Table::new(ACCOUNT_EVENTS), names: Table::new(NAME_EVENTS) }
+    }
+}
+
+impl Records {
+    pub(in crate::store) fn get(&self, holder: Holder) -> Option<&Arc<Record>> {
+        let table = if matches!(holder, Holder::Account(_)) { &self.accounts } else { &self.names };
+        table.slab.get(*table.by_holder.get(&holder)?).map(|(_, record)| record)
+    }
+
+    /// Returns the record of the account that has this name, or else that of the name.
+    pub(in crate::store) fn of_name(&self, name: NameKey) -> Option<(Holder, &Arc<Record>)> {
+        match self.accounts.by_name.get(&name).and_then(|slot| self.accounts.slab.get(*slot)) {
+            Some((holder, record)) => Some((*holder, record)),
+            None => Some((Holder::Name(name), self.get(Holder::Name(name))?)),
+        }
+    }
+
+    /// Returns false if it was no news.
+    pub(in crate::store) fn add(&mut self, &AccountFact { holder, event }: &AccountFact, now: Tick) -> bool {
+        let table = if matches!(holder, Holder::Account(_)) { &mut self.accounts } else { &mut self.names };
+        is_kept(&event, now) && table.add(holder, event)
+    }
+
+    /// Visits the next `slots` records, and drops their old events.
+    pub(in crate::store) fn sweep(&mut self, slots: usize, now: Tick) {
+        for table in [&mut self.accounts, &mut self.names] {
+            for _ in 0..slots.min(table.slab.slots() as usize) {
+                let slot = table.broom.advance(&table.slab);
+                table.retain(slot, |event| is_kept(event, now));
+            }
+        }
+    }
+
+    /// Drops all events whose time matters, because the clock has jumped.
+    pub(in crate::store) fn leap(&mut self) {
+        for table in [&mut self.accounts, &mut self.names] {
+            (0..table.slab.slots()).for_each(|slot| table.retain(slot, |event| event.what.lasts()));
+        }
+    }
+
+    /// Returns the end of the range for [`Self::at`].
+    pub(in crate::store) fn slots(&self) -> u32 {
+        2 * self.accounts.slab.slots().max(self.names.slab.slots())
+    }
+
+    /// A record keeps its slot, however the tables grow.
+    pub(in crate::store) fn at(&self, slot: u32) -> impl Iterator<Item = AccountFact> {
+        let table = if slot.is_multiple_of(2) { &self.accounts } else { &self.names };
+        let record = table.slab.get(slot / 2).into_iter();
+        record.flat_map(|&(holder, ref record)| record.events.iter().map(move |&event| AccountFact { holder, event }))
+    }
+
+    pub(in crate::store) fn evicted(&self) -> u64 {
+        self.accounts.evicted + self.names.evicted
+    }
+}
+
+fn is_kept(event: &Event, now: Tick) -> bool {
+    event.what.lasts() || now < event.at.after(KEPT)
+}
+
+impl Table {
+    fn new(quota: usize) -> Self {
+        Self {
+            slab: Slab::new(),
+            by_holder: HashMap::new(),
+            by_name: HashMap::new(),
+            events: 0,
+            quota,
+            evicted: 0,
+            hand: Hand::default(),
+            broom: Hand::default(),
+        }
+    }
+
+    fn add(&mut self, holder: Holder, event: Event) -> bool {
+        let slot = *self.by_holder.entry(holder).or_insert_with(|| self.slab.insert((holder, Arc::default())));
+        let is_news = self.edit(slot, |record| record.add(event)) == Some(true);
+        if let Some(name) = event.what.name().filter(|_| is_news) {
+            self.by_name.insert(name, slot);
+        }
+        if self.events > self.quota {
+            self.make_room(slot);
+        }
+        is_news
+    }
+
+    /// Removes at least one event, so that the guesses at one account cost the others nothing while they have less.
+    fn make_room(&mut self, grown: u32) {
+        self.evicted += 1;
+        let length = |slot| self.slab.get(slot).map_or(0, |(_, record)| record.events.len());
+        let passing = |record: &Record| record.events.iter().filter(|event| !event.what.lasts()).count();
+        let rank = |(_, record): &(Holder, Arc<Record>)| {
+            (passing(record).saturating_sub(2), Reverse(record.events.iter().map(|event| event.at).max()))
+        };
+        let victim = if length(grown) > FAIR_SHARE {
+            Some((true, grown))
+        } else {
+            self.hand.find_highest(&self.slab, rank).map(|((spare, _), slot)| (spare > 0, slot))
+        };
+        let Some((has_spare, slot)) = victim else { return };
+        self.edit(slot, |record| {
+            // The kind with the highest limit is the one of which a single event matters least.
+            let least = record.events.iter().enumerate().min_by_key(|(_, event)| Reverse(event.what.limit()));
+            match least.map(|(place, _)| place).filter(|_| has_spare) {
+                Some(place) => drop(record.events.drain(place..=place)),
+                None => record.events.clear(),
+            }
+        });
+    }
+
+    fn retain(&mut self, slot: u32, keeps: impl Fn(&Event) -> bool) {
+        if self.slab.get(slot).is_some_and(|(_, record)| !record.events.iter().all(&keeps)) {
+            self.edit(slot, |record| record.events.retain(keeps));
+        }
+    }
+
+    /// The only way to change a record, so that the count and the indexes follow.
+    fn edit<R>(&mut self, slot: u32, change: impl FnOnce(&mut Record) -> R) -> Option<R> {
+        let (holder, record) = self.slab.get_mut(slot)?;
+        let (holder, record) = (*holder, Arc::make_mut(record));
+        let (length, names) = (record.events.len(), record.names().collect::<Vec<_>>());
+        let result = change(record);
+        self.events = self.events - length + record.events.len();
+        if record.events.len() < length {
+            record.events.shrink_to(2 * record.events.len());
+        }
+        let kept: Vec<NameKey> = record.names().collect();
+        for name in names.iter().filter(|name| !kept.contains(name)) {
+            if self.by_name.get(name) == Some(&slot) {
+                self.by_name.remove(name);
+            }
+        }
+        if record.events.is_empty() {
+            self.slab.remove(slot);
+            self.by_holder.remove(&holder);
+        }
+        Some(result)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::event::{Presented, SourceTag, What};
+    use super::*;
+    use crate::account::AccountId;
+    use crate::store::key::PasswordTag;
+
+    fn octets(number: u64) -> [u8; 16] {
+        u128::from(number).to_le_bytes()
+    }
+
+    fn guess(number: u64) -> Event {
+        let presented = Presented { password: PasswordTag(number), source: SourceTag(1), mark: None, is_old: false };
+        Event { at: Tick(10 + number), what: What::HeldBack(presented) }
+    }
+
+    fn log_in(table: &mut Table, number: u64) {
+        for what in [What::LoggedInAs(NameKey(octets(number))), What::Right { password: PasswordTag(0), mark: None }] {
+            table.add(Holder::Account(AccountId(octets(number))), Event { at: Tick(number), what });
+        }
+    }
+
+    #[test]
+    fn guesses_at_one_account_displace_no_other() {
+        let mut table = Table::new(300);
+        (0..100).for_each(|number| log_in(&mut table, number));
+        for number in 0..5_000 {
+            table.add(Holder::Account(AccountId(octets(7))), guess(number));
+        }
+        assert_eq!((table.events, table.by_holder.len(), table.by_name.len()), (300, 100, 100));
+    }
+
+    #[test]
+    fn made_up_names_displace_no_account() {
+        let mut records = Records { accounts: Table::new(10), names: Table::new(10) };
+        log_in(&mut records.accounts, 1);
+        for number in 2..1_000 {
+            records.add(&AccountFact { holder: Holder::Name(NameKey(octets(number))), event: guess(number) }, Tick(0));
+        }
+        assert_eq!((records.names.events, records.names.by_holder.len()), (10, 10));
+        assert!(matches!(records.of_name(NameKey(octets(1))), Some((Holder::Account(_), _))));
+    }
+
+    #[test]
+    fn a_full_table_forgets_an_account_with_its_names() {
+        let mut table = Table::new(100);
+        (0..1_000).for_each(|number| log_in(&mut table, number));
+        assert!(table.events <= 100 && table.by_name.len() <= table.by_holder.len(), "{table:?}");
+        assert!(table.by_name.contains_key(&NameKey(octets(999))));
+    }
+
+    #[test]
+    fn only_right_passwords_and_their_names_stay_for_good() {
+        let mut records = Records::default();
+        log_in(&mut records.accounts, 1);
+        records.add(&AccountFact { holder: Holder::Account(AccountId(octets(1))), event: guess(1) }, Tick(0));
+        records.add(&AccountFact { holder: Holder::Name(NameKey(octets(2))), event: guess(1) }, Tick(0));
+        records.sweep(10, Tick(11).after(KEPT));
+        assert_eq!((0..records.slots()).flat_map(|slot| records.at(slot)).count(), 2);
+    }
+}

@@ -1,0 +1,301 @@
+//! Exchanges facts with peers: merges what they send, and exports what this node knows.
+//!
+//! Exports lock a shard only for a few slots at a time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cache::BindCache;
+use super::effect::{Effect, PurgeCause};
+use super::entries::Entry;
+use super::fact::{Fact, FailureFact, NameFacts};
+use super::flight::{Conclusion, Lease};
+use super::key::{Credential, Digest, NameKey};
+use super::record::AccountFact;
+use super::settle::Settled;
+use super::shard::Merged;
+use super::tree::{self, Selection, Tree};
+use super::ttl::Past;
+use super::verdict::Verdict;
+use crate::time::Tick;
+
+/// Slots read while a shard is locked once; this takes about ten microseconds.
+const SLICE: u32 = 512;
+/// Time for which a successful password counts as valid without asking the owner of the name.
+const A_MOMENT: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Export {
+    /// Failures (including dormant ones) and facts about names.
+    pub facts: Vec<Fact>,
+    /// The cursor for the next call; `None` at the end.
+    pub next: Option<u64>,
+}
+
+/// A stored fact, borrowed while its shard is locked.
+enum Held<'a> {
+    Failure(&'a Entry),
+    Name(&'a NameFacts),
+    Account(&'a AccountFact),
+}
+
+/// The facts that two members compare.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compared {
+    /// Later ones may still be on their way.
+    pub cut: Tick,
+    /// False if the other member keeps no records of accounts, so that the sums would never agree.
+    pub has_records: bool,
+}
+
+impl From<Tick> for Compared {
+    fn from(cut: Tick) -> Self {
+        Self { cut, has_records: true }
+    }
+}
+
+impl<W> BindCache<W> {
+    /// Merges a fact from a peer. Repeated facts change nothing, and their order does not matter. Binds that wait for
+    /// an attempt of this node keep waiting.
+    pub fn merge(&self, fact: &Fact, now: Tick) -> Merged {
+        let ttls = self.policy.load().ttls();
+        match fact {
+            Fact::Failure(fact) => {
+                // This node cannot store the answer. That is not the peer's fault, so ignore the fact.
+                let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict) else { return Merged::default() };
+                let fact = FailureFact { verdict, ..*fact };
+                self.shard(&fact.name).merge_failure(&fact, &ttls, now)
+            }
+            Fact::Name(facts) => self.shard(&facts.name).merge_name(facts, &ttls),
+            Fact::Account(fact) => Merged { changed: self.records.write().add(fact, now), ..Merged::default() },
+            Fact::FlushedAll(until) => {
+                let known = self.flushed_all();
+                if known >= *until {
+                    let newer = (known > *until).then_some(Fact::FlushedAll(known));
+                    return Merged { newer, ..Merged::default() };
+                }
+                let removed = self.shards.iter().map(|shard| shard.lock().purge_all(*until)).sum();
+                let (cause, life) = (PurgeCause::Flush, ttls.max_ttl);
+                let effects = vec![Effect::Purged { name: None, except: None, cause, removed, life }];
+                Merged { changed: true, effects, newer: None }
+            }
+        }
+    }
+
+    /// Returns the fact to send to peers because of this effect.
+    #[must_use]
+    pub fn fact_of(&self, effect: &Effect, now: Tick) -> Option<Fact> {
+        match *effect {
+            Effect::Learned { name, digest, ref verdict, life, level, stamp, state } => {
+                let (expires, verdict) = (now.after(life), Arc::clone(verdict));
+                Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }))
+            }
+            Effect::Recorded(fact) => Some(Fact::Account(fact)),
+            Effect::Copied(ref fact) => Some(Fact::clone(fact)),
+            Effect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
+            ref other => other.name_to_tell().and_then(|name| self.name_facts(&name)).map(Fact::Name),
+        }
+    }
+
+    /// Returns all facts about a name except its failures, for peers.
+    #[must_use]
+    pub fn name_facts(&self, name: &NameKey) -> Option<NameFacts> {
+        self.shard(name).names.tell(name)
+    }
+
+    /// Returns the purges of the last `time` that void attempts of this name.
+    #[must_use]
+    pub fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
+        let shard = self.shard(name);
+        let of_name = shard.names.told(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));
+        let of_all = Some(shard.names.flushed_all()).filter(|flushed| flushed.within(time, now));
+        of_name.map(Fact::Name).into_iter().chain(of_all.map(Fact::FlushedAll)).collect()
+    }
+
+    /// Returns a failed bind for peers, or `None` if it is too old to count.
+    #[must_use]
+    pub fn failure(&self, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
+        let max_ttl = self.policy.load().max_ttl;
+        self.shard(name).entries.fact(name, digest, max_ttl, now)
+    }
+
+    /// Returns the time of the last flush of everything.
+    #[must_use]
+    pub fn flushed_all(&self) -> Past {
+        self.shards.first().map_or(Past::NEVER, |shard| shard.lock().names.flushed_all())
+    }
+
+    /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
+    /// [`Self::merge`].
+    pub fn conclude(&self, lease: Lease, conclusion: Conclusion, now: Tick) -> Settled<W> {
+        let released = self.let_go(&lease, &conclusion, now);
+        Settled { class: None, conclusion, released, effects: Vec::new() }
+    }
+
+    /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
+    #[must_use]
+    pub fn heard_of(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let heard = |(name, digest)| self.shard(&name).entries.peek(&name, &digest, now);
+        heard((name, digest)).or_else(|| previous.and_then(heard))
+    }
+
+    /// Returns whether the credential is the last good one of its name and succeeded within the last second.
+    ///
+    /// Such a bind does not ask the owner of the name. Otherwise an account that logs in all the time would wait for
+    /// itself. An older success is not enough: the password may have changed since, and every node that remembers it
+    /// would try it once.
+    #[must_use]
+    pub fn was_right_a_moment_ago(&self, credential: &Credential, now: Tick) -> bool {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, A_MOMENT, now);
+        was((name, digest)) || previous.is_some_and(was)
+    }
+
+    /// Returns up to `limit` facts (at least one, if any are left), starting at `cursor`. The first cursor is 0.
+    ///
+    /// The export may miss facts that arrive while it runs. The caller must receive those in another way.
+    #[must_use]
+    pub fn export(&self, cursor: u64, limit: usize, now: Tick) -> Export {
+        let max_ttl = self.policy.load().max_ttl;
+        let mut facts = Vec::with_capacity(limit.min(1 << 16));
+        let flushed = self.flushed_all();
+        if cursor == 0 && flushed != Past::NEVER {
+            facts.push(Fact::FlushedAll(flushed));
+        }
+        let mut place = Place::of_cursor(cursor);
+        while let Some(shard) = self.shards.get(place.shard) {
+            if facts.len() >= limit && place.cursor() > cursor {
+                return Export { facts, next: Some(place.cursor()) };
+            }
+            let shard = shard.lock();
+            let room = u32::try_from(limit.saturating_sub(facts.len())).unwrap_or(SLICE).clamp(1, SLICE);
+            let end = place.slot.saturating_add(room);
+            let slots = if place.names { shard.names.slots() } else { shard.entries.slab.slots() };
+            for slot in place.slot..end.min(slots) {
+                if place.names {
+                    facts.extend(shard.names.at(slot).map(|known| Fact::Name(known.facts)));
+                } else {
+                    let entry = shard.entries.slab.get(slot).filter(|entry| now < entry.expires.after(max_ttl));
+                    facts.extend(entry.map(|entry| Fact::Failure(entry.fact())));
+                }
+            }
+            place = if end < slots { Place { slot: end, ..place } } else { place.next_table() };
+        }
+        // The records of accounts follow the last shard.
+        let records = self.records.read();
+        for slot in place.slot..records.slots() {
+            let next = Place { slot, ..place }.cursor();
+            if facts.len() >= limit && next > cursor {
+                return Export { facts, next: Some(next) };
+            }
+            facts.extend(records.at(slot).map(Fact::Account));
+        }
+        Export { facts, next: None }
+    }
+
+    /// Returns the sums over the compared facts, except those that expire soon.
+    #[must_use]
+    pub fn tree(&self, compared: impl Into<Compared>, now: Tick) -> Tree {
+        let (mut tree, compared) = (Tree::new(), compared.into());
+        self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
+        if let Some(flushed) = self.flushed_until(compared.cut) {
+            tree.add(tree::FLUSH_LEAF, tree::of_flush(flushed));
+        }
+        tree
+    }
+
+    /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
+    #[must_use]
+    pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<Compared>, now: Tick) -> Vec<(u16, u64, Fact)> {
+        let compared = compared.into();
+        let mut wanted = vec![false; 1 << 16];
+        leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
+        let mut found = Vec::new();
+        if let Some(flushed) = self.flushed_until(compared.cut).filter(|_| wanted[usize::from(tree::FLUSH_LEAF)]) {
+            found.push((tree::FLUSH_LEAF, tree::of_flush(flushed), Fact::FlushedAll(flushed)));
+        }
+        self.each_selected(compared, now, |leaf, fingerprint, held| {
+            if wanted[usize::from(leaf)] {
+                let fact = match held {
+                    Held::Failure(entry) => Fact::Failure(entry.fact()),
+                    Held::Name(facts) => Fact::Name(*facts),
+                    Held::Account(fact) => Fact::Account(*fact),
+                };
+                found.push((leaf, fingerprint, fact));
+            }
+        });
+        found
+    }
+
+    /// Adapts the store to a jump of the cluster clock to `now`. Stored times cannot be compared with new ones any
+    /// longer, so failures are dropped, and purges count as made now. Last good passwords stay. Returns the number of
+    /// live failures that were dropped.
+    pub fn leap(&self, now: Tick) -> usize {
+        self.records.write().leap();
+        self.shards.iter().map(|shard| shard.lock().leap(now)).sum()
+    }
+
+    fn flushed_until(&self, cut: Tick) -> Option<Past> {
+        Some(self.flushed_all()).filter(|flushed| flushed.tick().is_some_and(|tick| tick <= cut))
+    }
+
+    fn each_selected(
+        &self,
+        Compared { cut, has_records }: Compared,
+        now: Tick,
+        mut each: impl FnMut(u16, u64, Held<'_>),
+    ) {
+        let selection = Selection { cut, now, max_ttl: self.policy.load().max_ttl };
+        let slots = if has_records { self.records.read().slots() } else { 0 };
+        for first in (0..slots).step_by(SLICE as usize) {
+            let records = self.records.read();
+            let facts = (first..first.saturating_add(SLICE)).flat_map(|slot| records.at(slot));
+            for fact in facts.filter(|fact| selection.has_event(&fact.event)) {
+                each(tree::leaf_of_record(fact.holder), tree::of_event(&fact), Held::Account(&fact));
+            }
+        }
+        let mut place = Place::of_cursor(0);
+        while let Some(shard) = self.shards.get(place.shard) {
+            let shard = shard.lock();
+            let end = place.slot.saturating_add(SLICE);
+            let slots = if place.names { shard.names.slots() } else { shard.entries.slab.slots() };
+            for slot in place.slot..end.min(slots) {
+                if place.names {
+                    if let Some(known) = shard.names.at(slot).filter(|known| selection.has_name(&known.facts)) {
+                        let facts = &known.facts;
+                        each(tree::leaf_of(&facts.name), tree::of_name(facts), Held::Name(facts));
+                    }
+                } else if let Some(entry) = shard.entries.slab.get(slot)
+                    && selection.has_failure(entry.stamp(), entry.expires)
+                {
+                    let fingerprint = tree::of_failure(entry.name(), entry.digest(), entry.stamp());
+                    each(tree::leaf_of(entry.name()), fingerprint, Held::Failure(entry));
+                }
+            }
+            place = if end < slots { Place { slot: end, ..place } } else { place.next_table() };
+        }
+    }
+}
+
+/// A slot in one of a shard's two tables. The failures come first, then the names.
+#[derive(Clone, Copy)]
+struct Place {
+    shard: usize,
+    names: bool,
+    slot: u32,
+}
+
+impl Place {
+    fn of_cursor(cursor: u64) -> Self {
+        Self { shard: (cursor >> 33) as usize, names: cursor >> 32 & 1 == 1, slot: cursor as u32 }
+    }
+
+    fn cursor(self) -> u64 {
+        (self.shard as u64) << 33 | u64::from(self.names) << 32 | u64::from(self.slot)
+    }
+
+    fn next_table(self) -> Self {
+        Self { shard: self.shard + usize::from(self.names), names: !self.names, slot: 0 }
+    }
+}

@@ -1,0 +1,189 @@
+//! The part of the cache that learns from the directory's answer to a bind.
+
+use std::sync::Arc;
+
+use super::cache::BindCache;
+use super::effect::{Effect, PurgeCause};
+use super::fact::Stamp;
+use super::flight::{Conclusion, Lease, Release};
+use super::key::{Credential, NameKey};
+use super::rules::Class;
+use super::shard::{Inherited, Right, Wrong};
+use super::trust::Turn;
+use super::ttl::Ttls;
+use super::verdict::Verdict;
+use crate::account::decide::Retention;
+use crate::time::Tick;
+
+#[derive(Debug)]
+pub enum Outcome {
+    Verdict {
+        verdict: Verdict,
+        /// The configured name of the server that answered.
+        upstream: Arc<str>,
+    },
+    /// Nothing was sent, or no answer arrived.
+    Fault,
+}
+
+/// The result of settling a lease.
+#[derive(Debug)]
+#[must_use = "waiters stay parked until they are told"]
+pub struct Settled<W> {
+    /// The meaning of the directory's answer. `None` after a fault.
+    pub class: Option<Class>,
+    /// The outcome to send to peers where binds wait for this attempt.
+    pub conclusion: Conclusion,
+    /// The waiting binds that can continue.
+    pub released: Vec<(W, Release)>,
+    pub effects: Vec<Effect>,
+}
+
+impl<W> BindCache<W> {
+    /// Learns from the outcome of an attempt, and releases the binds that wait for it.
+    pub fn settle(&self, lease: Lease, outcome: Outcome, now: Tick) -> Settled<W> {
+        self.settle_by_state(lease, outcome, Retention::AsWithoutState, now)
+    }
+
+    /// Like [`Self::settle`]. If the directory refused the password, `retention` says for how long to remember that.
+    pub fn settle_by_state(&self, lease: Lease, outcome: Outcome, retention: Retention, now: Tick) -> Settled<W> {
+        let Outcome::Verdict { verdict, upstream } = outcome else {
+            return self.conclude(lease, Conclusion::Fault, now);
+        };
+        let verdict = Arc::new(verdict);
+        let policy = self.policy.load();
+        let ttls = policy.ttls();
+        let class = match (policy.rules.classify(&verdict), retention) {
+            (Class::WrongPassword | Class::WrongPasswordShort, Retention::Nothing) => Class::NotAboutPassword,
+            (Class::WrongPassword, Retention::Briefly) => Class::WrongPasswordShort,
+            (class, _) => class,
+        };
+        let mut effects = match class {
+            Class::WrongPassword | Class::WrongPasswordShort => {
+                self.learn_wrong(&lease, (class, retention), &verdict, &upstream, &ttls, now)
+            }
+            Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
+            Class::NotAboutPassword => Vec::new(),
+        };
+        effects.extend(self.align_twins(&lease.credential, now));
+        let conclusion = Conclusion::of(class, verdict);
+        let released = self.let_go(&lease, &conclusion, now);
+        Settled { class: Some(class), conclusion, released, effects }
+    }
+
+    /// Releases the binds that wait for an attempt.
+    pub(super) fn let_go(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
+        match conclusion {
+            Conclusion::Verdict(verdict) => self.shard(&lease.name()).release(lease, verdict),
+            Conclusion::Success => self.shard(&lease.name()).release_to_bind(lease, now),
+            Conclusion::Fault => self.fault(lease, now),
+        }
+    }
+
+    fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, ttls: &Ttls, now: Tick) -> Vec<Effect> {
+        let Credential { name, digest, previous, twins: _ } = lease.credential;
+        let effect = |name, digest, Right { removed, told }| match class {
+            Class::Success => Effect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
+            _ => Effect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
+        };
+        let mut effects = Vec::new();
+        if let Some((name, digest)) = previous {
+            let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
+            if right.removed || right.told {
+                effects.push(effect(name, digest, right));
+            }
+        }
+        let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
+        effects.push(effect(name, digest, right));
+        if let Some(Turn::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
+            effects.push(Effect::UpstreamTrusted { upstream: Arc::clone(upstream) });
+        }
+        effects
+    }
+
+    fn learn_wrong(
+        &self,
+        lease: &Lease,
+        (class, retention): (Class, Retention),
+        verdict: &Arc<Verdict>,
+        upstream: &Arc<str>,
+        ttls: &Ttls,
+        now: Tick,
+    ) -> Vec<Effect> {
+        let Credential { name, digest: _, previous, twins: _ } = lease.credential;
+        let stamp = Stamp::new(lease.sent_at, self.origin());
+        let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
+        let wrong = Wrong { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
+        let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
+            self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
+        });
+        let interned = self.verdicts.lock().intern(verdict);
+        let mut effects = match &interned {
+            Err(reason) => vec![Effect::NotRecorded { name, reason: *reason }],
+            Ok(verdict) => self.shard(&name).learn(lease, &Wrong { verdict, ..wrong }, inherited, now),
+        };
+        if let Some((name, digest)) = previous {
+            if effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })) {
+                effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, ttls));
+            } else if inherited.last_good {
+                effects.push(Effect::LastGoodEnded { name });
+            }
+        }
+        // A former password and a used one-time code are refused for a good reason.
+        let is_explained = lease.is_one_time || retention.is_explained_by_state();
+        self.judge(upstream, (name, is_explained), &mut effects, ttls, now);
+        effects
+    }
+
+    /// Returns whether the failures of a directory server are remembered for a short time only.
+    #[must_use]
+    pub fn distrusts(&self, server: &str) -> bool {
+        self.upstreams.is_distrusted(server)
+    }
+
+    /// Forgets the trust in directory servers that are gone.
+    pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
+        self.upstreams.retain(is_kept);
+    }
+
+    /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
+    fn judge(
+        &self,
+        upstream: &Arc<str>,
+        (name, is_explained): (NameKey, bool),
+        effects: &mut Vec<Effect>,
+        ttls: &Ttls,
+        now: Tick,
+    ) {
+        let (mut believed, mut was_good) = (false, false);
+        for effect in effects.iter() {
+            match effect {
+                Effect::Learned { life, .. } => believed = *life > ttls.first_ttl,
+                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !is_explained,
+                _ => {}
+            }
+        }
+        let distrusted = self.upstreams.with(upstream, |trust| {
+            if believed {
+                trust.believed(name, now);
+            }
+            let blows = was_good && trust.refused_a_good_one(name, now) == Some(Turn::Distrusted);
+            blows.then(|| trust.take_believed_within(ttls.ttl, now))
+        });
+        if let Some(names) = distrusted {
+            effects.push(Effect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
+            effects.extend(self.purge(names, PurgeCause::UpstreamDistrusted, now).effects);
+        }
+    }
+
+    /// Releases waiting binds after a fault. Their answer may have arrived meanwhile, under either hashing key.
+    pub(super) fn fault(&self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
+        let previous = lease.credential.previous;
+        let known = previous.and_then(|(name, digest)| self.shard(&name).entries.peek(&name, &digest, now));
+        let mut shard = self.shard(&lease.credential.name);
+        match known {
+            Some(verdict) => shard.release(lease, &verdict),
+            None => shard.fault(lease, now),
+        }
+    }
+}

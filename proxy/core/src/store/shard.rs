@@ -1,0 +1,388 @@
+//! One shard: the names that share a lock, with their failures, other facts and attempts in flight. Every method is one
+//! atomic step under that lock.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::effect::{Effect, NotRecorded, PurgeCause};
+use super::entries::{Entries, Failure, Forgiven, PEERS, SOURCE_BUCKETS};
+use super::fact::{Fact, FailureFact, NameFacts, Stamp};
+use super::flight::{Decision, Flights, Lease, Release};
+use super::key::{Credential, Digest, NameKey, PasswordDigest};
+use super::merge::Cover;
+use super::name_table::{Joined, NameTable};
+use super::source::Source;
+use super::ttl::{Past, Servers, Ttls};
+use super::verdict::Verdict;
+use crate::account::StateMark;
+use crate::time::Tick;
+
+/// Slots visited while a shard is locked once.
+pub(super) const SWEEP_BATCH: usize = 256;
+
+/// The result of merging a fact from a peer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Merged {
+    /// Whether the fact was new to this node.
+    pub changed: bool,
+    /// Failures added or removed, for metrics and logs.
+    pub effects: Vec<Effect>,
+    /// A newer local fact that overrides the merged one. Send it back, because the peer does not know it.
+    pub newer: Option<Fact>,
+}
+
+pub(super) struct Shard<W> {
+    pub(super) entries: Entries,
+    pub(super) names: NameTable,
+    pub(super) flights: Flights<W>,
+}
+
+/// What was stored about an attempt's digest under the previous hashing key.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Inherited {
+    level: Option<u8>,
+    pub(super) last_good: bool,
+    had_a_good_one: bool,
+    /// Whether the one purge of the other passwords that a TTL allows has happened under that key.
+    has_purged_others: bool,
+    /// Whether a purge or a success under that key voids the directory's answer.
+    late: bool,
+}
+
+/// A wrong password.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Wrong<'a> {
+    pub(super) verdict: &'a Arc<Verdict>,
+    /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
+    pub(super) short: bool,
+    /// The state of the account, if the failure is valid for as long as that does not change.
+    pub(super) state: Option<StateMark>,
+    pub(super) stamp: Stamp,
+    pub(super) ttls: &'a Ttls,
+}
+
+/// The result of recording a valid password.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Right {
+    /// Whether a live failure was removed.
+    pub(super) removed: bool,
+    /// Whether to tell peers.
+    pub(super) told: bool,
+}
+
+impl<W> Shard<W> {
+    pub(super) fn new(quota: usize) -> Self {
+        Self { entries: Entries::new(quota), names: NameTable::new(quota), flights: Flights::new() }
+    }
+
+    /// Returns the stored answer, or lets the client wait for an identical attempt. Takes `waiter` only in the second
+    /// case. `is_same` is that of [`Entries::answer`].
+    pub(super) fn join(
+        &mut self,
+        name: &NameKey,
+        digest: &Digest,
+        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        source: Source,
+        now: Tick,
+        waiter: &mut Option<impl FnOnce() -> W>,
+    ) -> Option<Decision> {
+        if let Some(verdict) = self.entries.answer(name, digest, is_same, now) {
+            return Some(Decision::Answer(verdict));
+        }
+        let flight = self.flights.open(digest)?;
+        flight.waiters.push_back((waiter.take()?(), source));
+        Some(Decision::Wait)
+    }
+
+    /// Releases the waiters of `lease` with the directory's rejection.
+    pub(super) fn release(&mut self, lease: &Lease, verdict: &Arc<Verdict>) -> Vec<(W, Release)> {
+        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(verdict)));
+        flight.waiters.into_iter().map(answer).collect()
+    }
+
+    /// Releases the waiters of `lease` after a success. Each sends its own bind.
+    pub(super) fn release_to_bind(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
+        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let forward = |(waiter, source)| {
+            let lease = Lease { credential: lease.credential, source, sent_at: now, flight: None, is_one_time: false };
+            (waiter, Release::Forward(lease))
+        };
+        flight.waiters.into_iter().map(forward).collect()
+    }
+
+    /// Continues after a fault of `lease`. If the answer has arrived meanwhile, all waiters get it. Otherwise the next
+    /// one forwards its bind.
+    pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
+        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let Credential { name, digest, previous: _, twins: _ } = &lease.credential;
+        if let Some(verdict) = self.entries.peek(name, digest, now) {
+            let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(&verdict)));
+            return flight.waiters.into_iter().map(answer).collect();
+        }
+        let promoted = self.flights.hand_over(lease, flight, now);
+        promoted.map(|(waiter, lease)| (waiter, Release::Forward(lease))).into_iter().collect()
+    }
+
+    /// Records that the password of `lease` is wrong.
+    pub(super) fn learn(&mut self, lease: &Lease, wrong: &Wrong<'_>, inherited: Inherited, now: Tick) -> Vec<Effect> {
+        let Credential { name, digest, previous: _, twins: _ } = lease.credential;
+        let &Wrong { verdict, short, state, stamp, ttls } = wrong;
+        if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
+            return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
+        }
+        let stored = self.entries.stored(&name, &digest, ttls.max_ttl, now);
+        if stored.is_some_and(|stored| stored.live) {
+            // Another attempt with the same password has already recorded the failure.
+            return Vec::new();
+        }
+        if stored.is_some_and(|stored| stored.stamp >= stamp) {
+            return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
+        }
+        let last_good = inherited.last_good || self.names.is_last_good(&name, &digest);
+        // The user may have changed the password on another server, and this one does not know the new password yet.
+        let may_be_new = ttls.servers == Servers::Several
+            && (inherited.had_a_good_one || self.names.had_a_good_one_within(&name, ttls.ttl, now));
+        let level = match stored.map(|stored| stored.level).max(inherited.level) {
+            _ if last_good => 0,
+            Some(level) if short => level,
+            Some(level) => level.saturating_add(1),
+            None if short || may_be_new => 0,
+            None => 1,
+        };
+        let life = if short { ttls.first_ttl } else { ttls.of_level(level) };
+        let source = lease.source.bucket(SOURCE_BUCKETS);
+        let expires = now.after(life);
+        let failure = Failure { name, digest, verdict, stamp, since: now, expires, level, state, source };
+        if !self.entries.record(&failure, now) {
+            return vec![Effect::NotRecorded { name, reason: NotRecorded::NoCapacity }];
+        }
+        let verdict = Arc::clone(verdict);
+        let mut effects = vec![Effect::Learned { name, digest, stamp, verdict, life, level, state }];
+        if last_good {
+            self.names.last_good_failed(&name, lease.sent_at);
+            effects.push(if !inherited.has_purged_others && self.names.may_purge_others(&name, ttls.ttl, now) {
+                self.purge_others(&name, &digest, lease.sent_at, ttls)
+            } else {
+                Effect::LastGoodEnded { name }
+            });
+        }
+        effects
+    }
+
+    /// Gives the name's other passwords a new chance, because the last good one failed in an attempt sent at `sent`.
+    /// Failures of later attempts stay, because those reached the directory after the password change.
+    pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls) -> Effect {
+        self.names.others_purged(name, digest.password(), Past::at(sent));
+        let forgiven = self.forgive(name);
+        Effect::Purged {
+            name: Some(*name),
+            except: Some(digest.password()),
+            cause: PurgeCause::LastGoodFailed,
+            removed: forgiven.purged + forgiven.ended,
+            life: ttls.max_ttl,
+        }
+    }
+
+    /// Ends the failures up to the one of `digest`, because the account has changed since. They keep their levels.
+    pub(super) fn account_changed(
+        &mut self,
+        name: &NameKey,
+        digest: &Digest,
+        ttls: &Ttls,
+        now: Tick,
+    ) -> Option<Effect> {
+        let stored = self.entries.stored(name, digest, ttls.max_ttl, now)?;
+        Some(self.end_failures(name, stored.stamp.at(), ttls))
+    }
+
+    /// Ends the failures of attempts up to `until`. They keep their levels.
+    pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> Effect {
+        self.names.others_purged(name, PasswordDigest::NONE, Past::at(until));
+        let forgiven = self.forgive(name);
+        Effect::Purged {
+            name: Some(*name),
+            except: None,
+            cause: PurgeCause::AccountChanged,
+            removed: forgiven.purged + forgiven.ended,
+            life: ttls.max_ttl,
+        }
+    }
+
+    /// Applies the facts about a name to its failures and attempts in flight.
+    pub(super) fn forgive(&mut self, name: &NameKey) -> Forgiven {
+        let Self { entries, names, flights } = self;
+        // A success of its password alone does not keep other binds from joining an attempt.
+        flights.close(Some(name), |digest, sent| names.is_closed(name, digest, sent));
+        entries.forgive(name, |digest, sent| names.cover(name, digest, sent))
+    }
+
+    /// Records that a password was valid in an attempt sent at `sent`.
+    pub(super) fn right(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls, now: Tick) -> Right {
+        if self.names.is_purged(name, digest, sent) {
+            // The password was changed after the attempt was sent. The success is that of the old password, which fails
+            // now.
+            return Right { removed: false, told: false };
+        }
+        let password = digest.password();
+        let (mut removed, mut forgives, mut at) = (false, false, now);
+        for digest in password.in_each_version() {
+            if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
+                removed |= stored.live;
+                forgives = true;
+                // The success must also void a failure from a node whose clock is ahead.
+                at = at.max(stored.stamp.at());
+            }
+            self.entries.remove(name, &digest);
+        }
+        let told = self.names.succeeded(name, password, forgives, ttls.ttl, at);
+        if told {
+            // Recording a third password may have turned an earlier success into a purge.
+            self.entries.forgive(name, |digest, sent| self.names.cover(name, digest, sent));
+        }
+        Right { removed, told }
+    }
+
+    /// Removes what is stored about a digest under the previous hashing key, and returns it for the entry under the
+    /// current one.
+    pub(super) fn give_up(
+        &mut self,
+        name: &NameKey,
+        digest: &Digest,
+        sent_at: Tick,
+        wrong: &Wrong<'_>,
+        now: Tick,
+    ) -> Inherited {
+        let stored = self.entries.stored(name, digest, wrong.ttls.max_ttl, now);
+        // A newer failure must stay even if it is live, because this one may come too late to take its place.
+        let overtaken = stored.is_some_and(|stored| stored.stamp >= wrong.stamp);
+        if overtaken || self.names.is_late(name, digest, sent_at) {
+            return Inherited { late: true, ..Inherited::default() };
+        }
+        self.entries.remove(name, digest);
+        let had_a_good_one = self.names.had_a_good_one_within(name, wrong.ttls.ttl, now);
+        let last_good = self.names.is_last_good(name, digest);
+        if last_good {
+            self.names.last_good_failed(name, sent_at);
+        }
+        let has_purged_others = !self.names.may_purge_others(name, wrong.ttls.ttl, now);
+        Inherited {
+            level: stored.map(|stored| stored.level),
+            last_good,
+            had_a_good_one,
+            has_purged_others,
+            late: false,
+        }
+    }
+
+    /// Removes the name's failures. Answers to attempts sent up to `until` will not be recorded, and no bind can join
+    /// those attempts.
+    pub(super) fn purge(&mut self, name: &NameKey, password_changed: bool, until: Tick) -> usize {
+        let (removed, latest) = self.entries.remove_name(name);
+        self.names.purged(name, Past::at(until.max(latest.at())), password_changed);
+        self.forgive(name);
+        removed
+    }
+
+    /// Does the same for all names.
+    pub(super) fn purge_all(&mut self, until: Past) -> usize {
+        self.names.purged_all(until);
+        self.flights.close(None, |_, sent| until.covers(sent));
+        self.entries.remove_until(until)
+    }
+
+    pub(super) fn merge_failure(&mut self, fact: &FailureFact, ttls: &Ttls, now: Tick) -> Merged {
+        let FailureFact { name, digest, stamp, expires, level, state, verdict } = fact;
+        let known = |newer| Merged { newer, ..Merged::default() };
+        let sent = stamp.at();
+        if self.names.flushed_all().covers(sent) {
+            return known(Some(Fact::FlushedAll(self.names.flushed_all())));
+        }
+        let cover = self.names.cover(name, digest, sent);
+        if matches!(cover, Cover::Purged | Cover::Right) {
+            return known(self.names.tell(name).map(Fact::Name));
+        }
+        if self.names.is_beyond(sent) {
+            return known(None);
+        }
+        let ended = match cover {
+            Cover::Ended(tick) => Some(tick),
+            Cover::Open | Cover::Purged | Cover::Right => None,
+        };
+        let newer = ended.and_then(|_| self.names.tell(name)).map(Fact::Name);
+        let stored = self.entries.stored(name, digest, ttls.max_ttl, now).map(|stored| stored.stamp);
+        if let Some(stored) = stored.filter(|stored| stored >= stamp) {
+            let fact = || self.entries.fact(name, digest, ttls.max_ttl, now).map(Fact::Failure);
+            return known(newer.or_else(|| if stored > *stamp { fact() } else { None }));
+        }
+        let expires = (*expires).min(now.after(ttls.max_ttl)).min(ended.unwrap_or(*expires));
+        let failure = Failure {
+            name: *name,
+            digest: *digest,
+            verdict,
+            stamp: *stamp,
+            since: sent,
+            expires,
+            level: *level,
+            state: *state,
+            source: PEERS,
+        };
+        if expires.after(ttls.max_ttl) <= now || !self.entries.record(&failure, now) {
+            return known(newer);
+        }
+        let learned = Effect::Learned {
+            name: *name,
+            digest: *digest,
+            stamp: *stamp,
+            verdict: Arc::clone(verdict),
+            life: now.until(expires),
+            level: *level,
+            state: *state,
+        };
+        Merged { changed: true, effects: if expires > now { vec![learned] } else { Vec::new() }, newer }
+    }
+
+    pub(super) fn merge_name(&mut self, facts: &NameFacts, ttls: &Ttls) -> Merged {
+        let name = facts.name;
+        let Some(Joined { before, after }) = self.names.join(facts) else { return Merged::default() };
+        let newer = (after != *facts).then_some(Fact::Name(after));
+        if after == before {
+            return Merged { newer, ..Merged::default() };
+        }
+        let life = ttls.max_ttl;
+        let Forgiven { purged, ended, right } = self.forgive(&name);
+        let mut effects: Vec<Effect> = right
+            .into_iter()
+            .map(|digest| Effect::Succeeded { name, digest, removed: true, told: false, life })
+            .collect();
+        if purged > 0 {
+            let changed = after.last_good_ended > before.last_good_ended;
+            let cause = if changed { PurgeCause::PasswordChanged } else { PurgeCause::Flush };
+            effects.push(Effect::Purged { name: Some(name), except: None, cause, removed: purged, life });
+        }
+        if ended > 0 {
+            let (except, cause) = (Some(after.others_except), PurgeCause::LastGoodFailed);
+            effects.push(Effect::Purged { name: Some(name), except, cause, removed: ended, life });
+        }
+        Merged { changed: true, effects, newer }
+    }
+
+    /// Removes all failures, and treats every purge as made at `now`. Returns the number of live failures.
+    pub(super) fn leap(&mut self, now: Tick) -> usize {
+        self.names.restamp(now);
+        self.flights.close(None, |_, _| true);
+        self.flights.restamp(now);
+        self.entries.clear()
+    }
+
+    pub(super) fn set_quota(&mut self, quota: usize) {
+        self.entries.set_quota(quota);
+        self.names.set_quota(quota);
+    }
+
+    pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
+        self.entries.sweep(slots, max_ttl, now);
+        self.names.sweep(slots, max_ttl, now);
+        self.flights.drop_lost(now);
+    }
+}

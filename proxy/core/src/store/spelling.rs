@@ -1,0 +1,72 @@
+//! Folds a name further than [`FoldedName`], for the cache.
+
+use std::borrow::Cow;
+
+use bindproxy_codec::name::FoldedName;
+
+/// The forms in which a name is hashed.
+pub(super) struct Spelling<'a> {
+    /// The same for names that every directory takes for one account. A failure is repeated only to this form.
+    pub(super) certain: Cow<'a, [u8]>,
+    /// Without surplus spaces, if it has any. Directories disagree about them, so a failure with them may be that of an
+    /// unknown name with the right password. A flush or a new password still has to reach it.
+    pub(super) likely: Option<Vec<u8>>,
+    /// As [`FoldedName`] leaves it, if that is not the only form. The release a7f345f hashes this one.
+    pub(super) ascii_folded: Option<&'a [u8]>,
+}
+
+impl<'a> Spelling<'a> {
+    pub(super) fn as_sent(name: &'a [u8]) -> Self {
+        Self { certain: name.into(), likely: None, ascii_folded: None }
+    }
+
+    pub(super) fn folded(name: &'a FoldedName) -> Self {
+        let name = name.as_bytes();
+        let beyond_ascii = Some(name).filter(|name| !name.is_ascii()).and_then(|name| std::str::from_utf8(name).ok());
+        let certain: Cow<'_, [u8]> =
+            beyond_ascii.map_or(name.into(), |name| name.chars().map(lower).collect::<String>().into_bytes().into());
+        let words = || certain.split(|&octet| octet == b' ');
+        let likely = words()
+            .any(<[u8]>::is_empty)
+            .then(|| words().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(&b' '));
+        let ascii_folded = (likely.is_some() || *certain != *name).then_some(name);
+        Self { certain, likely, ascii_folded }
+    }
+}
+
+/// Folds the Latin, Greek and Cyrillic letters that have one form in each case. OpenLDAP has the tables of Unicode 3.2,
+/// and Active Directory maps one character to one.
+fn lower(letter: char) -> char {
+    let is_old = matches!(letter, '\u{C0}'..='\u{21F}' | '\u{386}'..='\u{3CE}' | '\u{400}'..='\u{4BF}' | '\u{1E00}'..='\u{1EF9}');
+    match letter.to_lowercase().next() {
+        Some(small) if is_old && small.to_uppercase().eq([letter]) => small,
+        Some(_) | None => letter,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn forms(name: &str) -> (String, Option<String>) {
+        let folded = FoldedName::new(name.as_bytes());
+        let Spelling { certain, likely, ascii_folded: _ } = Spelling::folded(&folded);
+        (String::from_utf8(certain.into()).unwrap(), likely.map(|likely| String::from_utf8(likely).unwrap()))
+    }
+
+    #[test]
+    fn case_is_folded_where_it_is_beyond_doubt() {
+        assert_eq!(forms("UID=JÜRGEN ŁŽ ΣΩ ЖЁ Ệ"), ("uid=jürgen łž σω жё ệ".to_owned(), None));
+        assert_eq!(forms("uid=J\\C3\\9CRGEN").0, "uid=jürgen");
+        for kept in ["İ", "ı", "ß", "ẞ", "\u{212A}", "Ⴀ"] {
+            assert_eq!(forms(kept).0, kept);
+        }
+    }
+
+    #[test]
+    fn surplus_spaces_make_a_second_form() {
+        assert_eq!(forms("cn=Ann  Lee"), ("cn=ann  lee".to_owned(), Some("cn=ann lee".to_owned())));
+        assert_eq!(forms(" ann@corp ").1.as_deref(), Some("ann@corp"));
+        assert_eq!(forms("cn=Ann Lee, dc=corp").1, None);
+    }
+}

@@ -1,0 +1,341 @@
+//! Finds the passwords that fail for many accounts, and the accounts that have them.
+//!
+//! Passwords that are still being counted and sprayed ones have a table each, so that a flood of random passwords cannot
+//! displace a sprayed one. All times are of the process's own clock: nothing here is shared with other members.
+
+use std::collections::HashMap;
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_config::{Spraying, SprayingMode};
+
+use super::key::NameKey;
+use super::source::Source;
+use crate::account::AccountId;
+use crate::time::Tick;
+
+/// The passwords that are being counted. The hash selects a set, and a password displaces one of its own set.
+const SETS: usize = 1024;
+const PASSWORDS_PER_SET: usize = 16;
+const MOST_SPRAYED: usize = 1024;
+const MOST_HITS: usize = 1024;
+/// At least the latest so many refused names are known.
+const REFUSED_NAMES: usize = 7_000;
+/// News that waits for the audit output. Sprayed passwords take at most [`MOST_SPRAYED`] places of it.
+const MOST_NEWS: usize = 8_192;
+const NAME_OCTETS: usize = 512;
+
+/// The keyed hash of a password without a name. One guess tests it against all entries, so it must not leave the process.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct PasswordHash(pub u64);
+
+/// A bind without its password.
+#[derive(Clone, Copy, Debug)]
+pub struct Login<'a> {
+    pub name: &'a [u8],
+    pub key: NameKey,
+    /// `None` if the name was not resolved.
+    pub account: Option<AccountId>,
+    pub source: Source,
+    pub listener: &'a Arc<str>,
+}
+
+impl Login<'_> {
+    /// Returns 32 random bits that are the same for all known names of an account.
+    fn account_bits(&self) -> u32 {
+        self.account.map_or(self.key, |AccountId(id)| NameKey(id)).short()
+    }
+}
+
+/// What a bind has shown about its password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tried {
+    /// It is no password of this account, or of this name if the account is not known.
+    Guess(Option<AccountId>),
+    Right,
+}
+
+/// A sprayed password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spray {
+    /// Stands for the password in all output. The first one is 1.
+    pub number: u64,
+    /// The accounts for which it was tried. An estimate, which ends at about 16,000.
+    pub names: u32,
+    /// Binds that were refused because it is sprayed.
+    pub refused: u64,
+    /// Of the latest bind.
+    pub source: Source,
+    pub first: Tick,
+    pub last: Tick,
+}
+
+/// The binds of one name from one source in which a sprayed password was right.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hit {
+    pub name: Arc<[u8]>,
+    pub source: Source,
+    pub listener: Arc<str>,
+    /// See [`Spray::number`].
+    pub password: u64,
+    pub count: u64,
+    pub last: Tick,
+    /// When it was last news.
+    pub told: Tick,
+}
+
+/// Something for the audit output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum News {
+    Sprayed(Spray),
+    Hit(Hit),
+}
+
+/// A password that has failed for too few accounts.
+struct Counted {
+    hash: PasswordHash,
+    last: Tick,
+    /// The bits of each account, and the second of its latest failure.
+    accounts: Vec<(u32, u32)>,
+}
+
+struct Sprayed {
+    spray: Spray,
+    /// Each account sets one bit.
+    accounts: Box<[u64; 32]>,
+}
+
+impl Sprayed {
+    fn add(&mut self, account: u32) {
+        const BITS: u32 = 32 * 64;
+        let (word, bit) = (&mut self.accounts[(account % BITS / 64) as usize], 1 << (account % 64));
+        if *word & bit == 0 {
+            *word |= bit;
+            // Linear counting.
+            let free = f64::from(self.accounts.iter().map(|word| word.count_zeros()).sum::<u32>()).max(0.8);
+            self.spray.names = self.spray.names.max((f64::from(BITS) * (f64::from(BITS) / free).ln()).round() as u32);
+        }
+    }
+}
+
+/// The effect of a failure on the tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Room {
+    Enough,
+    /// Another password was forgotten before its time.
+    Evicted,
+}
+
+pub struct Sprays {
+    rules: Spraying,
+    /// The time after which a hit is news again. `None` if no news is wanted.
+    interval: Option<Duration>,
+    counted: Vec<Vec<Counted>>,
+    sprayed: HashMap<PasswordHash, Sprayed>,
+    latest_number: u64,
+    /// The latest bind with any sprayed password.
+    latest: Option<Tick>,
+    hits: HashMap<(NameKey, Source), Hit>,
+    /// The second of the latest refusal by the short hash of the name: the newer names, then the older ones.
+    refused: [HashMap<u32, u32>; 2],
+    news: Vec<News>,
+    lost_news: u64,
+}
+
+impl Sprays {
+    #[must_use]
+    pub fn new(rules: Spraying, interval: Option<Duration>) -> Self {
+        Self {
+            rules,
+            interval,
+            counted: (0..SETS).map(|_| Vec::new()).collect(),
+            sprayed: HashMap::new(),
+            latest_number: 0,
+            latest: None,
+            hits: HashMap::new(),
+            refused: Default::default(),
+            news: Vec::new(),
+            lost_news: 0,
+        }
+    }
+
+    /// Changes the rules and keeps the counts.
+    pub fn configure(&mut self, rules: Spraying, interval: Option<Duration>) {
+        (self.rules, self.interval) = (rules, interval);
+        if rules.mode == SprayingMode::Report {
+            self.refused = Default::default();
+        }
+    }
+
+    #[must_use]
+    pub fn mode(&self) -> SprayingMode {
+        self.rules.mode
+    }
+
+    /// Returns the time from which no password is sprayed any longer.
+    #[must_use]
+    pub fn quiet_from(&self) -> Tick {
+        self.latest.map_or(Tick(0), |latest| latest.after(self.window()))
+    }
+
+    /// Counts a password that was wrong.
+    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Room {
+        if self.seen(hash, login, now).is_some() {
+            return Room::Enough;
+        }
+        let (window, account) = (self.window(), login.account_bits());
+        let set = &mut self.counted[(hash.0 % SETS as u64) as usize];
+        let (place, room) = place_in(set, hash, window, now);
+        let Counted { hash: _, last, accounts } = &mut set[place];
+        *last = now;
+        accounts.retain(|&(other, at)| other != account && now.since(tick(at)) < window);
+        if accounts.len() + 1 < self.rules.names as usize {
+            accounts.reserve_exact(1);
+            accounts.push((account, second(now)));
+            return room;
+        }
+        let earlier = set.swap_remove(place).accounts;
+        self.latest_number += 1;
+        let first = earlier.first().map_or(now, |&(_, at)| tick(at));
+        let names = earlier.len() as u32 + 1;
+        let spray = Spray { number: self.latest_number, names, refused: 0, source: login.source, first, last: now };
+        let mut sprayed = Sprayed { spray, accounts: Box::new([0; _]) };
+        earlier.iter().map(|&(other, _)| other).chain([account]).for_each(|account| sprayed.add(account));
+        self.tell(News::Sprayed(spray), MOST_SPRAYED);
+        self.latest = self.latest.max(Some(now));
+        self.sprayed.insert(hash, sprayed);
+        match remove_oldest(&mut self.sprayed, MOST_SPRAYED, |sprayed| sprayed.spray.last) {
+            Some(last) if now.since(last) < window => Room::Evicted,
+            Some(_) | None => Room::Enough,
+        }
+    }
+
+    /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
+    pub fn refuse(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> bool {
+        if self.rules.mode == SprayingMode::Report {
+            return false;
+        }
+        let Some(spray) = self.seen(hash, login, now) else { return false };
+        spray.refused += 1;
+        if self.refused[0].len() >= REFUSED_NAMES {
+            self.refused.swap(0, 1);
+            self.refused[0].clear();
+        }
+        self.refused[0].insert(login.key.short(), second(now));
+        true
+    }
+
+    /// Returns true if a password that was right is sprayed, and records the hit. The hash is not kept.
+    pub fn accepted(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> bool {
+        let sprayed = self.sprayed.get(&hash).filter(|sprayed| now.since(sprayed.spray.last) < self.window());
+        let Some(password) = sprayed.map(|sprayed| sprayed.spray.number) else { return false };
+        let hit = self.hits.entry((login.key, login.source)).or_insert_with(|| Hit {
+            name: login.name[..login.name.len().min(NAME_OCTETS)].into(),
+            source: login.source,
+            listener: login.listener.clone(),
+            password,
+            count: 0,
+            last: now,
+            told: now,
+        });
+        (hit.password, hit.count, hit.last) = (password, hit.count + 1, now);
+        if self.interval.is_some_and(|interval| hit.count == 1 || now.since(hit.told) >= interval) {
+            hit.told = now;
+            let news = News::Hit(hit.clone());
+            self.tell(news, MOST_NEWS);
+        }
+        remove_oldest(&mut self.hits, MOST_HITS, |hit| hit.last);
+        true
+    }
+
+    /// Forgets all passwords. The hits stay, because their accounts still need a new password.
+    pub fn forget_passwords(&mut self) {
+        self.counted.iter_mut().for_each(Vec::clear);
+        self.sprayed.clear();
+        (self.latest, self.refused) = (None, Default::default());
+    }
+
+    pub fn sprayed(&self, now: Tick) -> impl Iterator<Item = Spray> {
+        self.sprayed.values().map(|sprayed| sprayed.spray).filter(move |spray| now.since(spray.last) < self.window())
+    }
+
+    pub fn hits(&self) -> impl Iterator<Item = &Hit> {
+        self.hits.values()
+    }
+
+    /// Returns the time since a sprayed password was refused for the name with this short hash, in whole seconds.
+    #[must_use]
+    pub fn refused_ago(&self, name: u32, now: Tick) -> Option<Duration> {
+        let at = self.refused.iter().find_map(|names| names.get(&name))?;
+        Some(Duration::from_secs(now.since(tick(*at)).as_secs())).filter(|ago| *ago < self.window())
+    }
+
+    /// Returns the news since the last call, and how much more there was than could be kept.
+    pub fn take_news(&mut self) -> (Vec<News>, u64) {
+        (mem::take(&mut self.news), mem::take(&mut self.lost_news))
+    }
+
+    fn window(&self) -> Duration {
+        self.rules.window_seconds.duration()
+    }
+
+    /// Records another attempt with a password, if it is sprayed.
+    fn seen(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Option<&mut Spray> {
+        let window = self.window();
+        let sprayed = self.sprayed.get_mut(&hash).filter(|sprayed| now.since(sprayed.spray.last) < window)?;
+        sprayed.add(login.account_bits());
+        (sprayed.spray.source, sprayed.spray.last) = (login.source, now);
+        self.latest = self.latest.max(Some(now));
+        Some(&mut sprayed.spray)
+    }
+
+    fn tell(&mut self, news: News, most: usize) {
+        match self.interval {
+            Some(_) if self.news.len() < most => self.news.push(news),
+            Some(_) => self.lost_news += 1,
+            None => {}
+        }
+    }
+}
+
+/// Returns the place of a password in its set. In a full set, it displaces the oldest of those with the fewest accounts.
+fn place_in(set: &mut Vec<Counted>, hash: PasswordHash, window: Duration, now: Tick) -> (usize, Room) {
+    if let Some(place) = set.iter().position(|counted| counted.hash == hash) {
+        return (place, Room::Enough);
+    }
+    let new = Counted { hash, last: now, accounts: Vec::new() };
+    if set.len() < PASSWORDS_PER_SET {
+        set.push(new);
+        return (set.len() - 1, Room::Enough);
+    }
+    let accounts = |counted: &Counted| if now.since(counted.last) < window { counted.accounts.len() } else { 0 };
+    let weights = set.iter().enumerate().map(|(place, counted)| (accounts(counted), counted.last, place));
+    let (lost, _, place) = weights.min().unwrap_or_default();
+    set[place] = new;
+    (place, if lost == 0 { Room::Enough } else { Room::Evicted })
+}
+
+/// Removes the oldest entry if there are more than `most`, and returns its time.
+fn remove_oldest<K: Copy + Eq + std::hash::Hash, V>(
+    table: &mut HashMap<K, V>,
+    most: usize,
+    last: impl Fn(&V) -> Tick,
+) -> Option<Tick> {
+    if table.len() <= most {
+        return None;
+    }
+    let (&oldest, _) = table.iter().min_by_key(|(_, value)| last(value))?;
+    table.remove(&oldest).map(|value| last(&value))
+}
+
+fn second(tick: Tick) -> u32 {
+    u32::try_from(tick.0 / 1000).unwrap_or(u32::MAX)
+}
+
+fn tick(second: u32) -> Tick {
+    Tick(u64::from(second) * 1000)
+}
+
+#[cfg(test)]
+mod tests;

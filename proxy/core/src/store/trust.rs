@@ -1,0 +1,262 @@
+//! Decides whether an upstream's "wrong password" can be believed.
+//!
+//! A directory may let another service check passwords (slapd with `{SASL}` and saslauthd). While that service is down,
+//! the directory rejects everyone with the same bare 49. The answer alone does not show this, but the rejected names
+//! do.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::key::NameKey;
+use crate::time::Tick;
+
+/// This many rejected names are no coincidence.
+const MANY: usize = 3;
+/// Time within which the names must be rejected.
+const TOGETHER: Duration = Duration::from_secs(60);
+/// Number of names per upstream whose latest result is kept.
+const MAX_HEARD: usize = 64;
+/// Number of names per upstream for which a long-lived failure is kept. A large site notices an outage within a second,
+/// and a small site has fewer names.
+const MAX_BELIEVED: usize = 256;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Turn {
+    /// From now on, the upstream's failures are remembered for a short time only.
+    Distrusted,
+    /// The upstream accepts passwords again.
+    Trusted,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Heard {
+    name: NameKey,
+    at: Tick,
+    refused: bool,
+}
+
+/// The recent results of one upstream.
+///
+/// It becomes distrusted when it rejected known good passwords of at least [`MANY`] names within a minute, and accepted
+/// passwords of no more names than that:
+/// * Names are counted, not binds. A device that retries all the time is one name. So is a service that binds before
+///   every login with a password that the directory stores itself.
+/// * A name counts once for each good password. An old device that keeps failing after its owner changed the password
+///   can neither cause nor prolong the distrust.
+/// * A password that [ends with a code](ends_with_code) does not count, because it is right only once.
+/// * On a day on which many passwords change, most people still log in and outnumber the rejected ones. Expired
+///   passwords do not count, because directories report them as expired.
+/// * A small site has few logins that could outnumber the rejected names, and sees no more than three names in a
+///   minute. Three people might change their passwords in the same minute, and none of them log in with the new one.
+///   That is rarer, and costs only additional attempts.
+///
+/// The distrust has no time limit, so that the failures of an outage at night are not believed in the morning. It ends
+/// when the accepted names outnumber the rejected ones, or fewer than [`MANY`] rejected names are left.
+#[derive(Debug, Default)]
+pub(super) struct Trust {
+    distrusted: bool,
+    /// The latest result for each name. A name moves to the end when its result changes.
+    heard: VecDeque<Heard>,
+    believed: VecDeque<(NameKey, Tick)>,
+}
+
+impl Trust {
+    pub(super) fn is_distrusted(&self) -> bool {
+        self.distrusted
+    }
+
+    /// Records that the upstream accepted a password of the name.
+    pub(super) fn accepted(&mut self, name: NameKey, now: Tick) -> Option<Turn> {
+        self.hear(Heard { name, at: now, refused: false });
+        if !self.distrusted || self.refuses_many() {
+            return None;
+        }
+        self.distrusted = false;
+        // The old rejections are no evidence for the next outage.
+        self.heard.clear();
+        Some(Turn::Trusted)
+    }
+
+    /// Records that the upstream rejected a password of the name that was known to be good.
+    pub(super) fn refused_a_good_one(&mut self, name: NameKey, now: Tick) -> Option<Turn> {
+        self.hear(Heard { name, at: now, refused: true });
+        if self.distrusted || !self.refuses_many() {
+            return None;
+        }
+        self.distrusted = true;
+        Some(Turn::Distrusted)
+    }
+
+    /// Records that a failure of the name is remembered for longer than `firstTTLSeconds`.
+    pub(super) fn believed(&mut self, name: NameKey, now: Tick) {
+        self.believed.retain(|(other, _)| *other != name);
+        if self.believed.len() >= MAX_BELIEVED {
+            self.believed.pop_front();
+        }
+        self.believed.push_back((name, now));
+    }
+
+    /// Returns the names with a long-lived failure recorded within `time`, and clears the list.
+    pub(super) fn take_believed_within(&mut self, time: Duration, now: Tick) -> Vec<NameKey> {
+        self.believed.drain(..).filter(|(_, at)| now < at.after(time)).map(|(name, _)| name).collect()
+    }
+
+    fn hear(&mut self, new: Heard) {
+        if !self.distrusted {
+            self.heard.retain(|heard| new.at < heard.at.after(TOGETHER));
+        }
+        if let Some(known) = self.heard.iter_mut().find(|heard| heard.name == new.name) {
+            if known.refused == new.refused {
+                known.at = new.at;
+                return;
+            }
+            self.heard.retain(|heard| heard.name != new.name);
+        }
+        if self.heard.len() >= MAX_HEARD {
+            self.heard.pop_front();
+        }
+        self.heard.push_back(new);
+    }
+
+    fn refuses_many(&self) -> bool {
+        let refused = self.heard.iter().filter(|heard| heard.refused).count();
+        refused >= MANY && 2 * refused >= self.heard.len()
+    }
+}
+
+/// Returns whether a password ends as those do that have a one-time code appended: with six digits (RFC 4226), or with
+/// the 44 letters of a YubiKey.
+pub(super) fn ends_with_code(password: &[u8]) -> bool {
+    let ends_with =
+        |count, is_part: fn(&u8) -> bool| password.iter().rev().take(count).filter(|&o| is_part(o)).count() == count;
+    ends_with(6, u8::is_ascii_digit) || ends_with(44, |octet| b"cbdefghijklnrtuv".contains(octet))
+}
+
+/// All directory servers by their names.
+#[derive(Debug, Default)]
+pub(super) struct Upstreams(Mutex<BTreeMap<Arc<str>, Trust>>);
+
+impl Upstreams {
+    /// Calls `then` with the state of an upstream. `then` must not take another lock.
+    pub(super) fn with<R>(&self, upstream: &Arc<str>, then: impl FnOnce(&mut Trust) -> R) -> R {
+        then(self.0.lock().entry(Arc::clone(upstream)).or_default())
+    }
+
+    pub(super) fn is_distrusted(&self, server: &str) -> bool {
+        self.0.lock().get(server).is_some_and(Trust::is_distrusted)
+    }
+
+    pub(super) fn retain(&self, is_kept: impl Fn(&str) -> bool) {
+        self.0.lock().retain(|server, _| is_kept(server));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(number: u32) -> NameKey {
+        let mut octets = [0; 16];
+        octets[..4].copy_from_slice(&number.to_be_bytes());
+        NameKey(octets)
+    }
+
+    fn seconds(seconds: u64) -> Tick {
+        Tick(1_000_000 + seconds * 1000)
+    }
+
+    /// Feeds results to `trust` and returns the time at which the upstream first became distrusted.
+    fn blows(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
+        let mut blows = None;
+        for (at, who, refused) in events {
+            let turn = if refused {
+                trust.refused_a_good_one(name(who), seconds(at))
+            } else {
+                trust.accepted(name(who), seconds(at))
+            };
+            blows = blows.or((turn == Some(Turn::Distrusted)).then_some(at));
+        }
+        blows
+    }
+
+    #[test]
+    fn three_names_of_a_small_site_are_enough() {
+        // Eight people whose devices log in every few minutes, and two services whose binds always succeed.
+        let mut trust = Trust::default();
+        let logins = (0..8).map(|who| (who * 20, who as u32, false));
+        assert_eq!(blows(&mut trust, logins), None);
+        let outage = (0..8).flat_map(|who| {
+            let at = 200 + who * 20;
+            [(at, 100, false), (at, 101, false), (at, who as u32, true)]
+        });
+        assert_eq!(blows(&mut trust, outage), Some(240));
+        assert!(trust.is_distrusted());
+    }
+
+    #[test]
+    fn a_large_site_shows_it_at_once() {
+        let mut trust = Trust::default();
+        let before = (0..5_000).map(|who| (who / 100, who as u32, false));
+        let outage = (0..5_000).map(|who| (50 + who / 100, who as u32, true));
+        assert_eq!(blows(&mut trust, before.chain(outage)), Some(50));
+    }
+
+    #[test]
+    fn names_that_are_refused_further_apart_are_none_of_these() {
+        let mut trust = Trust::default();
+        assert_eq!(blows(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
+    }
+
+    #[test]
+    fn one_name_is_one_however_often_it_is_refused() {
+        let mut trust = Trust::default();
+        assert_eq!(blows(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
+    }
+
+    /// Within one morning everyone's password is changed elsewhere, and an old device of each person fails. Each person
+    /// also logs in about every five minutes with the new password.
+    #[test]
+    fn a_morning_of_changed_passwords_blows_nothing() {
+        for people in [5, 20, 200, 5_000_u32] {
+            let mut trust = Trust::default();
+            // A multiplicative hash, so that events do not come at even intervals.
+            let chance = |number: u64| number.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
+            let morning = (0..240_u64).flat_map(|minute| {
+                (0..people).filter_map(move |who| {
+                    let changes = chance(u64::from(who) + 1) % 240 == minute;
+                    let comes = chance(minute * 10_000 + u64::from(who)) % 5 == 0;
+                    (changes || comes).then_some((minute * 60, who, changes))
+                })
+            });
+            assert_eq!(blows(&mut trust, morning), None, "{people} people");
+        }
+    }
+
+    #[test]
+    fn it_holds_over_a_quiet_night_and_ends_when_people_get_in() {
+        let mut trust = Trust::default();
+        assert!(blows(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
+        let morning = 10 * 3600;
+        assert_eq!(trust.accepted(name(100), seconds(morning)), None, "a service");
+        assert_eq!(trust.refused_a_good_one(name(1), seconds(morning)), None);
+        assert_eq!(trust.accepted(name(0), seconds(morning + 1)), None);
+        assert_eq!(trust.accepted(name(1), seconds(morning + 2)), None);
+        assert_eq!(trust.accepted(name(2), seconds(morning + 3)), Some(Turn::Trusted));
+        assert!(!trust.is_distrusted());
+        assert_eq!(trust.refused_a_good_one(name(1), seconds(morning + 4)), None, "it starts anew");
+    }
+
+    #[test]
+    fn what_was_believed_just_before_is_told_once() {
+        let mut trust = Trust::default();
+        (0..MAX_BELIEVED as u32 + 10).for_each(|who| trust.believed(name(who % 300), seconds(u64::from(who))));
+        trust.believed(name(20), seconds(400));
+        let ttl = Duration::from_secs(300);
+        let names = trust.take_believed_within(ttl, seconds(400));
+        assert_eq!((names.len(), names.last()), (165 + 1, Some(&name(20))));
+        assert_eq!(trust.take_believed_within(ttl, seconds(400)), []);
+    }
+}

@@ -1,0 +1,139 @@
+//! Calculates how long a failure is remembered.
+
+use std::time::Duration;
+
+use crate::time::Tick;
+
+/// The configured TTLs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ttls {
+    /// TTL at level 1.
+    pub(super) ttl: Duration,
+    /// Upper limit of the TTL. An expired entry keeps its level for the same time.
+    pub(super) max_ttl: Duration,
+    /// TTL at level 0, for a failure that may soon be outdated.
+    pub(super) first_ttl: Duration,
+    pub(super) servers: Servers,
+}
+
+/// Whether binds go to one directory server or to several.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Servers {
+    /// The server's answers are always current.
+    One,
+    /// A server may not know yet about a password that was changed on another one.
+    Several,
+}
+
+impl Ttls {
+    /// Returns the TTL at `level`: `first_ttl` at level 0, then `ttl`, doubled with each level up to `max_ttl`.
+    ///
+    /// A client that keeps repeating a password causes only a logarithmic number of attempts until the limit is
+    /// reached. A directory whose failure counter never resets needs this, because no fixed TTL is long enough for it.
+    pub(super) fn of_level(&self, level: u8) -> Duration {
+        match level {
+            0 => self.first_ttl,
+            n => self.ttl.saturating_mul(1_u32.checked_shl(u32::from(n) - 1).unwrap_or(u32::MAX)).min(self.max_ttl),
+        }
+    }
+
+    /// Returns how many attempts with a password failed within `window` (`None`: ever). `level` is that of its failure,
+    /// and `last` the start of the latest attempt.
+    pub(super) fn attempts_within(&self, level: u8, last: Tick, window: Option<Duration>, now: Tick) -> u32 {
+        let counts = |at: Tick| window.is_none_or(|window| now <= at.after(window));
+        let mut at = last;
+        let mut attempts = 0;
+        for level in (1..=level.max(1)).rev() {
+            if !counts(at) {
+                break;
+            }
+            attempts += 1;
+            // The attempt before was made when the previous level's TTL had passed.
+            at = Tick(at.0.saturating_sub(Tick(0).after(self.of_level(level - 1)).0));
+        }
+        attempts
+    }
+}
+
+/// The tick of an event, or "never".
+///
+/// Stored as the tick plus one, with zero for "never". This is half the size of an `Option`, and the store holds
+/// millions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Past(u64);
+
+impl Past {
+    pub const NEVER: Self = Self(0);
+
+    #[must_use]
+    pub fn at(tick: Tick) -> Self {
+        Self(tick.0.saturating_add(1))
+    }
+
+    /// Returns the time just before `tick`, which does not cover an attempt sent at `tick`.
+    pub(super) fn before(tick: Tick) -> Self {
+        Self(tick.0)
+    }
+
+    pub(super) fn bits(self) -> u64 {
+        self.0
+    }
+
+    #[must_use]
+    pub fn tick(self) -> Option<Tick> {
+        self.0.checked_sub(1).map(Tick)
+    }
+
+    /// Returns whether an attempt sent at `sent` is older than this event. The same tick counts as older.
+    pub(super) fn covers(self, sent: Tick) -> bool {
+        sent.0 < self.0
+    }
+
+    /// Returns whether the event happened less than `life` before `now`.
+    pub(super) fn within(self, life: Duration, now: Tick) -> bool {
+        self.tick().is_some_and(|tick| now < tick.after(life))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lives_double_up_to_the_ceiling() {
+        let ttls = Ttls {
+            ttl: Duration::from_secs(900),
+            max_ttl: Duration::from_secs(86_400),
+            first_ttl: Duration::from_secs(10),
+            servers: Servers::One,
+        };
+        let seconds: Vec<u64> = (0..=9).map(|level| ttls.of_level(level).as_secs()).collect();
+        assert_eq!(seconds, [10, 900, 1800, 3600, 7200, 14_400, 28_800, 57_600, 86_400, 86_400]);
+        assert_eq!(ttls.of_level(u8::MAX).as_secs(), 86_400);
+    }
+
+    #[test]
+    fn attempts_of_one_password_within_a_window() {
+        let [ttl, max_ttl, first_ttl] = [900, 86_400, 10].map(Duration::from_secs);
+        let ttls = Ttls { ttl, max_ttl, first_ttl, servers: Servers::One };
+        let within = |level, minutes: Option<u64>| {
+            let window = minutes.map(|minutes| Duration::from_secs(minutes * 60));
+            ttls.attempts_within(level, Tick(1_000_000_000), window, Tick(1_000_060_000))
+        };
+        // The latest was a minute ago, the one before at least 15, 30 and 60 minutes earlier.
+        assert_eq!([0, 1, 2, 3, 4].map(|level| within(level, Some(30))), [1, 1, 2, 1, 1]);
+        assert_eq!([3, 4].map(|level| within(level, Some(70))), [3, 2]);
+        assert_eq!([within(2, None), within(1, Some(0))], [2, 0]);
+    }
+
+    #[test]
+    fn the_past_covers_what_was_sent_before_it() {
+        assert!(!Past::NEVER.covers(Tick(0)));
+        assert!(Past::at(Tick(0)).covers(Tick(0)));
+        assert!(Past::at(Tick(5)).covers(Tick(5)) && !Past::at(Tick(5)).covers(Tick(6)));
+        assert!(Past::at(Tick(5)) > Past::NEVER);
+        assert_eq!((Past::at(Tick(5)).tick(), Past::NEVER.tick()), (Some(Tick(5)), None));
+        let life = Duration::from_millis(10);
+        assert!(Past::at(Tick(5)).within(life, Tick(14)) && !Past::at(Tick(5)).within(life, Tick(15)));
+    }
+}

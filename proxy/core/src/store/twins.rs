@@ -1,0 +1,94 @@
+//! Keeps what is known about a name under both of its hashes.
+//!
+//! The release a7f345f folds only the case of ASCII. Later ones also fold other capitals and surplus spaces, so
+//! `CN=Özlem Kaya` has two hashes, and members and state files may know it under either. Only a bind shows that two hashes
+//! belong together, so each bind copies what concerns its password from one to the other. All rules then look at one hash.
+
+use std::sync::atomic::Ordering;
+
+use super::cache::BindCache;
+use super::effect::Effect;
+use super::fact::{Fact, FailureFact, NameFacts, Success};
+use super::key::{Credential, Digest, NameKey, PasswordDigest};
+use super::merge::Cover;
+use crate::time::Tick;
+
+/// A name and a password under one folding.
+type Hashes = (NameKey, Digest);
+
+impl<W> BindCache<W> {
+    /// Sets whether attempts go by the hashes of a7f345f. This is necessary while a member of that release runs, because
+    /// members ask the directory once only if they agree on the hash.
+    pub fn set_by_ascii_folding(&self, by_ascii_folding: bool) {
+        self.by_ascii_folding.store(by_ascii_folding, Ordering::Relaxed);
+    }
+
+    /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
+    /// again. Returns what the other members must know.
+    #[inline]
+    pub fn align_twins(&self, credential: &Credential, now: Tick) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        let Credential { name, digest, previous, twins: [twin, previous_twin] } = *credential;
+        if let Some(twin) = twin {
+            self.align((name, digest), twin, now, &mut effects);
+        }
+        if let Some((previous, twin)) = previous.zip(previous_twin) {
+            self.align(previous, twin, now, &mut effects);
+        }
+        effects
+    }
+
+    fn align(&self, one: Hashes, other: Hashes, now: Tick, effects: &mut Vec<Effect>) {
+        // What forgives comes first, so that no forgiven failure is copied.
+        for (from, to) in [(one, other), (other, one)] {
+            effects.extend(self.copy_name_facts(from, to, now));
+            effects.extend(self.end_forgiven_failure(from, to, now));
+        }
+        for (from, to) in [(one, other), (other, one)] {
+            effects.extend(self.copy_failure(from, to, now));
+        }
+    }
+
+    fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Effect> {
+        let facts = self.shard(&from.0).names.told(&from.0)?;
+        let copy = translated(&facts, from.1.password(), to);
+        if copy == NameFacts::nothing(to.0) {
+            return None;
+        }
+        self.merge_copy(Fact::Name(copy), now)
+    }
+
+    /// Ends a failure that is forgiven by a fact about another password, which [`translated`] has to leave out.
+    fn end_forgiven_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Effect> {
+        let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
+        let counts = |(name, digest): Hashes| self.shard(&name).names.cover(&name, &digest, sent) == Cover::Open;
+        (!counts(from) && counts(to)).then(|| self.end_failures(&to.0, sent))
+    }
+
+    fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<Effect> {
+        let failure = self.failure(&from.0, &from.1, now)?;
+        if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
+            return None;
+        }
+        self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now)
+    }
+
+    fn merge_copy(&self, fact: Fact, now: Tick) -> Option<Effect> {
+        self.merge(&fact, now).changed.then(|| Effect::Copied(Box::new(fact)))
+    }
+}
+
+/// Returns the facts under other hashes, without those about other passwords than `password`, whose digests are unknown there.
+fn translated(facts: &NameFacts, password: PasswordDigest, (name, digest): Hashes) -> NameFacts {
+    let NameFacts { name: _, successes: [latest, _], purged, last_good_ended, others_purged, others_except } = *facts;
+    let mut copy = NameFacts { purged, last_good_ended, ..NameFacts::nothing(name) };
+    if latest.digest == password {
+        copy.join_success(Success { digest: digest.password(), at: latest.at });
+    }
+    if others_except == password {
+        copy.join_others(others_purged, digest.password());
+    } else if others_except == PasswordDigest::NONE {
+        copy.join_others(others_purged, PasswordDigest::NONE);
+    }
+    copy
+}

@@ -1,0 +1,34 @@
+//! Time as a value.
+
+use std::time::Duration;
+
+/// A point in time in milliseconds, on the monotonic clock of this process.
+///
+/// The bind guard uses ticks too, but of the clock that the members of a cluster share.
+/// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Tick(pub u64);
+
+impl Tick {
+    /// Returns the tick `duration` later. Saturates instead of wrapping.
+    #[must_use]
+    pub fn after(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(millis(duration)))
+    }
+
+    /// Returns the time since `earlier`, or zero if it is in the future.
+    #[must_use]
+    pub fn since(self, earlier: Self) -> Duration {
+        Duration::from_millis(self.0.saturating_sub(earlier.0))
+    }
+
+    /// Returns the time until `later`, or zero if it has passed.
+    #[must_use]
+    pub fn until(self, later: Self) -> Duration {
+        later.since(self)
+    }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

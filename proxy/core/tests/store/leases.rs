@@ -1,0 +1,219 @@
+//! Identical attempts in flight, and the one that speaks for them.
+
+use bindproxy_core::store::{Class, Conclusion, Decision, LdapVersion, Lease, NameQuery, Settled};
+
+use super::world::{LOCKED, MUST_CHANGE, Seen, WRONG, World, host, released};
+
+#[test]
+fn an_answer_about_the_password_or_the_account_is_everybodys() {
+    for (code, text, class) in [
+        (49, WRONG, Class::WrongPassword),
+        (49, MUST_CHANGE, Class::PasswordWasRight),
+        (49, LOCKED, Class::NotAboutPassword),
+        (49, "intruder lockout", Class::NotAboutPassword),
+    ] {
+        let mut world = World::new();
+        let lease = world.lead("cn=a", "p");
+        assert!(lease.is_shared());
+        for _ in 0..3 {
+            assert!(matches!(world.decide("CN=A", "p"), Decision::Wait));
+        }
+        let stats = world.cache.stats();
+        assert_eq!((stats.in_flight, stats.waiting), (1, 3));
+        let settled = world.answer(lease, code, text);
+        assert_eq!(settled.class, Some(class));
+        for (_, release) in &settled.released {
+            let bindproxy_core::store::Release::Answer(verdict) = release else { panic!("{release:?}") };
+            assert_eq!((verdict.code(), verdict.diagnostic()), (code, text.as_bytes()));
+        }
+        assert_eq!(released(settled).0, [1, 2, 3]);
+        assert_eq!(world.cache.stats().in_flight, 0);
+    }
+}
+
+/// "Busy" was said to one client, and says nothing about the next.
+#[test]
+fn after_any_other_answer_one_at_a_time_goes_on() {
+    for (code, text) in [(51, ""), (53, "no"), (2, "historical protocol version requested, use LDAPv3 instead")] {
+        let mut world = World::new();
+        let mut lease = world.lead("cn=a", "p");
+        for _ in 0..3 {
+            assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+        }
+        for waiter in 1..=3 {
+            let settled = world.answer(lease, code, text);
+            assert_eq!((settled.class, &settled.conclusion), (Some(Class::NotAboutPassword), &Conclusion::Fault));
+            let (answered, mut forwarded) = released(settled);
+            assert_eq!((answered.len(), forwarded.len(), forwarded[0].0), (0, 1, waiter));
+            lease = forwarded.remove(0).1;
+            assert!(lease.is_shared());
+        }
+        assert!(released(world.answer(lease, 0, "")).1.is_empty());
+    }
+}
+
+/// What others are told who wait at another member is what is done here.
+#[test]
+fn the_conclusion_releases_others_as_the_verdict_does() {
+    for (code, text) in [(0, ""), (49, WRONG), (49, MUST_CHANGE), (49, LOCKED), (51, "")] {
+        let mut world = World::new();
+        let lets_go = |world: &mut World, settle: &dyn Fn(&mut World, Lease) -> Settled<u64>| {
+            let lease = world.lead("cn=a", "p");
+            for _ in 0..3 {
+                assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+            }
+            let settled = settle(world, lease);
+            let conclusion = settled.conclusion.clone();
+            let (answered, forwarded) = released(settled);
+            (conclusion, answered.len(), forwarded.iter().map(|(_, lease)| lease.is_shared()).collect::<Vec<_>>())
+        };
+        let here = lets_go(&mut world, &|world, lease| world.answer(lease, code, text));
+        let mut elsewhere = World::new();
+        let there = lets_go(&mut elsewhere, &|world, lease| world.cache.conclude(lease, here.0.clone(), world.now));
+        assert_eq!(here, there, "{code} {text}");
+    }
+}
+
+#[test]
+fn the_two_versions_of_ldap_do_not_wait_for_each_other() {
+    let mut world = World::new();
+    let new = world.lead("cn=a", "p");
+    let Decision::Lead(old) = world.decide_in(LdapVersion::V2, "cn=a", "p", host(1)) else { panic!("it is another") };
+    assert!(old.is_shared());
+    assert!(matches!(world.decide_in(LdapVersion::V2, "cn=a", "p", host(1)), Decision::Wait));
+    assert!(released(world.answer(new, 49, WRONG)).0.is_empty());
+    assert_eq!(released(world.answer(old, 49, WRONG)).0, [1]);
+}
+
+#[test]
+fn after_a_success_everybody_binds_for_himself() {
+    let mut world = World::new();
+    let lease = world.lead("cn=a", "p");
+    for number in 2..4 {
+        assert!(matches!(world.decide_from("cn=a", "p", host(number)), Decision::Wait));
+    }
+    let (answered, forwarded) = released(world.answer(lease, 0, ""));
+    assert!(answered.is_empty());
+    let sources: Vec<_> = forwarded.iter().map(|(_, lease)| lease.source()).collect();
+    assert_eq!(sources, [host(2), host(3)]);
+    for (_, lease) in forwarded {
+        assert!(!lease.is_shared());
+        assert!(released(world.answer(lease, 0, "")).0.is_empty());
+    }
+}
+
+#[test]
+fn after_a_fault_one_at_a_time_goes_on() {
+    let mut world = World::new();
+    let mut lease = world.lead("cn=a", "p");
+    for number in 2..5 {
+        assert!(matches!(world.decide_from("cn=a", "p", host(number)), Decision::Wait));
+    }
+    for waiter in 1..3 {
+        world.tick();
+        let settled = world.fault(lease);
+        assert_eq!(settled.class, None);
+        assert!(settled.effects.is_empty());
+        let (answered, mut forwarded) = released(settled);
+        assert!(answered.is_empty());
+        assert_eq!((forwarded.len(), forwarded[0].0), (1, waiter));
+        lease = forwarded.remove(0).1;
+        assert!(lease.is_shared());
+        let now = world.now;
+        assert_eq!((lease.source(), lease.sent_at()), (host(waiter as u32 + 1), now));
+        assert_eq!(world.fail("cn=a", &format!("other {waiter}")), Seen::Upstream, "others are not concerned");
+    }
+    // Newcomers wait for the one that was promoted, too.
+    assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+    assert_eq!(released(world.answer(lease, 49, WRONG)).0.len(), 2);
+    assert_eq!(world.fail("cn=a", "p"), Seen::Cached);
+}
+
+#[test]
+fn a_fault_without_waiters_leaves_nothing_behind() {
+    let mut world = World::new();
+    let lease = world.lead("cn=a", "p");
+    assert!(world.fault(lease).released.is_empty());
+    let stats = world.cache.stats();
+    assert_eq!((stats.in_flight, stats.live, stats.names), (0, 0, 0));
+    assert_eq!(world.fail("cn=a", "p"), Seen::Upstream);
+}
+
+#[test]
+fn after_a_purge_and_a_fault_the_waiters_join_the_newer_attempt() {
+    let mut world = World::new();
+    let before = world.lead("cn=a", "p");
+    assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+    world.tick();
+    world.cache.password_changed(b"cn=a", world.now);
+    world.tick();
+    let after = world.lead("cn=a", "p");
+    assert!(world.fault(before).released.is_empty(), "no second attempt beside the one in flight");
+    assert_eq!(released(world.answer(after, 49, WRONG)).0, [1]);
+}
+
+#[test]
+fn after_a_purge_and_a_fault_what_was_learned_meanwhile_answers() {
+    let mut world = World::new();
+    let before = world.lead("cn=a", "p");
+    assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+    world.tick();
+    world.cache.password_changed(b"cn=a", world.now);
+    world.fail("cn=a", "p");
+    assert_eq!(released(world.fault(before)).0, [1]);
+}
+
+#[test]
+fn two_attempts_let_go_by_a_purge_count_as_one_failure() {
+    let mut world = World::new();
+    let lease = world.lead("cn=a", "p");
+    for _ in 0..2 {
+        assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+    }
+    let (_, solo) = released(world.answer(lease, 0, ""));
+    world.tick();
+    world.cache.password_changed(b"cn=a", world.now);
+    world.tick();
+    let newer = world.lead("cn=a", "p");
+    world.tick();
+    assert_eq!(World::learned(&world.answer(newer, 49, WRONG)).map(|(_, level)| level), Some(1));
+    for (_, lease) in solo {
+        assert_eq!(World::learned(&world.answer(lease, 49, WRONG)), None);
+    }
+    let explained = world.cache.explain(NameQuery::Name(b"cn=a"), world.now).unwrap();
+    assert_eq!((explained.entries.len(), explained.entries[0].level), (1, 1));
+}
+
+#[test]
+fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
+    let mut world = World::new();
+    let lost = world.lead("cn=a", "p");
+    assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
+    world.pass(3600);
+    world.cache.sweep(world.now, 16);
+    assert_eq!((world.cache.stats().leases_lost, world.cache.stats().waiting), (1, 0));
+    assert!(matches!(world.decide("cn=a", "p"), Decision::Lead(_)));
+    // It turns up after all: what it says is learned, and nobody is let go twice.
+    assert!(world.answer(lost, 49, WRONG).released.is_empty());
+}
+
+#[test]
+fn only_what_was_right_a_moment_ago_needs_nobodys_leave() {
+    let mut world = World::new();
+    let asks_nobody = |world: &World, password: &str| {
+        let credential = world.cache.credential(LdapVersion::V3, b"cn=a", password.as_bytes());
+        world.cache.was_right_a_moment_ago(&credential, world.now)
+    };
+    assert!(!asks_nobody(&world, "p"), "nothing is known of it");
+    world.succeed("cn=a", "p");
+    assert!(asks_nobody(&world, "p") && !asks_nobody(&world, "q"));
+    world.now = world.now.after(std::time::Duration::from_millis(999));
+    assert!(asks_nobody(&world, "p"));
+    world.tick();
+    assert!(!asks_nobody(&world, "p"), "its owner may have changed it since");
+    // A success that no other member is told of counts as well.
+    world.succeed("cn=a", "p");
+    assert!(asks_nobody(&world, "p"));
+    world.fail("cn=a", "p");
+    assert!(!asks_nobody(&world, "p"), "it is right no longer");
+}

@@ -1,0 +1,109 @@
+//! Names that the release a7f345f hashes in another way than all later ones.
+
+use bindproxy_core::store::{FlushScope, HashKey, Keys, LdapVersion, NameQuery, Policy};
+
+use super::world::{Seen, World, policy};
+
+/// Without folding, a store hashes these as a7f345f hashes them with it.
+const NAMES: [&str; 4] = ["cn=Özlem", "cn=Иван Петров", "cn=olga,ou=Éducation", "cn=ann  lee"];
+
+fn with_keys(current: u8, previous: Option<u8>, fold_names: bool) -> World {
+    let (world, key) = (World::new(), |octet| HashKey::from_bytes([octet; 32]));
+    world
+        .cache
+        .set_policy(Policy { keys: Keys::new(&key(current), previous.map(key).as_ref(), fold_names), ..policy() });
+    world
+}
+
+fn of_a7f345f() -> World {
+    with_keys(1, None, false)
+}
+
+fn copy(from: &World, to: &mut World) {
+    to.now = to.now.max(from.now);
+    for fact in from.cache.export(0, 1_000, from.now).facts {
+        to.cache.merge(&fact, to.now);
+    }
+}
+
+fn is_last_good(world: &World, name: &str, password: &str) -> bool {
+    let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+    world.cache.align_twins(&credential, world.now);
+    world.cache.is_last_good(&credential)
+}
+
+#[test]
+fn failures_and_good_passwords_pass_in_both_directions() {
+    for name in NAMES {
+        for (mut from, mut to) in
+            [(of_a7f345f(), World::new()), (of_a7f345f(), with_keys(2, Some(1), true)), (World::new(), of_a7f345f())]
+        {
+            from.succeed(name, "right");
+            from.fail(name, "stale");
+            copy(&from, &mut to);
+            assert_eq!(to.fail(name, "stale"), Seen::Cached, "{name}");
+            assert!(is_last_good(&to, name, "right"), "{name}");
+        }
+    }
+}
+
+#[test]
+fn what_forgives_at_one_release_forgives_at_the_other() {
+    let pardons: [fn(&mut World, &str); 4] = [
+        |world, name| drop(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now)),
+        |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),
+        |world, name| assert_eq!(world.fail(name, "former"), Seen::Upstream),
+        |world, name| {
+            let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), b"next");
+            world.cache.account_changed(&credential, world.now).unwrap();
+            world.cache.align_twins(&credential, world.now);
+        },
+    ];
+    for (name, pardon) in NAMES.into_iter().flat_map(|name| pardons.map(|pardon| (name, pardon))) {
+        for is_at_a7f345f in [true, false] {
+            let (mut old, mut new) = (of_a7f345f(), World::new());
+            new.succeed(name, "former");
+            new.fail(name, "next");
+            copy(&new, &mut old);
+            let (here, there) = if is_at_a7f345f { (&mut old, &mut new) } else { (&mut new, &mut old) };
+            here.tick();
+            pardon(here, name);
+            copy(here, there);
+            assert_eq!(there.succeed(name, "next"), Seen::Upstream, "{name}, {is_at_a7f345f}");
+        }
+    }
+}
+
+#[test]
+fn a_change_under_another_spelling_ends_the_copy_too() {
+    let mut world = World::new();
+    world.fail("cn=ÖZLEM ÜNAL", "next");
+    world.cache.password_changed("cn=Özlem Ünal".as_bytes(), world.now);
+    assert_eq!(world.succeed("cn=ÖZLEM ÜNAL", "next"), Seen::Upstream);
+}
+
+#[test]
+fn beside_a7f345f_attempts_go_by_its_hashes() {
+    let (old, new) = (of_a7f345f(), with_keys(2, Some(1), true));
+    new.cache.set_by_previous(true);
+    new.cache.set_by_ascii_folding(true);
+    for name in NAMES {
+        let [there, here] = [&old, &new].map(|it| it.cache.credential(LdapVersion::V3, name.as_bytes(), b"p"));
+        assert_eq!((here.name, here.digest), (there.name, there.digest), "{name}");
+        assert_eq!(new.cache.name_keys(name.as_bytes()), here.name_keys(), "{name}");
+    }
+}
+
+#[test]
+fn a_copy_is_made_once_and_is_no_second_failure() {
+    let (mut world, name) = (World::new(), NAMES[0]);
+    world.succeed(name, "right");
+    world.fail(name, "stale");
+    for password in ["right", "stale"] {
+        world.present(name, password, 0, "");
+        let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        assert_eq!(world.cache.align_twins(&credential, world.now), []);
+    }
+    assert_eq!(world.cache.explain(NameQuery::Name(name.as_bytes()), world.now).unwrap().entries.len(), 1);
+    assert_eq!(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now).removed, 1);
+}

@@ -1,0 +1,76 @@
+//! One password in LDAPv2 and LDAPv3: two failures when it is wrong, one password when it is right.
+
+use bindproxy_core::store::{Decision, Effect, LdapVersion};
+
+use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, host};
+
+/// One bind from beginning to end.
+fn present(world: &mut World, version: LdapVersion, password: &str, code: u32) -> (Seen, Vec<Effect>) {
+    world.tick();
+    match world.decide_in(version, "cn=a", password, host(1)) {
+        Decision::Answer(_) => (Seen::Cached, Vec::new()),
+        Decision::Wait => panic!("nothing is in flight"),
+        Decision::Lead(lease) => {
+            world.tick();
+            (Seen::Upstream, world.answer(lease, code, WRONG).effects)
+        }
+    }
+}
+
+const BOTH: [LdapVersion; 2] = [LdapVersion::V2, LdapVersion::V3];
+
+#[test]
+fn a_failure_is_that_of_one_version() {
+    let mut world = World::new();
+    for seen in [Seen::Upstream, Seen::Cached] {
+        for version in BOTH {
+            assert_eq!(present(&mut world, version, "stale", 49).0, seen, "{version:?}");
+        }
+    }
+}
+
+#[test]
+fn a_success_forgives_both() {
+    for version in BOTH {
+        let mut world = World::new();
+        BOTH.iter().for_each(|version| drop(present(&mut world, *version, "p", 49)));
+        world.pass(TTL);
+        present(&mut world, version, "p", 0);
+        assert_eq!(BOTH.map(|version| present(&mut world, version, "p", 49).0), [Seen::Upstream, Seen::Upstream]);
+    }
+}
+
+/// Two clients that log in all the time by different versions are no two passwords that displace a third.
+#[test]
+fn the_same_right_password_in_both_purges_nothing() {
+    let mut world = World::new();
+    present(&mut world, LdapVersion::V3, "before", 0);
+    present(&mut world, LdapVersion::V3, "stale", 49);
+    for round in 0..4 {
+        world.pass(TTL / 5);
+        for version in BOTH {
+            let (_, effects) = present(&mut world, version, "p", 0);
+            let news = effects.iter().any(|effect| effect.name_to_tell().is_some());
+            assert_eq!(news, round == 0 && version == BOTH[0], "{effects:?}");
+        }
+        assert_eq!(present(&mut world, LdapVersion::V3, "stale", 49).0, Seen::Cached);
+    }
+}
+
+/// The last good password is that in whatever version it fails, and its failure ends no life of its own.
+#[test]
+fn the_last_good_password_fails_in_the_other_version() {
+    let mut world = World::new();
+    present(&mut world, LdapVersion::V2, "p", 0);
+    let lives = |effects: &[Effect]| {
+        effects.iter().find_map(|effect| match effect {
+            Effect::Learned { life, .. } => Some(life.as_secs()),
+            _ => None,
+        })
+    };
+    let (_, effects) = present(&mut world, LdapVersion::V3, "p", 49);
+    assert_eq!(lives(&effects), Some(FIRST_TTL));
+    assert!(effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })), "{effects:?}");
+    present(&mut world, LdapVersion::V2, "p", 49);
+    assert_eq!(BOTH.map(|version| present(&mut world, version, "p", 49).0), [Seen::Cached, Seen::Cached]);
+}
