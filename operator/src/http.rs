@@ -6,7 +6,8 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
-use bindproxy::admin::{self, AdminError};
+use bindproxy_process::http_port;
+use bindproxy_process::http_port::AdminError;
 use tokio::net::TcpListener;
 
 use crate::controller::BindProxies;
@@ -29,7 +30,7 @@ struct Shared {
 /// Serves `/livez`, `/readyz` and `/metrics` in the background. An operator that waits for the leader lease is ready
 /// too.
 pub async fn serve(address: SocketAddr, metrics: Arc<Metrics>, bind_proxies: BindProxies) -> Result<(), HttpError> {
-    let listener = admin::listen("--address", address).map_err(HttpError::Listen)?;
+    let listener = http_port::listen("--address", address).map_err(HttpError::Listen)?;
     let listener = TcpListener::from_std(listener).map_err(HttpError::Register)?;
     let router = Router::new()
         .route("/livez", get(|| async { "ok\n" }))

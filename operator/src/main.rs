@@ -23,7 +23,7 @@ fn main() -> ExitCode {
 }
 
 fn run_operator(arguments: RunArgs) -> anyhow::Result<()> {
-    bindproxy::logging::init(arguments.log_format, arguments.log_level)?;
+    bindproxy_process::logging::init(arguments.log_format, arguments.log_level)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().worker_threads(2).build()?;
     runtime.block_on(run::run(arguments))?;
     Ok(())

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bindproxy::config::LogLevel;
-use bindproxy::logging::LogFormat;
+use bindproxy_config::LogLevel;
+use bindproxy_process::logging::LogFormat;
 use clap::{Args, Parser, Subcommand};
 
 use crate::crd::PullPolicy;

@@ -28,7 +28,7 @@ pub mod gate;
 mod limit_log;
 pub mod listener;
 mod log_throttle;
-pub mod logging;
+mod logged_name;
 pub mod metrics;
 mod net;
 mod relay;

@@ -5,10 +5,9 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use bindproxy::cli::ask::{self, Verb};
-use bindproxy::cli::reach;
-use bindproxy::cli::termination_log;
 use bindproxy::cli::{
-    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs,
+    self, Cli, Command, ExplainArgs, ExplainSearchArgs, FlushArgs, OffendersArgs, Outcome, ReportArgs, reach,
+    termination_log,
 };
 use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
@@ -95,7 +94,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
 
 fn demo(cli: &Cli, arguments: &cli::DemoArgs) -> anyhow::Result<Outcome> {
     // The demo writes to stdout, and log messages would interrupt it.
-    bindproxy::logging::init(cli.log_format, cli.log_level.unwrap_or(LogLevel::Warn))?;
+    bindproxy_process::logging::init(cli.log_format, cli.log_level.unwrap_or(LogLevel::Warn))?;
     let options = demo::Options {
         listen: arguments.listen,
         admin: arguments.admin_listen,
@@ -121,7 +120,7 @@ fn run(cli: &Cli, arguments: &cli::RunArgs) -> anyhow::Result<Outcome> {
 /// Runs the proxy. Returns the outcome, and the error text that was written to stderr.
 fn run_logging(cli: &Cli, arguments: &cli::RunArgs) -> anyhow::Result<(Outcome, String)> {
     let level = cli.log_level.unwrap_or(LogLevel::Info);
-    let log = bindproxy::logging::init(cli.log_format, level)?;
+    let log = bindproxy_process::logging::init(cli.log_format, level)?;
     let log = cli.log_level.is_none().then_some(log);
     let workers = arguments.workers.map(|workers| usize::from(workers.get()));
     let files = arguments.files.paths();

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bindproxy_core::time::Tick;
+use bindproxy_status::StateFileReport;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -43,39 +44,6 @@ pub struct ConfigState {
     /// The time since which the configuration file differs from the active configuration (RFC 3339, UTC).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_since: Option<String>,
-}
-
-/// The state of `cache.stateFile`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct StateFileReport {
-    pub path: String,
-    /// The files that were set aside, and could not be read at the start.
-    pub unread: Vec<UnreadFile>,
-    /// The reason why the file lacks what was learned lately, if it does.
-    pub write_error: Option<String>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct UnreadFile {
-    pub kept_as: String,
-    pub reason: UnreadReason,
-    /// The reason as text, with the remedy.
-    pub message: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum UnreadReason {
-    OtherKey,
-    OtherVersion,
-    Truncated,
-    Damaged,
-    FromTheFuture,
-    NotAStateFile,
-    /// Unknown reasons of later versions are read as this one.
-    #[serde(other)]
-    ReadFailed,
 }
 
 /// The state of the process, shared by all threads.

@@ -1,6 +1,7 @@
 //! `spec.audit`.
 
-use bindproxy::config::{self, AuditFormat};
+use bindproxy_config as config;
+use bindproxy_config::AuditFormat;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 

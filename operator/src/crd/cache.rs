@@ -1,6 +1,7 @@
 //! `spec.cache` and `spec.cluster`.
 
-use bindproxy::config::{self, CacheMode, Coordination, RequestPasswordPolicy, VerdictPreset, VerdictRule};
+use bindproxy_config as config;
+use bindproxy_config::{CacheMode, Coordination, RequestPasswordPolicy, VerdictPreset, VerdictRule};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! TLS to a server that the pods call: a directory server or the target of a relay.
 
-use bindproxy::config::{KeyExchange, TlsVersion};
+use bindproxy_config::{KeyExchange, TlsVersion};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! `spec.directory`, `spec.sources`, `spec.lockoutPolicy` and `spec.softLockout`.
 
-use bindproxy::config;
+use bindproxy_config as config;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! `spec.limits`, `spec.drain` and `spec.rollout`.
 
-use bindproxy::config;
+use bindproxy_config as config;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,7 @@
 //! `spec.listeners` and `spec.serverTLS`.
 
-use bindproxy::config::{self, CacheMode, ClientCertificate};
+use bindproxy_config as config;
+use bindproxy_config::{CacheMode, ClientCertificate};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

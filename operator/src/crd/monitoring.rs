@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bindproxy::config::LogLevel;
+use bindproxy_config::LogLevel;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,7 @@
 //! `spec.relays`.
 
-use bindproxy::config::{self, RelayStrategy, RelayTlsMode, SendProxyProtocol};
+use bindproxy_config as config;
+use bindproxy_config::{RelayStrategy, RelayTlsMode, SendProxyProtocol};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 

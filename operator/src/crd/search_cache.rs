@@ -1,6 +1,7 @@
 //! `spec.searchCache`.
 
-use bindproxy::config::{self, SealedClients};
+use bindproxy_config as config;
+use bindproxy_config::SealedClients;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,7 @@
 //! `spec.spraying`.
 
-use bindproxy::config::{self, SprayingMode};
+use bindproxy_config as config;
+use bindproxy_config::SprayingMode;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

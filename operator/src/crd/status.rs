@@ -1,6 +1,6 @@
 //! `status`, as the operator reports it.
 
-use bindproxy::admin::pod_status::UpstreamReason;
+use bindproxy_status::UpstreamReason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use schemars::JsonSchema;

@@ -1,6 +1,6 @@
 //! `spec.statusPage`.
 
-use bindproxy::config;
+use bindproxy_config as config;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

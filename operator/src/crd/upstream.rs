@@ -1,6 +1,7 @@
 //! `spec.upstreams` and `spec.upstreamPolicy`.
 
-use bindproxy::config::{self, SharingMode, Strategy, TellClientAddress};
+use bindproxy_config as config;
+use bindproxy_config::{SharingMode, Strategy, TellClientAddress};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use bindproxy::admin::PodStatus;
+use bindproxy_status::PodStatus;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 

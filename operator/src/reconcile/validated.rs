@@ -1,6 +1,6 @@
 //! A BindProxy that has passed validation: the input of the build step.
 
-use bindproxy::config::ConfigHash;
+use bindproxy_config::ConfigHash;
 
 use super::outcome::Refusal;
 use crate::crd::{BindProxySpec, IssuerRef, PullPolicy};

@@ -66,7 +66,7 @@ fn what_the_api_server_takes_the_proxy_takes() {
             let bind_proxy = stored(document);
             let validated = judge(&bind_proxy, &all_there(&bind_proxy))
                 .unwrap_or_else(|refusal| panic!("{}: {refusal}", path.display()));
-            bindproxy::config::review(&validated.configuration.text)
+            bindproxy_config::review(&validated.configuration.text)
                 .unwrap_or_else(|problems| panic!("{}: {problems}", path.display()));
             assert_eq!(validated.warnings, Vec::<String>::new(), "{}", path.display());
             build(&validated).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
@@ -124,7 +124,7 @@ fn a_pinned_certificate_lies_where_the_configuration_names_it() {
     let pinned = "pinnedCertificate: {kind: Secret, name: dc1-tls, key: tls.crt}";
     let bind_proxy = stored(&MINIMAL.replace("ca: {kind: ConfigMap, name: corp-ca}", pinned));
     let validated = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable");
-    let reviewed = bindproxy::config::review(&validated.configuration.text).expect("a good configuration");
+    let reviewed = bindproxy_config::review(&validated.configuration.text).expect("a good configuration");
     let tls = &reviewed.config.upstreams[0].tls;
     let mount = validated.mounts.iter().find(|mount| mount.volume == "upstream-pinned-dc1").expect("a volume");
     assert_eq!(mount.source, MountSource::Secret("dc1-tls".to_owned()));
@@ -141,7 +141,7 @@ fn the_reading_account_lies_where_the_configuration_names_it() {
         serde_json::from_value(json!({"credentialsSecretRef": {"name": "corp-reader"}})).expect("directory");
     let validated = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable");
     let directory =
-        bindproxy::config::review(&validated.configuration.text).expect("a good configuration").config.directory;
+        bindproxy_config::review(&validated.configuration.text).expect("a good configuration").config.directory;
     let directory = directory.expect("a reading account");
     let mount = validated.mounts.iter().find(|mount| mount.volume == "directory").expect("a volume");
     assert_eq!(mount.source, MountSource::Secret("corp-reader".to_owned()));
@@ -211,7 +211,7 @@ fn only_what_pods_cannot_take_over_changes_the_restart_hash() {
 fn the_search_cache_reaches_the_pods_field_by_field() {
     let bind_proxy = stored(&fs::read_to_string(folder().join("search-cache.yaml")).unwrap());
     let text = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text;
-    let config = bindproxy::config::review(&text).unwrap().config;
+    let config = bindproxy_config::review(&text).unwrap().config;
     assert_eq!(json!(config.search_cache), json!(bind_proxy.spec.search_cache));
 }
 

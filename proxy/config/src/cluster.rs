@@ -64,6 +64,12 @@ pub enum Coordination {
     Local,
 }
 
+/// Returns the URI that the certificates of `cluster` carry.
+#[must_use]
+pub fn peer_uri(cluster: &str) -> String {
+    format!("bindproxy://{cluster}")
+}
+
 impl Cluster {
     /// Returns `nodeName`, or the host name if it is not set.
     #[must_use]

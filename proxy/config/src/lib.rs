@@ -52,7 +52,7 @@ pub use audit::{Audit, AuditFormat, AuditOutput, SyslogServer};
 pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};
 pub use cidr::Cidr;
-pub use cluster::{Cluster, Coordination, Discovery, Peers};
+pub use cluster::{Cluster, Coordination, Discovery, Peers, peer_uri};
 pub use directory::{Directory, LockoutPolicy, People, SoftLockout, UnresolvedNames};
 pub use discover::Discover;
 pub use hash::{CONFIG_SCHEMA, ConfigHash};

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_process::logging::explanation;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
 use super::named_entries::NamedEntries;
-use crate::logging::explanation;
 use crate::relay::Relays;
 use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;

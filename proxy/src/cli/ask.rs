@@ -6,7 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+pub use bindproxy_client::Verb;
 use bindproxy_client::{AskError, Form};
+use bindproxy_process::logging::Escaped;
 use hyper::Uri;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -14,10 +16,7 @@ use zeroize::Zeroizing;
 
 use crate::cli::{AdminArgs, Outcome, Output, config_files};
 use crate::config::{self, secret};
-use crate::logging::Escaped;
 use crate::net::resolve::Resolver;
-
-pub use bindproxy_client::Verb;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -7,10 +7,10 @@ use std::num::NonZeroU16;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use bindproxy_process::logging::LogFormat;
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 
 use crate::config::{self, LogLevel, Overrides, overrides};
-use crate::logging::LogFormat;
 
 pub mod ask;
 mod config_files;

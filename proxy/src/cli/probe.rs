@@ -9,12 +9,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use bindproxy_process::logging::Escaped;
 use rand::Rng as _;
 
 use crate::cli::ProbeArgs;
 use crate::clock::Clock;
 use crate::config::{HostPort, KeyExchange, TlsVersion, UpstreamPolicy, server_name_of};
-use crate::logging::Escaped;
 use crate::metrics::Metrics;
 use crate::tls::{self, Trust};
 use crate::upstream::check::{self, RootDse};

@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use bindproxy_status::MemberState;
 use serde::{Deserialize, Serialize};
 
 /// A future that waits for other members.
@@ -70,21 +71,6 @@ pub struct MemberReport {
     pub standing: MemberStanding,
     /// Failed binds that it held when it was last heard from.
     pub entries: u64,
-}
-
-/// The state of a member, judged by its connections.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum MemberState {
-    /// Connections in both directions are up.
-    Alive,
-    /// A connection is missing. A member without any is forgotten after a minute.
-    Suspect,
-    /// It said goodbye.
-    Left,
-    /// A state that only a later version knows.
-    #[serde(other)]
-    Unknown,
 }
 
 /// The stage of a member's run.

@@ -3,8 +3,9 @@
 use bindproxy_core::cluster::members::{Member, State};
 use bindproxy_core::cluster::message::Standing;
 use bindproxy_core::cluster::node::Node;
+use bindproxy_status::MemberState;
 
-use super::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
+use super::peers::{ClusterReport, MemberReport, MemberStanding};
 
 #[must_use]
 pub(super) fn of(node: &Node) -> ClusterReport {

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bindproxy_config::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
+use bindproxy_config::{
+    ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, Report, ServerTls, UpstreamTlsMode,
+    is_cluster_name, named_files, peer_uri, read_bounded,
+};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use zeroize::Zeroizing;
 
 use crate::tls::{self, Identity, MaterialError, MaterialFile, PeerError, PeerTls, SharedKeys, Skipped, Trust};
-use bindproxy_config::secret::{self, AdminToken, DirectoryLogin, DirectoryPassword, HashKey, PasswordDoubt};
-use bindproxy_config::{
-    ClientCertificate, ClientTls, Cluster, Config, Directory, RelayTlsMode, ServerTls, UpstreamTlsMode,
-};
-use bindproxy_config::{Report, is_cluster_name, named_files, read_bounded};
 
 /// Everything that the proxy needs besides the fields of the configuration.
 #[derive(Clone, Default)]
@@ -267,7 +267,7 @@ impl Loading<'_> {
             Err(error) => {
                 let remedy = match error {
                     PeerError::OtherIdentity => {
-                        let uri = tls::peer_uri(&cluster.name);
+                        let uri = peer_uri(&cluster.name);
                         format!("make one with the subject alternative name `URI:{uri}`")
                     }
                     PeerError::UnknownAuthority => "write the file of the authority that signed it as caFile".into(),

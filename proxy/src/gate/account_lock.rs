@@ -7,9 +7,10 @@ use std::time::Duration;
 use bindproxy_core::decision::admit::AccountLock;
 use bindproxy_core::store::LdapVersion;
 use bindproxy_core::time::Tick;
+use bindproxy_status::MemberState;
 
 use super::{Attempt, Gate, WaitError, WaitOutcome};
-use crate::cluster::peers::{ClusterReport, MemberState, Peers as _};
+use crate::cluster::peers::{ClusterReport, Peers as _};
 
 /// While members are missing, each may try unknown passwords for this long, one after the other.
 const SLICE: Duration = Duration::from_millis(100);

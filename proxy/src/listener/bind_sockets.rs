@@ -9,10 +9,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use bindproxy_process::dual_stack::tcp_socket;
 use thiserror::Error;
 
 use crate::config::Listener;
-use crate::net::dual_stack::tcp_socket;
 
 /// Length of the kernel's queue of connections that wait to be accepted. `net.core.somaxconn` shortens it.
 pub(super) const BACKLOG: i32 = 65_535;

@@ -2,7 +2,6 @@
 
 pub mod carry;
 pub mod descriptors;
-pub mod dual_stack;
 pub mod event_loop;
 pub mod outbox;
 pub mod proxy_protocol;

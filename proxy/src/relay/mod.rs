@@ -19,7 +19,6 @@ use arc_swap::ArcSwap;
 use bindproxy_core::time::Tick;
 use tokio::task::JoinHandle;
 
-pub use self::report::{RelayReport, RelayTargetReport};
 pub use self::targets::RelayError;
 use self::targets::Targets;
 use crate::config::{self, Loaded};

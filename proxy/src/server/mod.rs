@@ -21,10 +21,13 @@ use arc_swap::ArcSwap;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::sprays::Sprays;
 use bindproxy_core::store::{BindCache, Effect, HashKey, PurgeCause, Release};
+use bindproxy_process::http_port;
+use bindproxy_process::http_port::AdminError;
+use bindproxy_process::logging::LogHandle;
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::admin::{self, AdminError, answers};
+use crate::admin::answers;
 use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
@@ -34,7 +37,6 @@ use crate::cluster::waiter::Waiter;
 use crate::config::Loaded;
 use crate::gate::ReadingAccount;
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};
-use crate::logging::LogHandle;
 use crate::metrics::Metrics;
 use crate::net::event_loop;
 use crate::relay::{RelayError, Relays};
@@ -81,9 +83,9 @@ impl Server {
     /// Starts a proxy with `workers` event loops.
     pub fn start(loaded: &Loaded, workers: usize, log: Option<LogHandle>) -> Result<Self, StartError> {
         let listeners = bind_sockets::bind_all(&loaded.config.listeners)?;
-        let admin_socket = admin::listen("admin.address", loaded.config.admin.address)?;
+        let admin_socket = http_port::listen("admin.address", loaded.config.admin.address)?;
         let status_page = loaded.config.status_page.as_ref();
-        let page_socket = status_page.map(|page| admin::listen("statusPage.address", page.address)).transpose()?;
+        let page_socket = status_page.map(|page| http_port::listen("statusPage.address", page.address)).transpose()?;
         let admin_address = admin_socket.local_addr()?;
         let membership = cluster::start::bind(loaded)?;
         let listener_names: Vec<_> = loaded.config.listeners.iter().map(|listener| listener.name.clone()).collect();

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bindproxy_core::store::HashKey;
+use bindproxy_process::logging::LogHandle;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
 use crate::cluster::start::key_ids;
 use crate::config::{self, AdminToken, Config, Fingerprint, Loaded, Overrides, Problems, RestartOnly};
-use crate::logging::LogHandle;
 use crate::relay::{RelayError, Relays};
 use crate::upstream::check::refresh::Change;
 use crate::upstream::discover::endpoints::TargetError;

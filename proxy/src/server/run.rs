@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 use std::thread;
 
+use bindproxy_process::logging::LogHandle;
+use bindproxy_status::StateFileReport;
 use thiserror::Error;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::config::{self, Overrides, Problems};
-use crate::logging::LogHandle;
 use crate::net::descriptors;
 use crate::server::{Server, StartError};
-use crate::status::StateFileReport;
 
 #[derive(Debug, Error)]
 pub enum RunError {

@@ -16,7 +16,7 @@ use crate::codec::bind::Bind;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::codec::code;
 use crate::gate::{Attempt, WaitError};
-use crate::logging::LoggedName;
+use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, Would};
 use crate::upstream::select::affinity::NameHash;
 

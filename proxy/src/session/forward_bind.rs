@@ -9,7 +9,7 @@ use super::attach::code_of;
 use super::state::Login;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
-use crate::logging::LoggedName;
+use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult};
 use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;

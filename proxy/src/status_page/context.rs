@@ -15,7 +15,7 @@ use super::view::frame::Frame;
 use super::visitor::{Entrance, Visitor};
 use crate::admin::api::AdminApi;
 use crate::config::StatusPage;
-use crate::logging::LoggedName;
+use crate::logged_name::LoggedName;
 use crate::worker::settings::Settings;
 
 pub(super) struct Page {

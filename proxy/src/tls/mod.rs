@@ -23,9 +23,6 @@ mod validity;
 
 use std::sync::Arc;
 
-use rustls::CipherSuite;
-use rustls::crypto::CryptoProvider;
-
 pub use accept::{HandshakeError, accept};
 pub use algorithms::SIGN_AGAIN;
 pub use client::client_config;
@@ -33,8 +30,10 @@ pub use error::MaterialError;
 pub use fault::TlsFault;
 pub use file::{MaterialFile, Skipped, certificates, private_key};
 pub use identity::Identity;
-pub use peer::{PEER_PROTOCOL, PeerError, PeerTls, check_peer_identity, peer_server_name, peer_tls, peer_uri};
+pub use peer::{PEER_PROTOCOL, PeerError, PeerTls, check_peer_identity, peer_server_name, peer_tls};
 pub use roots::{authorities, system_roots};
+use rustls::CipherSuite;
+use rustls::crypto::CryptoProvider;
 pub use server::{ClientAuthentication, SharedKeys, server_config};
 pub use trust::Trust;
 pub use turns::{ROUND_STEPS, Turns};

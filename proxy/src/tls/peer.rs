@@ -11,6 +11,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
+use bindproxy_config::peer_uri;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
@@ -32,7 +33,6 @@ use super::{Identity, provider};
 pub const PEER_PROTOCOL: &[u8] = b"bindproxy-cluster";
 
 /// Certificates of a cluster carry this scheme with the cluster's name as URI.
-const SCHEME: &str = "bindproxy://";
 
 /// The TLS configurations for connections between members, with the same certificate for both directions.
 #[derive(Clone, Debug)]
@@ -118,12 +118,6 @@ impl From<&Error> for PeerError {
             other => Self::Handshake(other.to_string()),
         }
     }
-}
-
-/// Returns the URI that the certificates of `cluster` carry.
-#[must_use]
-pub fn peer_uri(cluster: &str) -> String {
-    format!("{SCHEME}{cluster}")
 }
 
 /// Returns the server name for dialling. rustls requires one, but it is neither sent nor compared with anything.

@@ -4,14 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::safety::Safety;
-use bindproxy_core::account::{AccountState, Directory, Gap, Lockout};
+use bindproxy_core::account::{AccountState, Directory, Lockout};
+use bindproxy_status::{Access, AccessReason, Gap, Safety};
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
-use super::reader::access::{self, Access, AccessReason};
 use super::reader::search::Found;
-use super::reader::{ReadError, Reader};
+use super::reader::{ReadError, Reader, access};
 use super::target::Target;
 use super::target::permits::{Permit, Permits};
 use super::targets::Targets;
@@ -177,7 +176,7 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
             Safety::Unprotected { gap }
         }
         // Failures are remembered until the account changes if that can be seen.
-        (Some(lockout), _) => Safety::of(lockout, readable.is_none().then_some(targets.ttls)),
+        (Some(lockout), _) => bindproxy_core::account::safety::of(lockout, readable.is_none().then_some(targets.ttls)),
         (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     }

@@ -12,7 +12,7 @@ use bindproxy::cli::ask::Verb;
 use bindproxy::cli::{AdminArgs, Outcome as ExitOutcome, Output};
 use bindproxy::clock::Clock;
 use bindproxy::cluster::clock::ClusterClock;
-use bindproxy::cluster::peers::{Awaited, ClusterReport, Gathered, MemberReport, MemberStanding, MemberState, Peers};
+use bindproxy::cluster::peers::{Awaited, ClusterReport, Gathered, MemberReport, MemberStanding, Peers};
 use bindproxy::codec::{build, frame};
 use bindproxy::metrics::Metrics;
 use bindproxy::worker::Shared;
@@ -20,6 +20,7 @@ use bindproxy::worker::settings::{self, Settings};
 use bindproxy_core::account::{Lockout, LockoutPolicy};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
 use bindproxy_core::store::{BindCache, Decision, HashKey, LdapVersion, Outcome, ShortHash, Source, Verdict};
+use bindproxy_status::MemberState;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

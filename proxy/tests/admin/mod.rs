@@ -12,11 +12,8 @@ use bindproxy::admin::api::{
     AdminApi, BindCounts, CacheReport, ExplainedEntry, Explanation, FlushReport, FlushRequest, ListenerReport,
     LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved, UpstreamReport,
 };
-use bindproxy::admin::pod_status::{
-    Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason,
-};
 use bindproxy::admin::reach::{CheckReport, CheckResult, Finding};
-use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, listen, serve};
+use bindproxy::admin::{AdminState, LAST_ANSWERS, SharedToken, serve};
 use bindproxy::cli::ask::{Verb, run_verb};
 use bindproxy::cli::{AdminArgs, Outcome, Output};
 use bindproxy::clock::Clock;
@@ -25,6 +22,8 @@ use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
 use bindproxy_core::time::Tick;
+use bindproxy_process::http_port::listen;
+use bindproxy_status::{Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason};
 use bindproxy_testkit::socket;
 use bindproxy_testkit::wait::{PATIENCE, Stopwatch, until_true};
 use parking_lot::Mutex;

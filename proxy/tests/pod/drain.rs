@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
-use bindproxy::cluster::peers::MemberState;
 use bindproxy::config;
 use bindproxy::server::Server;
 use bindproxy_directory::client::Client;
 use bindproxy_directory::{Behaviour, Directory, Match, Options};
+use bindproxy_status::MemberState;
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;

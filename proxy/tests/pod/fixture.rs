@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use bindproxy::admin::PodStatus;
 use bindproxy::config;
 use bindproxy::server::Server;
+use bindproxy_status::PodStatus;
 use bindproxy_testkit::certificates::{self, Signer};
 use bindproxy_testkit::scrape::get;
 use bindproxy_testkit::scratch::Scratch;

@@ -8,12 +8,11 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use bindproxy::admin::PodStatus;
-use bindproxy::admin::pod_status::UpstreamReason;
 use bindproxy::config::{self, Overrides};
 use bindproxy::server::Server;
 use bindproxy_directory::client::Client;
 use bindproxy_directory::{Directory, Options};
+use bindproxy_status::{PodStatus, UpstreamReason};
 use bindproxy_testkit::certificates::{Signer, server, until as ending};
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scrape::get;

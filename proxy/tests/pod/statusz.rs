@@ -3,9 +3,9 @@
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use bindproxy::admin::pod_status::{PodCertificate, UpstreamReason};
 use bindproxy_directory::script::ScriptedResult;
 use bindproxy_directory::{Behaviour, Directory, Match, OnAccept, Options, RunningDirectory};
+use bindproxy_status::{PodCertificate, UpstreamReason};
 use bindproxy_testkit::certificates::{Pair, Signer, server, until as ending};
 use bindproxy_testkit::ports::free_address;
 use bindproxy_testkit::scrape::get;

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use bindproxy::admin::PodStatus;
 use bindproxy::config::{self, ConfigHash};
+use bindproxy_status::PodStatus;
 use bindproxy_tests::process::Process;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::scratch::Scratch;

@@ -18,7 +18,7 @@ use std::time::Duration;
 use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bindproxy::tls::peer_uri;
+use bindproxy_config::peer_uri;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use rcgen::{
@@ -158,11 +158,11 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
-    use bindproxy::config::HashKey;
     use bindproxy::tls::{
         Identity as Certificate, PeerError, authorities, certificates, check_peer_identity, peer_server_name, peer_tls,
         private_key,
     };
+    use bindproxy_config::HashKey;
     use k8s_openapi::api::core::v1::Secret;
     use rustls::RootCertStore;
     use rustls::pki_types::UnixTime;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use bindproxy::config::Limits;
+use bindproxy_config::Limits;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use bindproxy::config::{self, Config, RestartOnly};
+use bindproxy_config as config;
+use bindproxy_config::{Config, RestartOnly};
 use serde_json::{Map, Value, json};
 
 use super::releases::Release;

@@ -15,7 +15,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bindproxy::config;
+use bindproxy_config as config;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PodSpec, PodTemplateSpec};
 use k8s_openapi::jiff::Timestamp;

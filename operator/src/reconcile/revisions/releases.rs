@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use bindproxy::config::{self, CONFIG_SCHEMA, ConfigHash};
+use bindproxy_config as config;
+use bindproxy_config::{CONFIG_SCHEMA, ConfigHash};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt as _;
 use serde_json::Value;

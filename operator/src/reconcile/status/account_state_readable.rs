@@ -1,6 +1,6 @@
 //! `AccountStateReadable`: the pods can read the state of accounts at all directory servers, as `spec.directory` asks.
 
-use bindproxy::admin::pod_status::{Access, AccessReason, READER};
+use bindproxy_status::{Access, AccessReason, READER};
 
 use super::judgement::{Judgement, Status};
 use super::situation::{Situation, quoted};

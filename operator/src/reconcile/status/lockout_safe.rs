@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 
-use bindproxy::admin::pod_status::Safety;
+use bindproxy_status::Safety;
 
 use super::judgement::{Judgement, Status};
 use super::situation::Situation;

@@ -4,8 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use bindproxy::admin::PodStatus;
-use bindproxy::cluster::peers::MemberState;
+use bindproxy_status::{MemberState, PodStatus};
 
 use super::judgement::Judgement;
 use super::situation::{Situation, number, quoted};

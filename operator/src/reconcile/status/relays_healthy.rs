@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use bindproxy::admin::pod_status::{RelayReport, RelayTargetReport};
+use bindproxy_status::{RelayReport, RelayTargetReport};
 
 use super::judgement::Judgement;
 use super::situation::{Situation, quoted};

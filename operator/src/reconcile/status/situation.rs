@@ -1,6 +1,6 @@
 //! The input of all conditions, and functions that several of them need.
 
-use bindproxy::admin::PodStatus;
+use bindproxy_status::PodStatus;
 use k8s_openapi::api::apps::v1::{StatefulSetSpec, StatefulSetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;

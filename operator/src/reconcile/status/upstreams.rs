@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use bindproxy::admin::pod_status::{UpstreamHealth, UpstreamReason};
+use bindproxy_status::{UpstreamHealth, UpstreamReason};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::situation::{Situation, number};

@@ -4,8 +4,8 @@
 //! causes differ, or a server is reachable but does not serve, the reason is `AllDown` or `Degraded`. The message
 //! always lists each server.
 
-use bindproxy::admin::pod_status::UpstreamReason;
 use bindproxy_client::in_terms_of_spec;
+use bindproxy_status::UpstreamReason;
 
 use super::judgement::{Judgement, Status, clipped};
 use super::situation::Situation;

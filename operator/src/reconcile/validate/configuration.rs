@@ -4,7 +4,8 @@ use std::fmt::Display;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::num::TryFromIntError;
 
-use bindproxy::config::{self, Config, ConfigHash, RestartOnly, Seconds};
+use bindproxy_config as config;
+use bindproxy_config::{Config, ConfigHash, RestartOnly, Seconds};
 
 use super::mounts::{Files, Server, directory_credentials};
 use crate::crd::{self, BindProxySpec, Listener, ProxyProtocolMode};

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bindproxy_status::Gap;
+
 use super::expiry::ExpiryPolicy;
-use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 use super::policy::Policies;

@@ -10,7 +10,6 @@ pub mod directory;
 mod directory_server_389;
 pub mod expiry;
 mod free_ipa;
-mod gap;
 pub mod grant;
 mod kind;
 pub mod lockout;
@@ -27,7 +26,6 @@ pub mod survey;
 pub mod time;
 
 pub use directory::Directory;
-pub use gap::Gap;
 pub use kind::Kind;
 pub use lockout::{AccountPolicy, Lockout, LockoutPolicy, ROUNDING};
 pub use state::{AccountId, AccountState, Change, Lock, Standing, StateMark, Unreadable, Unsure};

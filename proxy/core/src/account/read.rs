@@ -1,9 +1,9 @@
 //! Turns the entry of an account into its state.
 
 use bindproxy_codec::search::{Entry, Filter, Search};
+use bindproxy_status::Gap;
 
 use super::directory::Directory;
-use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::{AccountPolicy, Lockout};
 use super::policy::{self, Applied, Policy, Reference};

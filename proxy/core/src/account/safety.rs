@@ -1,11 +1,9 @@
 //! Calculates for administrators if an old password on a device can lock its owner's account.
 
-use std::fmt;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use bindproxy_status::Safety;
 
-use super::gap::Gap;
 use super::lockout::{Lockout, LockoutPolicy};
 
 /// The TTLs of failures where the state of the account is not used.
@@ -15,67 +13,19 @@ pub struct Ttls {
     pub max_ttl: Duration,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "reason", rename_all_fields = "camelCase")]
-pub enum Safety {
-    /// The directory never locks an account.
-    NoLockout,
-    /// So many failures of `max_failures` come from one old password, and so many old passwords lock nobody.
-    Safe { failures: u32, max_failures: u32, old_passwords: u32 },
-    /// One old password locks its owner. `None`: its failures add up without end.
-    ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
-    /// Every bind of a listener in shadow mode reaches the directory.
-    Shadow,
-    /// For some account, the proxy does not see enough to keep it open.
-    Unprotected { gap: Gap },
-    /// `directory` is configured, but shows no policy.
-    PolicyUnreadable,
-    /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.
-    #[serde(other)]
-    NotAsked,
-}
-
-impl Safety {
-    /// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
-    /// remembered until the account changes.
-    #[must_use]
-    pub fn of(lockout: Lockout, ttls: Option<Ttls>) -> Self {
-        let Lockout::After(policy) = lockout else { return Self::NoLockout };
-        let max_failures = policy.max_failures;
-        let failures = match ttls {
-            None => Some(1),
-            Some(ttls) => ttls.failures_that_add_up(&policy),
-        };
-        match failures.filter(|failures| *failures < max_failures) {
-            Some(failures) => Self::Safe { failures, max_failures, old_passwords: (max_failures - 1) / failures },
-            None => Self::ThresholdTooLow { failures, max_failures },
-        }
-    }
-
-    #[must_use]
-    pub fn is_safe(self) -> bool {
-        match self {
-            Self::NoLockout | Self::Safe { .. } => true,
-            Self::ThresholdTooLow { .. }
-            | Self::Shadow
-            | Self::Unprotected { .. }
-            | Self::PolicyUnreadable
-            | Self::NotAsked => false,
-        }
-    }
-
-    /// Returns the reason for a Kubernetes condition.
-    #[must_use]
-    pub fn reason(self) -> &'static str {
-        match self {
-            Self::NoLockout => "NoLockout",
-            Self::Safe { .. } => "Safe",
-            Self::ThresholdTooLow { .. } => "ThresholdTooLow",
-            Self::Shadow => "Shadow",
-            Self::Unprotected { .. } => "Unprotected",
-            Self::PolicyUnreadable => "PolicyUnreadable",
-            Self::NotAsked => "NotAsked",
-        }
+/// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
+/// remembered until the account changes.
+#[must_use]
+pub fn of(lockout: Lockout, ttls: Option<Ttls>) -> Safety {
+    let Lockout::After(policy) = lockout else { return Safety::NoLockout };
+    let max_failures = policy.max_failures;
+    let failures = match ttls {
+        None => Some(1),
+        Some(ttls) => ttls.failures_that_add_up(&policy),
+    };
+    match failures.filter(|failures| *failures < max_failures) {
+        Some(failures) => Safety::Safe { failures, max_failures, old_passwords: (max_failures - 1) / failures },
+        None => Safety::ThresholdTooLow { failures, max_failures },
     }
 }
 
@@ -95,47 +45,6 @@ impl Ttls {
             }
         }
         Some(failures)
-    }
-}
-
-impl fmt::Display for Safety {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {
-            Self::NoLockout => f.write_str("the directory never locks an account"),
-            Self::Safe { failures, max_failures, old_passwords } => {
-                let cost = if failures == 1 { "1 failure".to_owned() } else { format!("{failures} failures") };
-                let old = if old_passwords == 1 { "old password" } else { "old passwords" };
-                write!(
-                    f,
-                    "an old password costs {cost}, and {max_failures} lock the account, so it stays open with up to \
-                     {old_passwords} {old}"
-                )
-            }
-            Self::ThresholdTooLow { failures: Some(failures), max_failures } => write!(
-                f,
-                "one old password makes {failures} failures, and {max_failures} lock the account; raise the directory's \
-                 threshold or cache.ttlSeconds"
-            ),
-            Self::ThresholdTooLow { failures: None, max_failures } => write!(
-                f,
-                "the failures of one old password add up, and {max_failures} lock the account; raise cache.maxTTLSeconds \
-                 above the time after which the directory forgets failures, or let it forget them"
-            ),
-            Self::Shadow => f.write_str(
-                "in shadow mode every bind reaches the directory, so an old password locks its owner's account as without \
-                 bindproxy; write cache.mode: Enforce when the report shows no refused right password",
-            ),
-            Self::Unprotected { gap } => {
-                write!(f, "not every account is protected: {gap}; `bindproxy check --connect` says what to do")
-            }
-            Self::PolicyUnreadable => f.write_str(
-                "the directory does not show its lockout policy; write it as lockoutPolicy, or let the reading account \
-                 see it",
-            ),
-            Self::NotAsked => f.write_str(
-                "the lockout policy is not known; write lockoutPolicy, or directory so that bindproxy reads it",
-            ),
-        }
     }
 }
 
@@ -177,7 +86,7 @@ mod tests {
             (policy(9, 86_400), Some(default), "ThresholdTooLow", "the failures of one old password add up"),
             (Lockout::Never, Some(default), "NoLockout", "the directory never locks an account"),
         ] {
-            let safety = Safety::of(lockout, ttls);
+            let safety = of(lockout, ttls);
             assert_eq!(safety.reason(), reason, "{lockout:?} {ttls:?}");
             assert!(safety.to_string().starts_with(text), "{safety}");
             assert_eq!(safety.is_safe(), matches!(reason, "Safe" | "NoLockout"));

@@ -3,9 +3,9 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use bindproxy_status::Gap;
 use thiserror::Error;
 
-use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::time::DirectoryTime;

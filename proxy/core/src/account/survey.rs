@@ -2,10 +2,10 @@
 
 use bindproxy_codec::dn::Dn;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
+use bindproxy_status::Gap;
 
 use super::directory::{Directory, Domain};
 use super::expiry::{self, ExpiryPolicy};
-use super::gap::Gap;
 use super::kind::Kind;
 use super::lockout::Lockout;
 use super::policy::{Policy, Usual};

@@ -10,11 +10,11 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::stats::offenders::{MAX_NAME, Ranking};
 use bindproxy_core::store::{NameKey, ShortHash};
 use bindproxy_core::time::Tick;
+use bindproxy_process::logging::Escaped;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex, milliseconds};
 use crate::admin::api::{Offender, Offenders};
-use crate::logging::Escaped;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
 pub(super) const MAX_PAIRS: usize = 1000;

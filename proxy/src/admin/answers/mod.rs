@@ -7,6 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bindproxy_core::stats::offenders;
 use bindproxy_core::store::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
+use bindproxy_status::{MemberState, PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
@@ -14,9 +15,8 @@ use crate::admin::api::{
     AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
     Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
-use crate::admin::pod_status::{PodCertificate, PodCluster, PodMember, PodStatus};
 use crate::admin::reach::{CheckReport, reach};
-use crate::cluster::peers::{Awaited, Gathered, MemberState, Peers};
+use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
 use crate::status::rfc3339;

@@ -1,7 +1,8 @@
 //! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
 
+use bindproxy_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
+
 use crate::admin::api::{EndpointReport, UpstreamReport};
-use crate::admin::pod_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;

@@ -10,6 +10,7 @@ mod status;
 
 pub use account::{AccountReport, DirectoryReport, HeldBack};
 pub use bindproxy_core::account::people::Person;
+use bindproxy_status::PodStatus;
 pub use explain::{
     ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People, Unresolved,
 };
@@ -21,7 +22,6 @@ use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};
 pub use status::{BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport};
 
-use super::pod_status::PodStatus;
 use super::reach::CheckReport;
 use crate::cluster::peers::Awaited;
 use crate::config::SearchRule;

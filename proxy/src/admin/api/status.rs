@@ -1,11 +1,10 @@
 //! The answer to `/api/v1/status`.
 
+use bindproxy_status::{RelayReport, StateFileReport};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::peers::ClusterReport;
 use crate::metrics::{BindDecision, BindResult, Metrics};
-use crate::relay::RelayReport;
-use crate::status::StateFileReport;
 
 /// The status of the process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

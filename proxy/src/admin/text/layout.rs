@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::logging::Escaped;
+use bindproxy_process::logging::Escaped;
 
 /// Formats an age with its two largest units: `45s`, `3m12s`, `2h05m`, `3d04h`.
 pub(super) fn age(seconds: u64) -> String {

@@ -17,10 +17,9 @@ mod search;
 mod sprays;
 mod status;
 
-use layout::{facts, list, safe, whole};
-
 pub use check::check;
 pub(super) use explanation::explanation;
+use layout::{facts, list, safe, whole};
 pub(super) use offenders::offenders;
 pub(super) use people::{locked, people};
 pub(crate) use report::csv;
@@ -61,14 +60,15 @@ pub(super) fn flush(report: &FlushReport) -> String {
 
 #[cfg(test)]
 mod tests {
+    use bindproxy_status::{MemberState, RelayReport, RelayTargetReport};
+
     use super::layout::age;
     use super::*;
     use crate::admin::api::{
         AccountReport, CacheReport, DirectoryReport, ExplainedEntry, Explanation, NodeEntry, NodeExplanation, Offender,
         Offenders, Person, StatusReport, UpstreamReport,
     };
-    use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
-    use crate::relay::{RelayReport, RelayTargetReport};
+    use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding};
 
     #[test]
     fn ages_show_their_two_largest_units() {

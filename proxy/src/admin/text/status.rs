@@ -1,12 +1,12 @@
 //! Formats the answer of `status`.
 
+use bindproxy_process::logging::explanation;
+use bindproxy_status::{MemberState, RelayReport, RelayTargetReport, StateFileReport};
+
 use super::layout::{age, facts, safe, table, yes};
 use crate::admin::api::StatusReport;
 use crate::admin::words::counted;
-use crate::cluster::peers::{ClusterReport, MemberStanding, MemberState};
-use crate::logging::explanation;
-use crate::relay::{RelayReport, RelayTargetReport};
-use crate::status::StateFileReport;
+use crate::cluster::peers::{ClusterReport, MemberStanding};
 
 fn share(part: u64, whole: u64) -> String {
     // One decimal place in integer arithmetic: 12.3 %.

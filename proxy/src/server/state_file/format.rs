@@ -9,10 +9,9 @@ use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError, LENGTH_OCTETS, PUSH_OCTETS};
 use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
 use bindproxy_core::time::Tick;
+use bindproxy_status::UnreadReason;
 use thiserror::Error;
 use zeroize::Zeroizing;
-
-use crate::status::UnreadReason;
 
 /// The beginning of the file, in clear. Its version stands for the records and the hashes inside too: they may only be
 /// added to, and any other change needs the next version and a migration.

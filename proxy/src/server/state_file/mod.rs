@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use bindproxy_status::{StateFileReport, UnreadFile, UnreadReason};
 use parking_lot::Mutex;
 use rand::RngExt;
 use thiserror::Error;
@@ -18,7 +19,7 @@ use thiserror::Error;
 use self::format::{SealError, Unreadable};
 use crate::config::{Cache, HashKey};
 use crate::gate::Gate;
-use crate::status::{StateFileReport, Status, UnreadFile, UnreadReason};
+use crate::status::Status;
 use crate::worker::settings::Settings;
 
 /// The shortest time between two writes.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth};
 use maud::{Markup, html};
 
 use super::bars;
 use crate::admin::api::{Report, SprayReport, StatusReport, UpstreamReport};
-use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth};
-use crate::cluster::peers::{ClusterReport, MemberState};
+use crate::cluster::peers::ClusterReport;
 use crate::status_page::words;
 
 /// All that the page may know about sprayed passwords.

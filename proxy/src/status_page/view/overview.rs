@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use bindproxy_status::PodStatus;
 use maud::{Markup, html};
 
 use super::{answer, devices, forms, health, locked};
 use crate::admin::api::{Explanation, LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved};
-use crate::admin::pod_status::PodStatus;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::shortened;
 

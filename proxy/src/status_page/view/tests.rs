@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth, UpstreamReason};
+
 use super::frame::Frame;
 use super::overview::Overview;
 use crate::admin::api::{
@@ -10,8 +12,7 @@ use crate::admin::api::{
     Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
 };
 use crate::admin::finding::{Account, Diagnosis, Failures, Record};
-use crate::admin::pod_status::{PodStatus, Safety, UpstreamHealth, UpstreamReason};
-use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding, MemberState};
+use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding};
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use bindproxy_status::UpstreamReason;
+
 use super::CheckError;
 use crate::codec::frame::FrameError;
 use crate::net::resolve::ResolveError;
@@ -10,7 +12,7 @@ use crate::tls::TlsFault;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::implicit_login::OwnIdentityError;
-use crate::upstream::target::fault::{Fault, UpstreamReason};
+use crate::upstream::target::fault::Fault;
 use crate::upstream::target::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.

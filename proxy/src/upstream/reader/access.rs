@@ -1,78 +1,40 @@
 //! Tells administrators if the state of accounts can be read, and what to do if not.
 
-use bindproxy_core::account::{Directory, Gap, Kind, Unreadable, grant};
-use serde::{Deserialize, Serialize};
+use bindproxy_core::account::{Directory, Kind, Unreadable, grant};
+use bindproxy_status::{Access, AccessReason, Gap};
 
 use crate::config::{SoftLockout, UnresolvedNames};
 
-/// Stands for the name of the reading account in texts that need no token.
-pub const READER: &str = "READER";
-
-/// The access to the state of accounts at one upstream.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Access {
-    pub reason: AccessReason,
-    /// The problem and its remedy. `null` if there is none.
-    pub message: Option<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum AccessReason {
-    /// The state of accounts can be read.
-    Readable,
-    /// The same, but the directory does not record when a password was changed, so any change of an entry counts as one.
-    NotTracked,
-    /// The reading account may not see the state of the others.
-    NoRights,
-    /// The directory refuses the name or the password of the reading account.
-    CredentialsRefused,
-    /// The directory cannot be asked, or does not tell the state of accounts. Unknown reasons of later versions are read
-    /// as this one.
-    #[serde(other)]
-    Failed,
-}
-
-impl Access {
-    /// Returns the access that a survey has found out. `reader` is the name in the access rule to copy; empty means
-    /// anonymous.
-    #[must_use]
-    pub fn to(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Self {
-        let kind = directory.kind;
-        let no_rights = |message| Self { reason: AccessReason::NoRights, message: Some(message) };
-        let gap = gap(directory, soft_lockout);
-        match (directory.readable, gap) {
-            (Err(cause @ Unreadable::NoBase), _) => Self {
-                reason: AccessReason::Failed,
-                message: Some(format!("{cause}; write each whole DN in quotes, as in ['dc=corp,dc=example']")),
-            },
-            (Err(cause), _) => no_rights(format!("{cause}; {}", grant::advice(kind, reader))),
-            // Without the soft lockout, no decision depends on the policy.
-            (Ok(()), Some(gap @ Gap::HiddenPolicy)) if soft_lockout.is_some() => {
-                let advice = grant::policy_advice(kind, reader, !directory.policies.covers_usual());
-                no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
-            }
-            (Ok(()), None | Some(Gap::HiddenPolicy | Gap::OtherDomains)) => {
-                let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
-                let untracked = "no entry shows when its password was changed, so any change counts as one; set \
+/// Returns the access that a survey has found out. `reader` is the name in the access rule to copy; empty means
+/// anonymous.
+#[must_use]
+pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Access {
+    let kind = directory.kind;
+    let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
+    let gap = gap(directory, soft_lockout);
+    match (directory.readable, gap) {
+        (Err(cause @ Unreadable::NoBase), _) => Access {
+            reason: AccessReason::Failed,
+            message: Some(format!("{cause}; write each whole DN in quotes, as in ['dc=corp,dc=example']")),
+        },
+        (Err(cause), _) => no_rights(format!("{cause}; {}", grant::advice(kind, reader))),
+        // Without the soft lockout, no decision depends on the policy.
+        (Ok(()), Some(gap @ Gap::HiddenPolicy)) if soft_lockout.is_some() => {
+            let advice = grant::policy_advice(kind, reader, !directory.policies.covers_usual());
+            no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
+        }
+        (Ok(()), None | Some(Gap::HiddenPolicy | Gap::OtherDomains)) => {
+            let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
+            let untracked = "no entry shows when its password was changed, so any change counts as one; set \
                                  passwordTrackUpdateTime to on in cn=config";
-                let mut remarks: Vec<String> = (!tracks).then(|| untracked.to_owned()).into_iter().collect();
-                remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
-                Self {
-                    reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
-                    message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
-                }
+            let mut remarks: Vec<String> = (!tracks).then(|| untracked.to_owned()).into_iter().collect();
+            remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
+            Access {
+                reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
+                message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
             }
-            (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
         }
-    }
-
-    #[must_use]
-    pub fn is_readable(&self) -> bool {
-        match self.reason {
-            AccessReason::Readable | AccessReason::NotTracked => true,
-            AccessReason::NoRights | AccessReason::CredentialsRefused | AccessReason::Failed => false,
-        }
+        (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
     }
 }
 

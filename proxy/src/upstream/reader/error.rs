@@ -1,9 +1,9 @@
 //! The reasons for which an account cannot be read.
 
 use bindproxy_core::account::Unreadable;
+use bindproxy_status::{Access, AccessReason};
 use thiserror::Error;
 
-use super::access::{Access, AccessReason};
 use super::refusal::Refusal;
 use crate::upstream::connection::ExchangeError;
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{DirectoryTime, Gap, Kind, read, survey};
+use bindproxy_core::account::{DirectoryTime, Kind, read, survey};
+use bindproxy_status::Gap;
 
 use super::inquiry::{Account, Inquiry};
 use super::witnesses::Finding;

@@ -18,8 +18,9 @@ use std::time::Duration;
 
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::survey::Configured;
-use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Gap, Lockout};
+use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Lockout};
 use bindproxy_core::time::Tick;
+use bindproxy_status::Gap;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 

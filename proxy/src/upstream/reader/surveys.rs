@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, survey};
 use bindproxy_core::time::Tick;
+use bindproxy_status::{Access, READER};
 
-use super::access::{Access, READER};
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
-use super::{OTHER, ReadError, Reader};
+use super::{OTHER, ReadError, Reader, access};
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::upstream::connection::UpstreamConnection;
@@ -61,7 +61,7 @@ impl Reader {
     pub fn open_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => {
-                Access::to(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
+                access::of(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
             }
             Survey::Failed { access, .. } => access.clone(),
         })
@@ -70,7 +70,7 @@ impl Reader {
     /// Returns the access to the accounts of `directory`, for its administrators.
     #[must_use]
     pub fn access_to(&self, directory: &Directory) -> Access {
-        Access::to(directory, self.name(), self.soft_lockout.as_ref())
+        access::of(directory, self.name(), self.soft_lockout.as_ref())
     }
 
     /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use bindproxy_core::account::Gap;
+use bindproxy_status::Gap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

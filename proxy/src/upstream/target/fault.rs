@@ -1,34 +1,6 @@
-//! The reasons why an upstream is not used.
+//! What went wrong at an upstream.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// The state of an upstream: healthy, or the reason why it cannot be used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-pub enum UpstreamReason {
-    /// The upstream is used.
-    Healthy,
-    /// The upstream is used, but clients that stay connected hold all its connections. New clients can log in and do
-    /// nothing else.
-    HeldByClients,
-    /// The host name has no address, or DNS does not answer.
-    DNSFailed,
-    /// The port is closed, the network is unreachable, or the connection broke before it could be used.
-    ConnectFailed,
-    /// No connection within `connectTimeoutSeconds`.
-    ConnectTimeout,
-    /// TLS failed: one side rejects the other's certificate, they have no version in common, or the directory refuses
-    /// StartTLS.
-    TLSVerifyFailed,
-    /// The directory logs in the proxy by its certificate or unix socket, so every client would act as that account.
-    OwnIdentity,
-    /// The upstream leads back to this proxy: the health check arrived as a client's request.
-    PointsAtItself,
-    /// The server accepts connections but does not answer like a working directory. Unknown reasons of later versions
-    /// are read as this one.
-    #[serde(other)]
-    Unavailable,
-}
+use bindproxy_status::UpstreamReason;
 
 /// A failed check or connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,16 +10,4 @@ pub struct Fault {
     pub detail: String,
     /// The text for readers without a token. It never quotes the directory, whose messages may contain user names.
     pub open_text: String,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_reason_of_a_later_version_is_read() {
-        let read: UpstreamReason = serde_json::from_str("\"QuotaExceeded\"").unwrap();
-        assert_eq!(read, UpstreamReason::Unavailable);
-        assert_eq!(serde_json::to_string(&UpstreamReason::DNSFailed).unwrap(), "\"DNSFailed\"");
-    }
 }

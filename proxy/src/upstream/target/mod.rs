@@ -16,13 +16,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bindproxy_core::time::Tick;
+use bindproxy_status::UpstreamReason;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
 use self::bind_timeouts::BindTimeouts;
 use self::candidates::Candidates;
-use self::fault::{Fault, UpstreamReason};
+use self::fault::Fault;
 use self::health::{Finding, Health, Transition};
 use self::idle_limit::IdleLimit;
 use self::permits::Permits;

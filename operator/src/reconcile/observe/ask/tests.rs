@@ -3,8 +3,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use bindproxy::admin::pod_status::UpstreamReason;
-use bindproxy::cluster::peers::MemberState;
+use bindproxy_status::{MemberState, UpstreamReason};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 

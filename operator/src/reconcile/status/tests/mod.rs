@@ -10,12 +10,11 @@ mod requeue;
 
 use std::sync::LazyLock;
 
-use bindproxy::admin::PodStatus;
-use bindproxy::admin::pod_status::{
-    Access, AccessReason, PodCertificate, PodCluster, PodMember, Safety, UpstreamHealth, UpstreamReason,
+use bindproxy_config::ConfigHash;
+use bindproxy_status::{
+    Access, AccessReason, MemberState, PodCertificate, PodCluster, PodMember, PodStatus, Safety, UpstreamHealth,
+    UpstreamReason,
 };
-use bindproxy::cluster::peers::MemberState;
-use bindproxy::config::ConfigHash;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -202,7 +201,7 @@ fn hashes_with(ttl: i32) -> [ConfigHash; 2] {
         "{{listeners: [{{name: ldap, address: '127.0.0.1:3389'}}], \
          upstreams: [{{name: dc1, host: 127.0.0.1, tls: {{mode: Disabled}}}}], cache: {{ttlSeconds: {ttl}}}}}"
     );
-    let reviewed = bindproxy::config::review(&text).unwrap();
+    let reviewed = bindproxy_config::review(&text).unwrap();
     [reviewed.hash, ConfigHash::in_earlier_releases(&reviewed.config).remove(0)]
 }
 

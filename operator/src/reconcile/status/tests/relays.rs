@@ -1,6 +1,6 @@
 //! The condition about the targets of relays.
 
-use bindproxy::admin::pod_status::{RelayReport, RelayTargetReport};
+use bindproxy_status::{RelayReport, RelayTargetReport};
 
 use super::*;
 

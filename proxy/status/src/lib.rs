@@ -2,20 +2,27 @@
 //!
 //! The path needs no token, so the answer contains no user names, client addresses or secrets.
 
-pub use bindproxy_core::account::safety::Safety;
+mod access;
+mod gap;
+mod relay;
+mod safety;
+mod state_file;
+mod upstream_reason;
+
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::peers::MemberState;
-pub use crate::relay::{RelayReport, RelayTargetReport};
-use crate::status::StateFileReport;
-pub use crate::upstream::reader::access::{Access, AccessReason, READER};
-pub use crate::upstream::target::fault::UpstreamReason;
+pub use self::access::{Access, AccessReason, READER};
+pub use self::gap::Gap;
+pub use self::relay::{RelayReport, RelayTargetReport};
+pub use self::safety::Safety;
+pub use self::state_file::{StateFileReport, UnreadFile, UnreadReason};
+pub use self::upstream_reason::UpstreamReason;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodStatus {
     pub version: String,
-    /// See [`crate::config::CONFIG_SCHEMA`]. Absent up to the release d4ffb41.
+    /// See `bindproxy_config::CONFIG_SCHEMA`. Absent up to the release d4ffb41.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_schema: Option<u32>,
     /// The hash of the active configuration, as in `/configz`.
@@ -87,6 +94,21 @@ pub struct PodCluster {
 pub struct PodMember {
     pub name: String,
     pub state: MemberState,
+}
+
+/// The state of a member, judged by its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum MemberState {
+    /// Connections in both directions are up.
+    Alive,
+    /// A connection is missing. A member without any is forgotten after a minute.
+    Suspect,
+    /// It said goodbye.
+    Left,
+    /// A state that only a later version knows.
+    #[serde(other)]
+    Unknown,
 }
 
 /// The expiry date of a certificate.

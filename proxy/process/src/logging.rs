@@ -3,15 +3,13 @@
 use std::fmt::{self, Write as _};
 use std::io::{self, IsTerminal as _, Write};
 
-use bindproxy_core::store::ShortHash;
+use bindproxy_config::LogLevel;
 use tracing::level_filters::LevelFilter;
 use tracing::subscriber::set_global_default;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::{Registry, fmt as layers, reload};
-
-use crate::config::LogLevel;
 
 /// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -147,37 +145,6 @@ fn is_colour(rest: &str) -> bool {
     parameters.trim_start_matches(|character: char| character.is_ascii_digit() || character == ';').starts_with('m')
 }
 
-/// A bind name as it appears in the log: its hash, or the escaped name with `logging.redactNames: false`.
-#[derive(Clone, Copy)]
-pub enum LoggedName<'a> {
-    Redacted(ShortHash),
-    /// The name as the client sent it.
-    Plain(&'a [u8]),
-}
-
-impl<'a> LoggedName<'a> {
-    /// Returns the hash if `redact` is set (`logging.redactNames`), or else the name.
-    #[must_use]
-    pub fn new(name: &'a [u8], hash: u32, redact: bool) -> Self {
-        if redact { Self::Redacted(ShortHash(hash)) } else { Self::Plain(name) }
-    }
-}
-
-impl fmt::Display for LoggedName<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Redacted(hash) => hash.fmt(f),
-            Self::Plain(name) => Escaped(name).fmt(f),
-        }
-    }
-}
-
-impl fmt::Debug for LoggedName<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
 /// Displays untrusted octets. Escapes control characters, characters that change the text direction, and invalid UTF-8,
 /// and cuts the text after 256 octets with a `…`.
 #[derive(Clone, Copy, Debug)]
@@ -239,7 +206,6 @@ fn is_treacherous(character: char) -> bool {
 mod tests {
     use std::sync::Arc;
 
-    use bindproxy_core::store::NoShortHash;
     use parking_lot::Mutex;
     use tracing::subscriber::with_default;
 
@@ -296,7 +262,7 @@ mod tests {
     #[test]
     fn json_events_are_objects_with_their_fields_on_top() {
         let lines = log(LogFormat::Json, LogLevel::Info, |_| {
-            let name = LoggedName::new(b"cn=alice", 0x1a2b_3c4d, true);
+            let name = "~1a2b3c4d";
             tracing::warn!(name = %name, code = 49, "refused");
         });
         let event: serde_json::Value = serde_json::from_str(&lines[0]).expect("JSON");
@@ -330,30 +296,5 @@ mod tests {
         assert_eq!(log(LogFormat::Text, LogLevel::Debug, |_| chatter()).len(), 2);
         assert_eq!(log(LogFormat::Text, LogLevel::Trace, |_| chatter()).len(), 3);
         assert_eq!(log(LogFormat::Text, LogLevel::Error, |_| chatter()).len(), 0);
-    }
-
-    #[test]
-    fn a_redacted_name_shows_nothing_of_itself() {
-        let name = LoggedName::new(b"cn=alice,dc=example", 0xab, true);
-        assert_eq!(format!("{name} {name:?}"), "~000000ab ~000000ab");
-    }
-
-    #[test]
-    fn a_plain_name_is_escaped_and_bounded() {
-        let shown = |name: &[u8]| LoggedName::new(name, 0, false).to_string();
-        assert_eq!(shown("CORP\\ålice".as_bytes()), "CORP\\ålice");
-        assert_eq!(shown(b"a\nb\x1b[2J\xff\x00"), "a\\nb\\u{1b}[2J\\xff\\u{0}");
-        assert_eq!(shown("x\u{202e}y\u{2028}\u{9b}".as_bytes()), "x\\u{202e}y\\u{2028}\\u{9b}");
-        let long = shown(&[b'a'; 5000]);
-        assert_eq!((long.len(), long.ends_with('…')), (256 + '…'.len_utf8(), true));
-    }
-
-    #[test]
-    fn a_short_hash_is_read_as_it_is_written() {
-        let hash = ShortHash(0x1a2b_3c4d);
-        assert_eq!(hash.to_string().parse(), Ok(hash));
-        for wrong in ["1a2b3c4d", "~1a2b3c4", "~1a2b3c4dd", "~+a2b3c4d", "~1a2b3c4g", "~", "cn=x"] {
-            assert_eq!(wrong.parse::<ShortHash>(), Err(NoShortHash), "{wrong}");
-        }
     }
 }

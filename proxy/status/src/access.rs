@@ -1,0 +1,41 @@
+//! Whether the state of accounts can be read.
+
+use serde::{Deserialize, Serialize};
+
+/// Stands for the name of the reading account in texts that need no token.
+pub const READER: &str = "READER";
+
+/// The access to the state of accounts at one upstream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Access {
+    pub reason: AccessReason,
+    /// The problem and its remedy. `null` if there is none.
+    pub message: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum AccessReason {
+    /// The state of accounts can be read.
+    Readable,
+    /// The same, but the directory does not record when a password was changed, so any change of an entry counts as one.
+    NotTracked,
+    /// The reading account may not see the state of the others.
+    NoRights,
+    /// The directory refuses the name or the password of the reading account.
+    CredentialsRefused,
+    /// The directory cannot be asked, or does not tell the state of accounts. Unknown reasons of later versions are read
+    /// as this one.
+    #[serde(other)]
+    Failed,
+}
+
+impl Access {
+    #[must_use]
+    pub fn is_readable(&self) -> bool {
+        match self.reason {
+            AccessReason::Readable | AccessReason::NotTracked => true,
+            AccessReason::NoRights | AccessReason::CredentialsRefused | AccessReason::Failed => false,
+        }
+    }
+}

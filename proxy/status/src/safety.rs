@@ -1,0 +1,96 @@
+//! Whether an old password on a device can lock its owner's account.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::gap::Gap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "reason", rename_all_fields = "camelCase")]
+pub enum Safety {
+    /// The directory never locks an account.
+    NoLockout,
+    /// So many failures of `max_failures` come from one old password, and so many old passwords lock nobody.
+    Safe { failures: u32, max_failures: u32, old_passwords: u32 },
+    /// One old password locks its owner. `None`: its failures add up without end.
+    ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
+    /// Every bind of a listener in shadow mode reaches the directory.
+    Shadow,
+    /// For some account, the proxy does not see enough to keep it open.
+    Unprotected { gap: Gap },
+    /// `directory` is configured, but shows no policy.
+    PolicyUnreadable,
+    /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.
+    #[serde(other)]
+    NotAsked,
+}
+
+impl Safety {
+    #[must_use]
+    pub fn is_safe(self) -> bool {
+        match self {
+            Self::NoLockout | Self::Safe { .. } => true,
+            Self::ThresholdTooLow { .. }
+            | Self::Shadow
+            | Self::Unprotected { .. }
+            | Self::PolicyUnreadable
+            | Self::NotAsked => false,
+        }
+    }
+
+    /// Returns the reason for a Kubernetes condition.
+    #[must_use]
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::NoLockout => "NoLockout",
+            Self::Safe { .. } => "Safe",
+            Self::ThresholdTooLow { .. } => "ThresholdTooLow",
+            Self::Shadow => "Shadow",
+            Self::Unprotected { .. } => "Unprotected",
+            Self::PolicyUnreadable => "PolicyUnreadable",
+            Self::NotAsked => "NotAsked",
+        }
+    }
+}
+
+impl fmt::Display for Safety {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::NoLockout => f.write_str("the directory never locks an account"),
+            Self::Safe { failures, max_failures, old_passwords } => {
+                let cost = if failures == 1 { "1 failure".to_owned() } else { format!("{failures} failures") };
+                let old = if old_passwords == 1 { "old password" } else { "old passwords" };
+                write!(
+                    f,
+                    "an old password costs {cost}, and {max_failures} lock the account, so it stays open with up to \
+                     {old_passwords} {old}"
+                )
+            }
+            Self::ThresholdTooLow { failures: Some(failures), max_failures } => write!(
+                f,
+                "one old password makes {failures} failures, and {max_failures} lock the account; raise the directory's \
+                 threshold or cache.ttlSeconds"
+            ),
+            Self::ThresholdTooLow { failures: None, max_failures } => write!(
+                f,
+                "the failures of one old password add up, and {max_failures} lock the account; raise cache.maxTTLSeconds \
+                 above the time after which the directory forgets failures, or let it forget them"
+            ),
+            Self::Shadow => f.write_str(
+                "in shadow mode every bind reaches the directory, so an old password locks its owner's account as without \
+                 bindproxy; write cache.mode: Enforce when the report shows no refused right password",
+            ),
+            Self::Unprotected { gap } => {
+                write!(f, "not every account is protected: {gap}; `bindproxy check --connect` says what to do")
+            }
+            Self::PolicyUnreadable => f.write_str(
+                "the directory does not show its lockout policy; write it as lockoutPolicy, or let the reading account \
+                 see it",
+            ),
+            Self::NotAsked => f.write_str(
+                "the lockout policy is not known; write lockoutPolicy, or directory so that bindproxy reads it",
+            ),
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! The state file.
+
+use serde::{Deserialize, Serialize};
+
+/// The state of `cache.stateFile`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StateFileReport {
+    pub path: String,
+    /// The files that were set aside, and could not be read at the start.
+    pub unread: Vec<UnreadFile>,
+    /// The reason why the file lacks what was learned lately, if it does.
+    pub write_error: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UnreadFile {
+    pub kept_as: String,
+    pub reason: UnreadReason,
+    /// The reason as text, with the remedy.
+    pub message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UnreadReason {
+    OtherKey,
+    OtherVersion,
+    Truncated,
+    Damaged,
+    FromTheFuture,
+    NotAStateFile,
+    /// Unknown reasons of later versions are read as this one.
+    #[serde(other)]
+    ReadFailed,
+}
