@@ -25,7 +25,7 @@ pub struct SearchCache {
 
 impl SearchCache {
     /// Members name the rules that a write concerns by the bits of one number.
-    pub const MOST_RULES: usize = u64::BITS as usize;
+    pub const MAX_RULES: usize = u64::BITS as usize;
 }
 
 impl Default for SearchCache {

@@ -8,7 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use bindproxy_core::stats::days::MOST_DAYS;
+use bindproxy_core::stats::days::MAX_DAYS;
 use serde::Serialize;
 
 use super::api::{ErrorReport, Unresolved};
@@ -202,9 +202,9 @@ async fn report(State(state): State<AdminState>, headers: HeaderMap, RawQuery(qu
     let days = match parameter(query.as_deref(), "days") {
         Ok(None) => DEFAULT_DAYS,
         Ok(Some(text)) => match text.parse::<u32>() {
-            Ok(days) if (1..=MOST_DAYS as u32).contains(&days) => days,
+            Ok(days) if (1..=MAX_DAYS as u32).contains(&days) => days,
             Ok(_) | Err(_) => {
-                let told = format!("days: not a number from 1 to {MOST_DAYS}: write ?days={DEFAULT_DAYS}");
+                let told = format!("days: not a number from 1 to {MAX_DAYS}: write ?days={DEFAULT_DAYS}");
                 return error(StatusCode::BAD_REQUEST, told);
             }
         },

@@ -1,7 +1,7 @@
 //! Events in the Elastic Common Schema 8.11. Fields that it does not know are below `bindproxy`.
 
 use bindproxy_core::account::people::login_of;
-use bindproxy_core::store::sprays::News;
+use bindproxy_core::store::sprays::SprayEvent;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
@@ -39,13 +39,13 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set_source(&mut value, (shown.address, shown.source_name));
             value
         }
-        Event::Spraying { news: News::Sprayed(spray), at } => {
+        Event::Spraying { news: SprayEvent::Sprayed(spray), at } => {
             let mut value = spraying(milliseconds(*at), "password-sprayed", "failure", SPRAYED);
             value["bindproxy"] = json!({ "password": spray.number, "names": spray.names });
             set_source(&mut value, reporter.place(spray.source));
             value
         }
-        Event::Spraying { news: News::Hit(hit), at } => {
+        Event::Spraying { news: SprayEvent::Hit(hit), at } => {
             let mut value = spraying(milliseconds(*at), "sprayed-password-accepted", "success", SPRAY_HIT);
             let name = String::from_utf8_lossy(&hit.name);
             value["user"] = json!({ "name": login_of(&name), "id": name });

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_core::store as bind;
-use bindproxy_core::store::sprays::News;
+use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_core::time::Tick;
 
 use super::attempts::Attempted;
@@ -21,7 +21,7 @@ pub enum Event {
         tick: Tick,
     },
     Spraying {
-        news: News,
+        news: SprayEvent,
         at: Duration,
     },
     Locked {

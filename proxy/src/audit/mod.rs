@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bindproxy_core::stats::offenders;
-use bindproxy_core::store::sprays::{Hit, News, Spray, Sprays};
+use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent, Sprays};
 
 use self::attempts::Attempts;
 use self::event::{Event, Reporter};
@@ -38,7 +38,7 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 /// Readings between searches for locked accounts.
 const LOCKS_EVERY: u32 = 60;
 /// The most devices of which one reading reports.
-const MOST_DEVICES: usize = 5_000;
+const MAX_DEVICES: usize = 5_000;
 
 pub struct Auditor {
     pub shared: Arc<Shared>,
@@ -76,7 +76,7 @@ impl Auditor {
 
     /// Returns the failed binds that are due for a report. All of them are at the end of the process.
     fn attempts(&self, attempts: &mut Attempts, audit: &Audit, is_last: bool) -> Vec<Event> {
-        let ranking = offenders::merge(&self.shared.gate.offenders(), MOST_DEVICES);
+        let ranking = offenders::merge(&self.shared.gate.offenders(), MAX_DEVICES);
         let interval = if is_last { Duration::ZERO } else { audit.interval_seconds.duration() };
         let (now, tick) = (self.now(), self.shared.gate.time.now());
         let of = |attempted| Event::Attempts { attempted, now, tick };
@@ -88,7 +88,7 @@ impl Auditor {
         self.shared.metrics.audited(AuditResult::Dropped, lost);
         let (now, tick) = (self.now(), self.shared.clock.now());
         news.into_iter().map(move |news| {
-            let (News::Sprayed(Spray { last, .. }) | News::Hit(Hit { last, .. })) = news;
+            let (SprayEvent::Sprayed(Spray { last, .. }) | SprayEvent::Hit(Hit { last, .. })) = news;
             Event::Spraying { at: now.saturating_sub(tick.since(last)), news }
         })
     }

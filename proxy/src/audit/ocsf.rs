@@ -1,7 +1,7 @@
 //! Events in the Open Cybersecurity Schema Framework 1.2: Authentication (3002) and Account Change (3001).
 
 use bindproxy_core::account::people::login_of;
-use bindproxy_core::store::sprays::News;
+use bindproxy_core::store::sprays::SprayEvent;
 use serde_json::{Value, json};
 
 use super::event::{Event, Reporter, SPRAY_HIT, SPRAYED, Shown, milliseconds};
@@ -42,7 +42,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             }
             value
         }
-        Event::Spraying { news: News::Sprayed(spray), at } => {
+        Event::Spraying { news: SprayEvent::Sprayed(spray), at } => {
             let mut value = basis(AUTHENTICATION, LOGON, MEDIUM, FAILURE, milliseconds(*at), reporter);
             set(&mut value, "message", json!(SPRAYED));
             set(&mut value, "user", json!({ "name": "*" }));
@@ -52,7 +52,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set(&mut value["unmapped"], "names", json!(spray.names));
             value
         }
-        Event::Spraying { news: News::Hit(hit), at } => {
+        Event::Spraying { news: SprayEvent::Hit(hit), at } => {
             let mut value = basis(AUTHENTICATION, LOGON, CRITICAL, SUCCESS, milliseconds(*at), reporter);
             let name = String::from_utf8_lossy(&hit.name);
             set(&mut value, "message", json!(SPRAY_HIT));

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use bindproxy_core::store::Source;
-use bindproxy_core::store::sprays::{Hit, News, Spray};
+use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
 use bindproxy_core::time::Tick;
 use elastic_common_schema::ecs as schema;
 use serde::Serialize;
@@ -54,8 +54,8 @@ fn events() -> Vec<Event> {
         Event::Unlocked { person, at: NOW },
         flush(Some("uid=alice,ou=people,dc=corp"), Some("jonas.weber")),
         flush(None, None),
-        Event::Spraying { news: News::Sprayed(spray), at: NOW },
-        Event::Spraying { news: News::Hit(hit), at: NOW },
+        Event::Spraying { news: SprayEvent::Sprayed(spray), at: NOW },
+        Event::Spraying { news: SprayEvent::Hit(hit), at: NOW },
     ]
 }
 

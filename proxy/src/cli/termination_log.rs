@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::cli::TERMINATION_LOG_VARIABLE;
 
 /// The kubelet reads no more than this.
-const MOST_OCTETS: usize = 4096;
+const MAX_OCTETS: usize = 4096;
 
 /// Writes `told` to `file`, shortened if necessary. A failure is only logged: the process ends anyway, and stderr has
 /// the text, too.
@@ -35,10 +35,10 @@ fn try_write(file: &Path, told: &str) -> io::Result<()> {
 
 /// Returns the whole lines that fit, or the start of a first line that is too long.
 fn fitting(told: &str) -> &str {
-    if told.len() <= MOST_OCTETS {
+    if told.len() <= MAX_OCTETS {
         return told;
     }
-    let most = &told[..told.floor_char_boundary(MOST_OCTETS)];
+    let most = &told[..told.floor_char_boundary(MAX_OCTETS)];
     most.rfind('\n').map_or(most, |end| &most[..=end])
 }
 

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
-use bindproxy_core::cluster::event::{Event, Permission};
+use bindproxy_core::cluster::event::{NodeEvent, Permission};
 use bindproxy_core::cluster::message::{AskId, KeyIds};
 use bindproxy_core::cluster::owners::{Owner, Owners};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
-use bindproxy_core::store::{Conclusion, Credential, Effect as BindEffect, Release, Telling};
+use bindproxy_core::store::{Conclusion, Credential, Delivery, Release, StoreEffect};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
@@ -22,18 +22,18 @@ use crate::tls::PeerTls;
 
 /// The most [`Input::Learned`]s that may be queued. The cluster's thread takes a thousand at a time; if it is this far
 /// behind, it compares with the other members instead.
-const MOST_UNTOLD: usize = 65_536;
+const MAX_UNTOLD: usize = 65_536;
 
 /// An input of the cluster's thread.
 pub(super) enum Input {
     /// This process's cache learned or forgot something.
-    Learned(Vec<BindEffect>),
+    Learned(Vec<StoreEffect>),
     /// Call [`ClusterHandle::take_searches`].
     Searches,
     /// A session asks the owner of a name.
     Ask { ask: AskId, credential: Credential, replies: mpsc::UnboundedSender<Permission> },
     /// An event for the node that needs nothing else.
-    Event(Event),
+    Event(NodeEvent),
     /// The admin API asks every member.
     Gather { query: Option<Vec<u8>>, replies: mpsc::UnboundedSender<GatherReply> },
     /// The cluster's thread has to end.
@@ -59,7 +59,7 @@ pub struct Report {
 impl Report {
     pub fn conclude(mut self, conclusion: Conclusion) {
         if let Some(ask) = self.ask.take() {
-            self.cluster.tell(Event::Concluded { ask, conclusion });
+            self.cluster.tell(NodeEvent::Concluded { ask, conclusion });
         }
     }
 }
@@ -67,7 +67,7 @@ impl Report {
 impl Drop for Report {
     fn drop(&mut self) {
         if let Some(ask) = self.ask.take() {
-            self.cluster.tell(Event::Concluded { ask, conclusion: Conclusion::Fault });
+            self.cluster.tell(NodeEvent::Concluded { ask, conclusion: Conclusion::Fault });
         }
     }
 }
@@ -103,7 +103,7 @@ impl Question {
     fn withdraw(&mut self) {
         if let Some(ask) = self.ask.take() {
             // Before the first reply, only the deadline ends a question.
-            self.cluster.tell(Event::Withdrawn { ask, timed_out: !self.told_to_wait });
+            self.cluster.tell(NodeEvent::Withdrawn { ask, timed_out: !self.told_to_wait });
         }
     }
 }
@@ -165,12 +165,12 @@ impl ClusterHandle {
 
     /// Tells the other members what this process's cache learned or forgot. Never waits: failures that find no room are
     /// dropped, and comparisons with all members repair that.
-    pub fn publish(&self, effects: Vec<BindEffect>) {
-        let telling = effects.iter().map(BindEffect::telling).max().unwrap_or(Telling::Never);
-        if telling == Telling::Never {
+    pub fn publish(&self, effects: Vec<StoreEffect>) {
+        let telling = effects.iter().map(StoreEffect::telling).max().unwrap_or(Delivery::Never);
+        if telling == Delivery::Never {
             return;
         }
-        if self.untold.fetch_add(1, Ordering::Relaxed) >= MOST_UNTOLD && telling == Telling::IfRoom {
+        if self.untold.fetch_add(1, Ordering::Relaxed) >= MAX_UNTOLD && telling == Delivery::IfRoom {
             self.untold.fetch_sub(1, Ordering::Relaxed);
             self.metrics.dropped.inc_by(effects.len() as u64);
             self.overran.store(true, Ordering::Release);
@@ -218,7 +218,7 @@ impl ClusterHandle {
 
     /// Tells another member that its waiting attempt has a verdict or its turn.
     pub fn released(&self, waiter: PeerWaiter, release: Release) {
-        self.tell(Event::Released { waiter, release });
+        self.tell(NodeEvent::Released { waiter, release });
     }
 
     /// Asks every member on behalf of the admin API, and waits for at most `limit`. Without a query it only waits until
@@ -261,7 +261,7 @@ impl ClusterHandle {
     pub fn rotate(&self, tls: PeerTls, keys: KeyIds, coordination: Coordination) {
         self.tls.store(Arc::new(tls));
         self.coordination.store(Arc::new(coordination));
-        self.tell(Event::Rotated(keys));
+        self.tell(NodeEvent::Rotated(keys));
     }
 
     /// Waits until this process has joined. Returns whether it has everything that the others hold.
@@ -279,7 +279,7 @@ impl ClusterHandle {
 
     /// Begins to leave: hands over all facts and says goodbye. [`Self::has_left`] tells when this is done.
     pub fn leave(&self) {
-        self.tell(Event::Leave);
+        self.tell(NodeEvent::Leave);
     }
 
     /// Returns whether everything has been handed over, or the cluster's thread has ended.
@@ -329,7 +329,7 @@ impl ClusterHandle {
         self.left.store(true, Ordering::Release);
     }
 
-    fn tell(&self, event: Event) {
+    fn tell(&self, event: NodeEvent) {
         // If the cluster's thread is gone, the process is no longer a member.
         let _ = self.inputs.send(Input::Event(event));
     }

@@ -3,7 +3,7 @@
 use bindproxy_core::search_cache::update::{Change, SearchUpdate};
 
 /// Beyond this, answers are dropped and changes are merged into one.
-const MOST_UPDATES: usize = 256;
+const MAX_UPDATES: usize = 256;
 
 #[derive(Default)]
 pub(super) struct PendingUpdates(Vec<SearchUpdate>);
@@ -11,7 +11,7 @@ pub(super) struct PendingUpdates(Vec<SearchUpdate>);
 impl PendingUpdates {
     /// Adds an update. Returns true for the first since [`Self::take`], for which the thread must be woken.
     pub(super) fn push(&mut self, update: SearchUpdate) -> bool {
-        match (self.0.get_mut(MOST_UPDATES - 1), update) {
+        match (self.0.get_mut(MAX_UPDATES - 1), update) {
             (None, update) => self.0.push(update),
             (Some(_), SearchUpdate::Answered(_)) => {}
             (Some(SearchUpdate::Changed(last)), SearchUpdate::Changed(change)) => {
@@ -41,6 +41,6 @@ mod tests {
             let change = Change { rule_set: RuleSetId(1), scope: ChangeScope::Written(1), until: Tick(until) };
             assert_eq!(untold.push(SearchUpdate::Changed(change)), until == 1);
         }
-        assert_eq!(untold.take()[MOST_UPDATES - 1..], [SearchUpdate::Changed(Change::of_everything(Tick(1_000)))]);
+        assert_eq!(untold.take()[MAX_UPDATES - 1..], [SearchUpdate::Changed(Change::of_everything(Tick(1_000)))]);
     }
 }

@@ -1,7 +1,7 @@
 //! The cluster as one node sees it, in the format of the admin API.
 
 use bindproxy_core::cluster::members::{Member, State};
-use bindproxy_core::cluster::message::Standing;
+use bindproxy_core::cluster::message::MemberPhase;
 use bindproxy_core::cluster::node::Node;
 use bindproxy_status::MemberState;
 
@@ -13,7 +13,7 @@ pub(super) fn of(node: &Node) -> ClusterReport {
     ClusterReport {
         name: settings.cluster.clone(),
         node: settings.name.clone(),
-        joined: node.standing() != Standing::Joining,
+        joined: node.standing() != MemberPhase::Joining,
         members: node.members().map(member).collect(),
     }
 }
@@ -27,9 +27,9 @@ fn member(member: &Member) -> MemberReport {
             State::Left => MemberState::Left,
         },
         standing: match member.standing {
-            Standing::Joining => MemberStanding::Joining,
-            Standing::Joined => MemberStanding::Joined,
-            Standing::Leaving => MemberStanding::Leaving,
+            MemberPhase::Joining => MemberStanding::Joining,
+            MemberPhase::Joined => MemberStanding::Joined,
+            MemberPhase::Leaving => MemberStanding::Leaving,
         },
         entries: u64::from(member.entries),
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use bindproxy_core::cluster::event::Event;
+use bindproxy_core::cluster::event::NodeEvent;
 use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
 use bindproxy_core::cluster::node::NodeSettings;
 use bindproxy_core::store::{BindCache, Origin};
@@ -166,11 +166,11 @@ async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {
             _ = beat.tick() => {
                 heartbeat.beat(mesh.process_now());
                 mesh.look_at_links();
-                mesh.handle(Event::Ticked);
+                mesh.handle(NodeEvent::Ticked);
             }
         }
         if mesh.handle.take_overrun() {
-            mesh.handle(Event::Overran);
+            mesh.handle(NodeEvent::Overran);
         }
         mesh.flush();
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bindproxy_core::account::decide::Retention;
 use bindproxy_core::stats::PasswordCounter;
-use bindproxy_core::store::{Class, Conclusion, Credential, Effect, Lease, Outcome, Settled, Verdict};
+use bindproxy_core::store::{Conclusion, Credential, Lease, Outcome, Settled, StoreEffect, Verdict, VerdictClass};
 
 use super::Gate;
 use super::comparison::Comparison;
@@ -82,7 +82,7 @@ impl Attempt {
         mut self,
         outcome: Outcome,
         retention: Retention,
-        record: impl FnOnce((Option<Class>, Retention), &[Effect]) -> Vec<Effect>,
+        record: impl FnOnce((Option<VerdictClass>, Retention), &[StoreEffect]) -> Vec<StoreEffect>,
     ) -> Option<Would> {
         self.end(outcome, retention, record)
     }
@@ -102,14 +102,14 @@ impl Attempt {
         &mut self,
         outcome: Outcome,
         retention: Retention,
-        record: impl FnOnce((Option<Class>, Retention), &[Effect]) -> Vec<Effect>,
+        record: impl FnOnce((Option<VerdictClass>, Retention), &[StoreEffect]) -> Vec<StoreEffect>,
     ) -> Option<Would> {
         let lease = self.lease.take()?;
         let name = lease.name();
         let comparison = self.would.map(|would| Comparison::of(would, &outcome, name));
         let retention = comparison.map_or(retention, |comparison| comparison.retention(retention));
         let mut settled = self.gate.cache.settle_by_state(lease, outcome, retention, self.gate.time.now());
-        if settled.class == Some(Class::Success) {
+        if settled.class == Some(VerdictClass::Success) {
             self.gate.record_success(&name);
         }
         let would = comparison.map(|comparison| comparison.finish(&self.gate, &settled));

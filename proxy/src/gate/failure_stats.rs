@@ -19,7 +19,7 @@ use crate::clock::Clock;
 /// Pairs of account name and client address that the offenders report keeps for each worker.
 const OFFENDERS_PER_WORKER: usize = 2_048;
 /// The most events that are kept. The oldest are dropped first.
-const MOST_EVENTS: usize = 4_096;
+const MAX_EVENTS: usize = 4_096;
 
 /// An event that the report counts one by one, because several members may see the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -124,7 +124,7 @@ impl Gate {
 
     pub(super) fn note(&self, event: Event, name: NameKey) {
         let mut events = self.failure_stats.events.lock();
-        if events.len() == MOST_EVENTS {
+        if events.len() == MAX_EVENTS {
             events.pop_front();
         }
         events.push_back(RecordedEvent { event, name, at: self.failure_stats.unix(self.clock.now()) });

@@ -1,6 +1,6 @@
 //! Counts and logs what the cache learned.
 
-use bindproxy_core::store::{Effect, PurgeCause, ShortHash};
+use bindproxy_core::store::{PurgeCause, ShortHash, StoreEffect};
 
 use crate::metrics::{Metrics, Removal};
 
@@ -11,28 +11,28 @@ pub(super) enum Origin {
     Cluster,
 }
 
-pub(super) fn show(metrics: &Metrics, effects: &[Effect], origin: Origin) {
+pub(super) fn show(metrics: &Metrics, effects: &[StoreEffect], origin: Origin) {
     let cache = metrics.cache();
     for effect in effects {
         match effect {
-            Effect::Learned { name, life, level, .. } => {
+            StoreEffect::Learned { name, life, level, .. } => {
                 match origin {
                     Origin::Here => cache.inserted.inc(),
                     Origin::Cluster => cache.inserted_by_cluster.inc(),
                 }
                 tracing::debug!(name = %ShortHash(name.short()), life_seconds = life.as_secs(), level, "failed bind recorded");
             }
-            Effect::NotRecorded { name, reason } => {
+            StoreEffect::NotRecorded { name, reason } => {
                 tracing::debug!(name = %ShortHash(name.short()), ?reason, "failed bind not recorded");
             }
-            Effect::Succeeded { removed, .. } | Effect::PasswordWasRight { removed, .. } => {
+            StoreEffect::Succeeded { removed, .. } | StoreEffect::PasswordWasRight { removed, .. } => {
                 cache.removed(Removal::SuccessSeen, u64::from(*removed));
             }
-            Effect::Recorded(_) | Effect::Copied(_) => {}
-            Effect::LastGoodEnded { name } => {
+            StoreEffect::Recorded(_) | StoreEffect::Copied(_) => {}
+            StoreEffect::LastGoodEnded { name } => {
                 tracing::debug!(name = %ShortHash(name.short()), "the last good password is no longer valid");
             }
-            Effect::UpstreamDistrusted { upstream } => {
+            StoreEffect::UpstreamDistrusted { upstream } => {
                 tracing::warn!(
                     %upstream,
                     "the directory server refuses passwords that were right, for many accounts at once; until it accepts \
@@ -40,10 +40,10 @@ pub(super) fn show(metrics: &Metrics, effects: &[Effect], origin: Origin) {
                      (saslauthd, a remote server)"
                 );
             }
-            Effect::UpstreamTrusted { upstream } => {
+            StoreEffect::UpstreamTrusted { upstream } => {
                 tracing::info!(%upstream, "the directory server accepts passwords again");
             }
-            Effect::Purged { name, removed, cause, .. } => {
+            StoreEffect::Purged { name, removed, cause, .. } => {
                 let reason = match cause {
                     PurgeCause::PasswordChanged | PurgeCause::AccountChanged | PurgeCause::LastGoodFailed => {
                         Removal::PasswordChanged

@@ -19,11 +19,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bindproxy_core::account::StateMark;
+use bindproxy_core::account::PasswordVersion;
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::ask_owner::{AskOwner, Next, Permit};
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
 use bindproxy_core::store::{
-    BindCache, Conclusion, Credential, Decision, Effect, FlushScope, Flushed, Outcome, Release, Source, Verdict,
+    BindCache, Conclusion, Credential, Decision, FlushScope, Flushed, Outcome, Release, Source, StoreEffect, Verdict,
 };
 use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
@@ -168,7 +168,7 @@ impl Gate {
         credential: &Credential,
         check_after: Option<Duration>,
         now: Tick,
-    ) -> impl Fn(StateMark) -> Option<bool> {
+    ) -> impl Fn(PasswordVersion) -> Option<bool> {
         move |state| self.accounts.holds(&credential.name, state, check_after?, now)
     }
 
@@ -248,18 +248,18 @@ impl Gate {
         let credential = *attempt.credential();
         let mut rules = AskOwner::new(cluster.is_strict(), self.clock.now(), limit);
         let mut question = cluster.ask(&credential);
-        let mut next = Next::Await;
+        let mut next = AskOwnerStep::Await;
         let (permit, result) = loop {
             next = match next {
-                Next::Ask => {
+                AskOwnerStep::Ask => {
                     question.ask_again(&credential);
-                    Next::Await
+                    AskOwnerStep::Await
                 }
-                Next::AskAfter(pause) => {
+                AskOwnerStep::AskAfter(pause) => {
                     tokio::time::sleep(pause).await;
-                    if self.clock.now() < rules.due() { Next::Ask } else { rules.late(self.clock.now()) }
+                    if self.clock.now() < rules.due() { AskOwnerStep::Ask } else { rules.late(self.clock.now()) }
                 }
-                Next::Await => {
+                AskOwnerStep::Await => {
                     let left = self.clock.now().until(rules.due());
                     match tokio::time::timeout(left, question.reply()).await {
                         Ok((permission, report)) => {
@@ -271,7 +271,7 @@ impl Gate {
                         Err(_) => rules.late(self.clock.now().max(rules.due())),
                     }
                 }
-                Next::Decided(permit, result) => break (permit, result),
+                AskOwnerStep::Decided(permit, result) => break (permit, result),
             };
         };
         self.metrics.cluster().lease(result);
@@ -301,7 +301,7 @@ impl Gate {
     }
 
     /// Counts and logs what the cache learned, and sends it to the other members.
-    pub fn learned(&self, effects: Vec<Effect>) {
+    pub fn learned(&self, effects: Vec<StoreEffect>) {
         if effects.is_empty() {
             return;
         }
@@ -323,7 +323,7 @@ impl Gate {
     }
 
     /// Counts and logs what another member learned.
-    pub fn heard(&self, effects: &[Effect]) {
+    pub fn heard(&self, effects: &[StoreEffect]) {
         learned::show(&self.metrics, effects, learned::Origin::Cluster);
     }
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bindproxy_core::decision::Read;
 use bindproxy_core::stats::PasswordCounter;
-use bindproxy_core::store::{Conclusion, Remembered, Verdict};
+use bindproxy_core::store::{CachedFailure, Conclusion, Verdict};
 
 use super::{Attempt, WaitFor};
 
 pub struct Recheck {
     pub(super) attempt: Attempt,
-    pub(super) remembered: Remembered,
+    pub(super) remembered: CachedFailure,
 }
 
 impl Recheck {
@@ -25,7 +25,7 @@ impl Recheck {
     /// # Errors
     /// The password is still wrong, and this is the answer.
     pub fn settle(self, read: Option<&Read>) -> Result<WaitFor, Arc<Verdict>> {
-        let Self { attempt, remembered: Remembered { verdict, failure } } = self;
+        let Self { attempt, remembered: CachedFailure { verdict, failure } } = self;
         let gate = attempt.gate.clone();
         let (refuses, effect) =
             gate.accounts.recheck(&gate.cache, (attempt.credential(), &failure), read, gate.time.now());

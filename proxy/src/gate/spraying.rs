@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use bindproxy_core::store::sprays::{Login, PasswordHash, Room, Sprays};
+use bindproxy_core::store::sprays::{Insertion, Login, PasswordHash, Sprays};
 use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use rand::RngExt as _;
@@ -68,7 +68,7 @@ impl SprayWatch {
 
     /// Counts a password that was wrong.
     pub fn failed(&self, password: &[u8], login: &Login<'_>, now: Tick) {
-        if self.with_hash(password, |tables, hash| tables.failed(hash, login, now) == Room::Evicted) {
+        if self.with_hash(password, |tables, hash| tables.failed(hash, login, now) == Insertion::Evicted) {
             self.metrics.evictions.inc();
         }
     }

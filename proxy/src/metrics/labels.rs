@@ -1,7 +1,7 @@
 //! The closed sets of label values, which limit the number of series.
 
 use bindproxy_core::decision::ask_owner::LeaseResult;
-use bindproxy_core::decision::forwarded::Unprotected;
+use bindproxy_core::decision::forwarded::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 /// Defines a metric label whose values are known at compile time.
@@ -140,7 +140,7 @@ closed_label! {
 }
 
 core_label! {
-    Unprotected {
+    UnprotectedAttempt {
         UnresolvedName = "unresolved_name",
         Unreadable = "unreadable",
         HiddenCounter = "hidden_counter",

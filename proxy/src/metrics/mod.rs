@@ -20,7 +20,7 @@ mod upstream;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub use bindproxy_core::decision::forwarded::Unprotected;
+pub use bindproxy_core::decision::forwarded::UnprotectedAttempt;
 pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{
@@ -194,7 +194,7 @@ impl Metrics {
             sharing: SharingMetrics::new(&registrar),
             spraying: SprayMetrics::new(&registrar),
             account_reads: AccountReads(each(&table::ACCOUNT_READS, AccountRead::LABELS)),
-            unprotected: each(&table::UNPROTECTED_ATTEMPTS, Unprotected::LABELS),
+            unprotected: each(&table::UNPROTECTED_ATTEMPTS, UnprotectedAttempt::LABELS),
             lockout_safe: gauge(&table::LOCKOUT_SAFE),
             audited: each(&table::AUDIT_EVENTS, AuditResult::LABELS),
             unexpected: counter(&table::UPSTREAM_UNEXPECTED),
@@ -380,7 +380,7 @@ impl Metrics {
     }
 
     /// Counts a forwarded password that the soft lockout could not fully protect.
-    pub fn unprotected_attempt(&self, reason: Unprotected) {
+    pub fn unprotected_attempt(&self, reason: UnprotectedAttempt) {
         self.unprotected[reason as usize].inc();
     }
 

@@ -3,7 +3,7 @@
 //! No label may contain a user, a DN, an address or anything derived from a password.
 
 use bindproxy_core::decision::ask_owner::LeaseResult;
-use bindproxy_core::decision::forwarded::Unprotected;
+use bindproxy_core::decision::forwarded::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 use super::labels::{
@@ -181,7 +181,7 @@ families! {
         "Messages from directory servers that answer no request.";
     ACCOUNT_READS = Kind::Counter, "bindproxy_account_reads_total", [closed("result", AccountRead::LABELS)],
         "Reads of an account's state in the directory (`directory`), by result.";
-    UNPROTECTED_ATTEMPTS = Kind::Counter, "bindproxy_unprotected_attempts_total", [closed("reason", Unprotected::LABELS)],
+    UNPROTECTED_ATTEMPTS = Kind::Counter, "bindproxy_unprotected_attempts_total", [closed("reason", UnprotectedAttempt::LABELS)],
         "Forwarded passwords for which the soft lockout could not make sure that they lock nobody, by reason.";
     LOCKOUT_SAFE = Kind::Gauge, "bindproxy_lockout_safe", [],
         "1 if one old password cannot lock its owner's account. 0 if it can, or if the directory's lockout policy is not known.";

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use bindproxy_core::search_cache::invalidations::{DOUBT, SearchRemoval};
+use bindproxy_core::search_cache::invalidations::{SearchRemoval, UNANSWERED_WRITE_DURATION};
 use bindproxy_core::search_cache::recording::would_keep;
 use bindproxy_core::search_cache::rule_set::RuleSet;
 use bindproxy_core::search_cache::store::{Removed, Store};
@@ -112,7 +112,7 @@ impl SearchCache {
     pub fn sealed_traffic(&self) -> bool {
         match self.active.load().as_ref().map(|active| active.rule_set.config.sealed_clients) {
             Some(SealedClients::MayWrite) => {
-                self.change(RuleSetId::default(), ChangeScope::WRITTEN_ANYWHERE, DOUBT);
+                self.change(RuleSetId::default(), ChangeScope::WRITTEN_ANYWHERE, UNANSWERED_WRITE_DURATION);
                 true
             }
             Some(SealedClients::OnlyRead) | None => false,

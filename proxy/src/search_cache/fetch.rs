@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use arc_swap::Guard;
-use bindproxy_core::search_cache::recording::{Recording, Unfit};
-use bindproxy_core::search_cache::rule::{Asked, Identity};
+use bindproxy_core::search_cache::recording::{NotCacheable, Recording};
+use bindproxy_core::search_cache::rule::{Identity, ParsedSearch};
 use bindproxy_core::search_cache::rule_set::MAX_REQUEST_BYTES;
-use bindproxy_core::search_cache::store::{Decision, FlightId};
-use bindproxy_core::search_cache::update::{Answer, MAX_SHARED_BYTES, Question, SearchUpdate};
+use bindproxy_core::search_cache::store::{FlightId, SearchDecision};
+use bindproxy_core::search_cache::update::{Answer, CacheQuery, MAX_SHARED_BYTES, SearchUpdate};
 use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
@@ -25,11 +25,11 @@ pub struct Wanted {
     active: Guard<Option<Arc<Active>>>,
     rule: usize,
     /// `None` if its answer must not be kept.
-    question: Option<Question>,
+    question: Option<CacheQuery>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Patience {
+pub enum Coalescing {
     /// The search may wait for an equal one.
     Waits,
     Exhausted,
@@ -52,25 +52,25 @@ impl Wanted {
         let active = cache.active.load();
         let rule_set = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.rule_set;
         let request = SearchRequest::parse(request, peek).ok()?;
-        let asked = Asked::new(identity, &request);
+        let asked = ParsedSearch::new(identity, &request);
         let rule = rule_set.rule_for(&asked)?;
         Some(Self { question: rule_set.question(rule, &asked), rule: rule.into(), active })
     }
 
     /// Looks for the answer. `now` is the time of the cluster.
     #[must_use]
-    pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Patience, now: Tick) -> Lookup {
+    pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Coalescing, now: Tick) -> Lookup {
         let (Some(active), Some(question)) = (&*self.active, self.question) else { return Lookup::Bypass };
         let flight = match (cache.store.lock().decide(&question, now), patience) {
-            (Decision::Hit(answer), _) => return Lookup::Hit(answer),
-            (Decision::Bypass, _) => return Lookup::Bypass,
-            (Decision::Follow(waiters), Patience::Waits) => {
+            (SearchDecision::Hit(answer), _) => return Lookup::Hit(answer),
+            (SearchDecision::Bypass, _) => return Lookup::Bypass,
+            (SearchDecision::Follow(waiters), Coalescing::Waits) => {
                 let (waiter, ended) = oneshot::channel();
                 waiters.push(waiter);
                 return Lookup::Wait(ended);
             }
-            (Decision::Follow(_), Patience::Exhausted) => None,
-            (Decision::Lead(flight), _) => Some(flight),
+            (SearchDecision::Follow(_), Coalescing::Exhausted) => None,
+            (SearchDecision::Lead(flight), _) => Some(flight),
         };
         let (cache, active, recording) = (cache.clone(), active.clone(), Some(Recording::default()));
         Lookup::Miss(Fetch { cache, active, question, began: now, flight, recording, bytes: 0 })
@@ -88,7 +88,7 @@ impl Wanted {
 pub struct Fetch {
     cache: Arc<SearchCache>,
     active: Arc<Active>,
-    question: Question,
+    question: CacheQuery,
     began: Tick,
     flight: Option<FlightId>,
     /// `None` once it is clear that the answer is not kept.
@@ -101,7 +101,7 @@ impl Fetch {
     /// Takes a message before the last one, or its start.
     pub fn add(&mut self, start: &[u8], peek: &Peek) {
         let has_room = self.recording.is_some() && self.reserve(peek.total);
-        self.record(|recording| if has_room { recording.add(start, peek) } else { Err(Unfit) });
+        self.record(|recording| if has_room { recording.add(start, peek) } else { Err(NotCacheable) });
     }
 
     /// Takes the next piece of a message, if the start of that message was added here.
@@ -142,7 +142,7 @@ impl Fetch {
         self.cache.recorded_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes <= most
     }
 
-    fn record(&mut self, step: impl FnOnce(&mut Recording) -> Result<(), Unfit>) {
+    fn record(&mut self, step: impl FnOnce(&mut Recording) -> Result<(), NotCacheable>) {
         if self.recording.take_if(|recording| step(recording).is_err()).is_some() {
             self.wake();
         }

@@ -8,7 +8,7 @@ mod fetch;
 mod write;
 
 pub use cache::{SearchCache, Surroundings};
-pub use fetch::{Fetch, Lookup, Patience, Wanted};
+pub use fetch::{Coalescing, Fetch, Lookup, Wanted};
 pub use write::Write;
 
 #[cfg(test)]

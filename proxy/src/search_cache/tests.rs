@@ -12,7 +12,7 @@ use bindproxy_testkit::request::{self, Scope};
 use parking_lot::Mutex;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::{Lookup, Patience, SearchCache, Surroundings, Wanted, Write};
+use super::{Coalescing, Lookup, SearchCache, Surroundings, Wanted, Write};
 use crate::codec::frame::{self, Peek};
 use crate::metrics::Metrics;
 
@@ -66,7 +66,7 @@ impl Member {
 
     fn look_up(&self, search: &[u8]) -> Lookup {
         let wanted = Wanted::by(&self.cache, Identity::Bound(b"cn=Mail,dc=org"), search, &peek(search)).unwrap();
-        wanted.look_up(&self.cache, Patience::Waits, self.outside.now())
+        wanted.look_up(&self.cache, Coalescing::Waits, self.outside.now())
     }
 
     fn has(&self, search: &[u8]) -> bool {

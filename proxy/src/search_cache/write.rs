@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::search_cache::invalidations::DOUBT;
+use bindproxy_core::search_cache::invalidations::UNANSWERED_WRITE_DURATION;
 use bindproxy_core::search_cache::update::{ChangeScope, RuleSetId};
 
 use super::cache::SearchCache;
@@ -70,7 +70,7 @@ impl Drop for Write {
         match self.outcome {
             Outcome::Refused => {}
             Outcome::Ended => self.cache.change(self.rule_set, self.scope, Duration::ZERO),
-            Outcome::Unknown => self.cache.change(self.rule_set, self.scope, DOUBT),
+            Outcome::Unknown => self.cache.change(self.rule_set, self.scope, UNANSWERED_WRITE_DURATION),
         }
     }
 }

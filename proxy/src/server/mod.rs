@@ -20,7 +20,7 @@ use std::thread::JoinHandle;
 use arc_swap::ArcSwap;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::sprays::Sprays;
-use bindproxy_core::store::{BindCache, Effect, HashKey, PurgeCause, Release};
+use bindproxy_core::store::{BindCache, HashKey, PurgeCause, Release, StoreEffect};
 use bindproxy_process::http_port;
 use bindproxy_process::http_port::AdminError;
 use bindproxy_process::logging::LogHandle;
@@ -210,9 +210,12 @@ impl Host for ClusterHost {
         self.0.gate.release(released);
     }
 
-    fn learned(&self, effects: &[Effect]) {
+    fn learned(&self, effects: &[StoreEffect]) {
         self.0.gate.heard(effects);
-        if effects.iter().any(|effect| matches!(effect, Effect::Purged { name: None, cause: PurgeCause::Flush, .. })) {
+        if effects
+            .iter()
+            .any(|effect| matches!(effect, StoreEffect::Purged { name: None, cause: PurgeCause::Flush, .. }))
+        {
             self.0.gate.sprays.with(Sprays::forget_passwords);
         }
     }

@@ -27,7 +27,7 @@ use crate::worker::{Order, Shared};
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The most times that one reload loads the files while they keep changing.
-const MOST_LOADS: u32 = 5;
+const MAX_LOADS: u32 = 5;
 
 /// Watches the configuration files and applies changes.
 pub struct Reloader {
@@ -197,7 +197,7 @@ impl Reloader {
     /// Loads the files, and loads them again if they changed meanwhile. Otherwise an old certificate beside its new key
     /// would look like a mistake.
     fn load(&self) -> Result<Loaded, Problems> {
-        let mut left = MOST_LOADS;
+        let mut left = MAX_LOADS;
         loop {
             left -= 1;
             // Taken before loading, so that the next check notices a change that comes after this one.

@@ -2,10 +2,10 @@
 
 use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::Read;
-use bindproxy_core::decision::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
+use bindproxy_core::decision::admit::{self, AccountLock, Admit, AdmitStep, Protection, RefusalReason};
 use bindproxy_core::decision::forwarded::{Answered, Forwarded};
 use bindproxy_core::stats::Failed;
-use bindproxy_core::store::sprays::{Login, Tried};
+use bindproxy_core::store::sprays::{Login, SprayEvidence};
 use bindproxy_core::store::{Credential, LdapVersion, NameKey, Outcome, Verdict};
 use zeroize::Zeroizing;
 
@@ -75,7 +75,7 @@ impl Session {
             let account = admit.counted_account().filter(|_| worker.with_settings(|it| it.targets.counts_apart()));
             self.counted_at = account.map(NameHash::of_account);
             next = match next {
-                Next::Lock(wanted) => {
+                AdmitStep::Lock(wanted) => {
                     drop(lock.take());
                     match (Box::pin(self.lock_account(wanted)).await, wanted) {
                         (Ok(taken), _) => lock = Some(taken),
@@ -87,18 +87,18 @@ impl Session {
                     }
                     admit.locked(gate.time.now())
                 }
-                Next::Read => match Box::pin(self.read_account(bind)).await {
+                AdmitStep::Read => match Box::pin(self.read_account(bind)).await {
                     Ok(read) => admit.read(read, gate.time.now()),
                     Err(Unanswered { code, text }) => {
                         self.answer_unavailable(bind, code, &text);
                         return None;
                     }
                 },
-                Next::ReadAfter(pause) => {
+                AdmitStep::ReadAfter(pause) => {
                     Box::pin(tokio::time::sleep(pause)).await;
-                    Next::Read
+                    AdmitStep::Read
                 }
-                Next::Send(forwarded) => {
+                AdmitStep::Send(forwarded) => {
                     if forwarded.was_known_wrong {
                         attempt.would_be_refused();
                     }
@@ -107,7 +107,7 @@ impl Session {
                     }
                     return Some(Admitted { attempt, forwarded, _lock: lock });
                 }
-                Next::Refuse(verdict, refusal) => {
+                AdmitStep::Refuse(verdict, refusal) => {
                     let password = attempt.password();
                     drop(lock);
                     attempt.refuse(&verdict);
@@ -116,7 +116,7 @@ impl Session {
                     self.answer_locally(bind, &verdict, decision, password).await;
                     return None;
                 }
-                Next::Busy => {
+                AdmitStep::Busy => {
                     let text = "the directory does not tell how many failed binds the account has; try again";
                     self.answer_unavailable(bind, code::BUSY, text);
                     return None;
@@ -171,13 +171,13 @@ impl Session {
     }
 
     /// Tells `spraying` what a bind has shown about its password.
-    fn note_tried(&self, bind: &Bind, key: NameKey, tried: impl FnOnce() -> Option<Tried>) {
+    fn note_tried(&self, bind: &Bind, key: NameKey, tried: impl FnOnce() -> Option<SprayEvidence>) {
         let sprays = &self.worker.shared.gate.sprays;
         let Some(tried) = sprays.is_on().then(tried).flatten() else { return };
         let (password, now) = (bind.password().unwrap_or_default(), self.worker.now());
         match tried {
-            Tried::Guess(account) => sprays.failed(password, &self.login_of(bind, key, account), now),
-            Tried::Right => sprays.accepted(password, &self.login_of(bind, key, None), now),
+            SprayEvidence::Guess(account) => sprays.failed(password, &self.login_of(bind, key, account), now),
+            SprayEvidence::Right => sprays.accepted(password, &self.login_of(bind, key, None), now),
         }
     }
 
@@ -213,11 +213,11 @@ impl Session {
         self.worker.shared.gate.lock_account(lock, limit).await
     }
 
-    fn note_refusal(&self, bind: &Bind, refusal: Refusal) -> BindDecision {
+    fn note_refusal(&self, bind: &Bind, refusal: RefusalReason) -> BindDecision {
         let began_at = match refusal {
-            Refusal::StillWrong => return BindDecision::CacheRejected,
-            Refusal::Sprayed => return BindDecision::SprayRefused,
-            Refusal::HeldBack { began_at } => began_at,
+            RefusalReason::StillWrong => return BindDecision::CacheRejected,
+            RefusalReason::Sprayed => return BindDecision::SprayRefused,
+            RefusalReason::HeldBack { began_at } => began_at,
         };
         if let Some(failures) = began_at {
             let name = self.worker.shared.gate.cache.name_key(bind.name());

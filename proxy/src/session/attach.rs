@@ -13,7 +13,7 @@ use crate::codec::frame::Peek;
 use crate::codec::{build, code};
 use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::Traces;
+use crate::upstream::connection::ServerState;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
@@ -184,7 +184,7 @@ impl Session {
     pub(super) fn account_for_requests(&mut self) {
         let is_clean = std::mem::take(&mut self.paging).is_finished() && self.operations.is_empty();
         if let Some(attached) = &mut self.attached {
-            attached.declare(if is_clean { Traces::None } else { Traces::Lasting });
+            attached.declare(if is_clean { ServerState::None } else { ServerState::Lasting });
         }
     }
 

@@ -29,7 +29,7 @@ const TURN_BYTES: usize = 16 * 1024;
 /// Octets of answers that cost as much time as one octet of a request. Answers are only passed on.
 const ANSWERS_PER_REQUEST: usize = 16;
 /// A read from the directory may always take this many octets, however much is buffered for an anonymous client.
-const LEAST_ANSWER_BYTES: usize = 4 * 1024;
+const MIN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
     /// Moves octets until both sockets would block. Ready with a [`Step`] if something else has to be done.
@@ -116,7 +116,7 @@ impl Session {
         let end = if is_stranger {
             // Answers that the client's socket does not accept are buffered in addition to its requests.
             let requests = self.client.unread.len() + attached.queued_len();
-            READ_BYTES.saturating_sub(requests).max(attached.held_len() + LEAST_ANSWER_BYTES)
+            READ_BYTES.saturating_sub(requests).max(attached.held_len() + MIN_ANSWER_BYTES)
         } else {
             READ_BYTES
         };

@@ -4,9 +4,9 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Poll, ready};
 
-use bindproxy_core::search_cache::invalidations::DOUBT;
+use bindproxy_core::search_cache::invalidations::UNANSWERED_WRITE_DURATION;
 use bindproxy_core::search_cache::rule::Identity;
-use bindproxy_core::search_cache::store::LONGEST_WAIT;
+use bindproxy_core::search_cache::store::COALESCE_TIMEOUT;
 use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
@@ -18,7 +18,7 @@ use crate::codec::{op, result};
 use crate::config::RequestPasswordPolicy;
 use crate::metrics::labels::SearchLookup;
 use crate::metrics::{CloseReason, Operation, RequestResult};
-use crate::search_cache::{Lookup, Patience, Wanted, Write};
+use crate::search_cache::{Coalescing, Lookup, Wanted, Write};
 use crate::upstream::attachment::Attachment;
 
 /// What a session remembers for the search cache.
@@ -49,7 +49,7 @@ impl Session {
             return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
-        let patience = if has_time { Patience::Waits } else { Patience::Exhausted };
+        let patience = if has_time { Coalescing::Waits } else { Coalescing::Exhausted };
         let lookup = if self.may_use_cache(peek.message_id) {
             wanted.look_up(&shared.searches, patience, shared.gate.time.of(now))
         } else {
@@ -120,7 +120,7 @@ impl Session {
     pub(super) async fn await_equal_search(&mut self, mut ended: oneshot::Receiver<()>) -> Flow {
         let worker = self.worker.clone();
         let now = worker.now();
-        let until = *self.searches.waits_until.get_or_insert(now.after(LONGEST_WAIT));
+        let until = *self.searches.waits_until.get_or_insert(now.after(COALESCE_TIMEOUT));
         let waiting = poll_fn(|cx| {
             loop {
                 if let Poll::Ready(answered) = Pin::new(&mut ended).poll(cx) {
@@ -164,7 +164,7 @@ impl Session {
     /// Tells the cache that octets under a SASL security layer are about to pass, at most once a second.
     pub(super) fn announce_sealed(&mut self, announced: &mut Tick) {
         let now = self.worker.now();
-        if now.since(*announced) >= DOUBT / 10 && self.worker.shared.searches.sealed_traffic() {
+        if now.since(*announced) >= UNANSWERED_WRITE_DURATION / 10 && self.worker.shared.searches.sealed_traffic() {
             *announced = now;
             self.hold_answers();
         }

@@ -8,7 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
-use bindproxy_core::stats::days::MOST_DAYS;
+use bindproxy_core::stats::days::MAX_DAYS;
 use serde::Deserialize;
 
 use super::context::{Page, ThisPage};
@@ -142,7 +142,7 @@ struct Days {
 
 /// Returns the devices to work through, for a spreadsheet.
 async fn report(State(page): ThisPage, Query(Days { days }): Query<Days>) -> Response {
-    let report = page.api.report(days.unwrap_or(WEEK).clamp(1, MOST_DAYS as u32)).await;
+    let report = page.api.report(days.unwrap_or(WEEK).clamp(1, MAX_DAYS as u32)).await;
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8; header=present"),
         (header::CONTENT_DISPOSITION, "attachment; filename=\"bindproxy-report.csv\""),

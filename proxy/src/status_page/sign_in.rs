@@ -14,7 +14,7 @@ use crate::codec::{build, code, result};
 
 const MESSAGE_ID: u32 = 1;
 /// No answer to a bind is longer.
-const MOST_OCTETS: usize = 64 * 1024;
+const MAX_OCTETS: usize = 64 * 1024;
 
 #[derive(Debug, Error)]
 pub(super) enum SignInError {
@@ -38,7 +38,7 @@ pub(super) async fn bind(mut session: UnixStream, dn: &str, password: &[u8]) -> 
     session.write_all(&Zeroizing::new(build::simple_bind(MESSAGE_ID, dn, password))).await?;
     let mut answer = Vec::new();
     let peek = loop {
-        if let Some(peek) = frame::peek(&answer, MOST_OCTETS)?.filter(|peek| answer.len() >= peek.total) {
+        if let Some(peek) = frame::peek(&answer, MAX_OCTETS)?.filter(|peek| answer.len() >= peek.total) {
             break peek;
         }
         if session.read_buf(&mut answer).await? == 0 {

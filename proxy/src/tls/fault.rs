@@ -9,7 +9,7 @@ use super::algorithms::SIGN_AGAIN;
 use crate::status::rfc3339;
 
 /// A certificate may carry hundreds of names, and any text as a name.
-const MOST_NAMES: usize = 5;
+const MAX_NAMES: usize = 5;
 const LONGEST_NAME: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -172,8 +172,8 @@ impl From<&Error> for TlsFault {
 }
 
 fn listed(names: &[String]) -> String {
-    let shown = names.iter().take(MOST_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(MOST_NAMES) {
+    let shown = names.iter().take(MAX_NAMES).map(String::as_str).collect::<Vec<_>>().join(", ");
+    match names.len().saturating_sub(MAX_NAMES) {
         _ if names.is_empty() => "has no subjectAltName".to_owned(),
         0 => format!("names {shown}"),
         more => format!("names {shown}, {more} more"),

@@ -1,16 +1,16 @@
 //! Reads the certificates and keys of a file, in whatever form it has them: PEM in any encoding, DER, PKCS#7, PKCS#12,
 //! the base64 of these, or several of them joined.
 
+use bindproxy_config::text_file;
 use p12_keystore::Pkcs12Archive;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::MaterialError;
 use super::der::{self, Kind};
 use super::pem::{self, Part, Section};
-use bindproxy_config::text_file;
 
 /// More parts than this that are not used are not named.
-const MOST_SKIPPED: usize = 5;
+const MAX_SKIPPED: usize = 5;
 
 /// What a file holds, in its order.
 #[derive(Default)]
@@ -164,7 +164,7 @@ impl MaterialFile {
     }
 
     fn skip(&mut self, skipped: Skipped) {
-        if self.skipped.len() < MOST_SKIPPED {
+        if self.skipped.len() < MAX_SKIPPED {
             self.skipped.push(skipped);
         }
     }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bindproxy_core::time::Tick;
 
-use super::connection::{REST, Traces};
+use super::connection::{PROBE_AFTER_IDLE, ServerState};
 use super::pool::exclusive::ExclusiveConnection;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
@@ -42,16 +42,16 @@ impl Attachment {
     /// Keeps the connection from being shared, and from being lent again. Returns whether it could have been shared.
     pub fn keep_to_itself(&mut self) -> bool {
         let Self::Own(own, membership) = self else { return false };
-        own.connection.traces = Traces::Lasting;
+        own.connection.traces = ServerState::Lasting;
         own.keep_for_good();
         membership.take().is_some()
     }
 
     /// Takes the session's word on what its requests have left at the directory. Without it, a connection that has
     /// carried requests is closed when the session gives it up.
-    pub fn declare(&mut self, traces: Traces) {
+    pub fn declare(&mut self, traces: ServerState) {
         if let Self::Own(own, _) = self
-            && own.connection.traces == Traces::Unchecked
+            && own.connection.traces == ServerState::Unchecked
         {
             own.connection.traces = traces;
         }
@@ -60,13 +60,13 @@ impl Attachment {
     /// Returns whether the directory may keep something for the session on this very connection.
     #[must_use]
     pub fn has_lasting_traces(&self) -> bool {
-        matches!(self, Self::Own(own, _) if own.connection.traces == Traces::Lasting)
+        matches!(self, Self::Own(own, _) if own.connection.traces == ServerState::Lasting)
     }
 
     /// Returns whether the session's own connection would have to prove that it still works.
     #[must_use]
     pub fn has_rested(&self, now: Tick) -> bool {
-        matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= REST)
+        matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= PROBE_AFTER_IDLE)
     }
 
     /// Makes the session one of the last to share.
@@ -189,7 +189,7 @@ impl Attachment {
     pub fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) -> io::Result<()> {
         match self {
             Self::Own(own, _) => {
-                own.connection.traces = own.connection.traces.max(Traces::Unchecked);
+                own.connection.traces = own.connection.traces.max(ServerState::Unchecked);
                 own.outbox.send(cx, &mut own.connection.transport, octets)
             }
             Self::Shared(channel) => {
@@ -203,7 +203,7 @@ impl Attachment {
     pub fn enqueue(&mut self, octets: Vec<u8>) {
         match self {
             Self::Own(own, _) => {
-                own.connection.traces = own.connection.traces.max(Traces::Unchecked);
+                own.connection.traces = own.connection.traces.max(ServerState::Unchecked);
                 if own.outbox.waiting.is_empty() {
                     own.outbox.waiting = octets;
                 } else {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::account::safety::Ttls;
+use bindproxy_core::account::safety::TtlRange;
 use bindproxy_core::account::{Kind, Lockout};
 use bindproxy_core::time::Tick;
 
@@ -34,7 +34,7 @@ pub struct Targets {
     /// True if a listener is in shadow mode.
     pub in_shadow: bool,
     /// How long failures are remembered.
-    pub ttls: Ttls,
+    pub ttls: TtlRange,
 }
 
 impl Targets {
@@ -61,7 +61,10 @@ impl Targets {
             reader: Reader::build(loaded, metrics, previous.and_then(|previous| previous.reader.as_deref())),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
-            ttls: Ttls { ttl: config.cache.ttl_seconds.duration(), max_ttl: config.cache.max_ttl_seconds.duration() },
+            ttls: TtlRange {
+                ttl: config.cache.ttl_seconds.duration(),
+                max_ttl: config.cache.max_ttl_seconds.duration(),
+            },
         };
         Ok(targets.with_servers())
     }

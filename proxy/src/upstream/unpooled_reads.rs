@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{AccountState, Directory, Lockout};
-use bindproxy_status::{Access, AccessReason, Gap, Safety};
+use bindproxy_status::{Access, AccessReason, Safety, UnprotectedReason};
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
@@ -166,13 +166,15 @@ fn lockout(targets: &Targets, directory: Option<&Directory>) -> Option<Lockout> 
 pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
     let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
     let readable = directory.filter(|directory| targets.reader.is_some() && directory.readable.is_ok());
-    let gap = readable.map_or(soft_lockout.map(|_| Gap::Unreadable), |it| access::gap(it, soft_lockout));
+    let gap = readable.map_or(soft_lockout.map(|_| UnprotectedReason::Unreadable), |it| access::gap(it, soft_lockout));
     let lockout = lockout(targets, directory).filter(|_| directory.is_none_or(|it| it.policies.covers_usual()));
     // Nothing that is hidden matters where no policy locks, but those of other domains are not known either.
-    let hides_policy = directory.is_some_and(|directory| directory.gaps.contains(&Gap::HiddenPolicy));
+    let hides_policy = directory.is_some_and(|directory| directory.gaps.contains(&UnprotectedReason::HiddenPolicy));
     match (lockout, gap) {
         (Some(Lockout::After(_)), _) if targets.in_shadow => Safety::Shadow,
-        (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy || gap == Gap::OtherDomains => {
+        (Some(lockout), Some(gap))
+            if lockout != Lockout::Never || hides_policy || gap == UnprotectedReason::OtherDomains =>
+        {
             Safety::Unprotected { gap }
         }
         // Failures are remembered until the account changes if that can be seen.

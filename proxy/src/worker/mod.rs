@@ -36,7 +36,7 @@ use crate::status::{Heartbeat, Status};
 use crate::tls::Turns;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::groups::Groups;
-use crate::upstream::pool::{Plea, Pool};
+use crate::upstream::pool::{Pool, ReclaimRequest};
 
 /// Size of the read buffer in octets. It also limits how much of an answer one pass forwards.
 pub const READ_BYTES: usize = 64 * 1024;
@@ -204,8 +204,8 @@ impl Worker {
         let plead = {
             let (shared, sessions) = (shared.clone(), sessions.clone());
             move |plea| match plea {
-                Plea::ShedIdle(upstream) => shared.order_others(Some(id), &Order::ShedIdle(upstream)),
-                Plea::ReturnIdle => {
+                ReclaimRequest::ShedIdle(upstream) => shared.order_others(Some(id), &Order::ShedIdle(upstream)),
+                ReclaimRequest::ReturnIdle => {
                     sessions.return_idle();
                     shared.order_others(Some(id), &Order::ReturnIdle);
                 }

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::store::{HashKey, Keys, Policy, Servers, VerdictRules};
+use bindproxy_core::store::{HashKey, Keys, Servers, StorePolicy, VerdictRules};
 use rand::Rng as _;
 use rustls::{ClientConfig, ServerConfig};
 
 use super::sessions::TimeLimits;
-use crate::cluster::mesh::dial_plan::MOST_ADDRESSES;
+use crate::cluster::mesh::dial_plan::MAX_ADDRESSES;
 use crate::config::{self, CertificateExpiry, Config, Loaded, Upstream};
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};
@@ -119,18 +119,18 @@ fn most_clients(config: &Config, targets: &Targets) -> u32 {
         clients: config.limits.max_connections,
         upstream: u64::from(config.upstream_policy.max_connections) * targets.iter().len() as u64 + relayed,
         // Two connections with each other member.
-        members: if config.cluster.is_some() { 2 * MOST_ADDRESSES as u64 } else { 0 },
+        members: if config.cluster.is_some() { 2 * MAX_ADDRESSES as u64 } else { 0 },
     })
 }
 
 /// Returns the rules of the failed-bind cache. `random` is the key if the configuration has no `keyFile`.
 #[must_use]
-pub fn policy(loaded: &Loaded, random: &HashKey) -> Policy {
+pub fn policy(loaded: &Loaded, random: &HashKey) -> StorePolicy {
     let cache = &loaded.config.cache;
     let key = |octets: &config::HashKey| HashKey::from_bytes(*octets.expose());
     let current = loaded.material.hash_key.as_ref().map(key);
     let previous = loaded.material.previous_hash_key.as_ref().map(key);
-    Policy {
+    StorePolicy {
         ttl: cache.ttl_seconds.duration(),
         max_ttl: cache.max_ttl_seconds.duration(),
         first_ttl: cache.first_ttl_seconds.duration(),

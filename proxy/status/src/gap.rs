@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error, Serialize, Deserialize)]
-pub enum Gap {
+pub enum UnprotectedReason {
     #[error("the directory hides how many failed binds an account has")]
     HiddenCounter,
     #[error("the directory hides a lockout policy, or which one applies to an account")]

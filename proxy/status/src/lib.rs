@@ -12,7 +12,7 @@ mod upstream_reason;
 use serde::{Deserialize, Serialize};
 
 pub use self::access::{Access, AccessReason, READER};
-pub use self::gap::Gap;
+pub use self::gap::UnprotectedReason;
 pub use self::relay::{RelayReport, RelayTargetReport};
 pub use self::safety::Safety;
 pub use self::state_file::{StateFileReport, UnreadFile, UnreadReason};

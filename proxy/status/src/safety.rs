@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::gap::Gap;
+use crate::gap::UnprotectedReason;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "reason", rename_all_fields = "camelCase")]
@@ -18,7 +18,7 @@ pub enum Safety {
     /// Every bind of a listener in shadow mode reaches the directory.
     Shadow,
     /// For some account, the proxy does not see enough to keep it open.
-    Unprotected { gap: Gap },
+    Unprotected { gap: UnprotectedReason },
     /// `directory` is configured, but shows no policy.
     PolicyUnreadable,
     /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.

@@ -10,7 +10,7 @@ use bindproxy::codec::{build, frame};
 use bindproxy::config;
 use bindproxy::tls::peer_server_name;
 use bindproxy::worker::Shared;
-use bindproxy_core::cluster::message::{Hello, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, Standing};
+use bindproxy_core::cluster::message::{Hello, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL};
 use bindproxy_core::cluster::wire;
 use bindproxy_core::store::{Decision, LdapVersion, Outcome, Source, Verdict};
 use bindproxy_core::time::Tick;
@@ -140,7 +140,7 @@ fn hello(shared: &Shared) -> Hello {
         name: "mute".to_owned(),
         keys: key_ids(&shared.gate.cache),
         now: Tick(1),
-        standing: Standing::Joining,
+        standing: MemberPhase::Joining,
         entries: 0,
         // Nobody listens there.
         port: 9,

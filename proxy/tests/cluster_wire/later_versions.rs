@@ -51,7 +51,7 @@ fn records_with_more_fields_are_read_as_far_as_they_are_known() {
         (2, 111, &[appended(&name_record)]),
         (3, 15, &[appended(&[1, 0, 0, 0, 0, 0, 0, 0])]),
     ]);
-    let flushed = Fact::FlushedAll(bindproxy_core::store::Past::at(bindproxy_core::time::Tick(0)));
+    let flushed = Fact::FlushedAll(bindproxy_core::store::EventTime::at(bindproxy_core::time::Tick(0)));
     assert_eq!(read, Ok(Message::Facts { sent: samples::SENT, facts: vec![first, second, name, flushed] }));
 }
 

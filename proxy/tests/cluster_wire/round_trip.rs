@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::account::{AccountId, StateMark};
+use bindproxy_core::account::{AccountId, PasswordVersion};
 use bindproxy_core::cluster::message::{
-    AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
+    AskId, Hello, HelloRefusal, KeyId, KeyIds, Leaf, LeaseAnswer, MemberPhase, Message, NodeId, Sums, SyncId,
 };
 use bindproxy_core::cluster::wire::{
     self, EncodeError, LENGTH_OCTETS, MAX_FRAME_OCTETS, MAX_QUERY_OCTETS, PUSH_OCTETS,
 };
-use bindproxy_core::store::record::{AccountFact, Event, Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
+use bindproxy_core::store::record::{
+    AccountEvent, AccountFact, EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, SourceTag, Validity,
+};
 use bindproxy_core::store::{
-    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, PasswordTag, Past, Stamp, Success, Verdict, verdict,
+    Conclusion, Digest, EventTime, Fact, FailureFact, NameFacts, NameKey, PasswordTag, Stamp, Success, Verdict, verdict,
 };
 use bindproxy_core::time::Tick;
 use proptest::collection::vec;
@@ -27,8 +29,8 @@ fn tick() -> impl Strategy<Value = Tick> {
     prop_oneof![0..=LATEST, Just(0), Just(LATEST)].prop_map(Tick)
 }
 
-fn past() -> impl Strategy<Value = Past> {
-    prop_oneof![Just(Past::NEVER), tick().prop_map(Past::at)]
+fn past() -> impl Strategy<Value = EventTime> {
+    prop_oneof![Just(EventTime::NEVER), tick().prop_map(EventTime::at)]
 }
 
 fn name_key() -> impl Strategy<Value = NameKey> {
@@ -54,7 +56,7 @@ fn failure() -> impl Strategy<Value = Fact> {
     (name_key(), digest(), any::<u64>(), tick(), any::<u8>(), any::<u64>(), any_verdict()).prop_map(
         |(name, digest, stamp, expires, level, state, verdict)| {
             let stamp = Stamp::from_bits(stamp);
-            let state = StateMark::from_bits(state);
+            let state = PasswordVersion::from_bits(state);
             Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict })
         },
     )
@@ -71,33 +73,33 @@ fn name_facts() -> impl Strategy<Value = Fact> {
 }
 
 fn event() -> impl Strategy<Value = Fact> {
-    let mark = || prop_oneof![Just(0), any::<u64>()].prop_map(StateMark::from_bits);
+    let mark = || prop_oneof![Just(0), any::<u64>()].prop_map(PasswordVersion::from_bits);
     let presented = || {
-        (any::<u64>(), any::<u32>(), mark(), any::<bool>()).prop_map(|(password, source, mark, is_old)| Presented {
-            password: PasswordTag(password),
-            source: SourceTag(source),
-            mark,
-            is_old,
+        (any::<u64>(), any::<u32>(), mark(), any::<bool>()).prop_map(|(password, source, mark, is_old)| {
+            PresentedPassword { password: PasswordTag(password), source: SourceTag(source), mark, is_old }
         })
     };
-    let holds = prop::sample::select(vec![Holds::NotAtAll, Holds::ForTtl, Holds::Settling, Holds::UntilChange]);
+    let holds =
+        prop::sample::select(vec![Validity::NotAtAll, Validity::ForTtl, Validity::Settling, Validity::UntilChange]);
     let wrong = (presented(), holds, tick(), any::<u8>(), any::<u32>(), option::of((1_u32..).prop_map(ServerTag)));
     let what = prop_oneof![
-        name_key().prop_map(What::LoggedInAs),
-        name_key().prop_map(What::Named),
-        (any::<u64>(), mark()).prop_map(|(password, mark)| What::Right { password: PasswordTag(password), mark }),
+        name_key().prop_map(EventKind::LoggedInAs),
+        name_key().prop_map(EventKind::Named),
+        (any::<u64>(), mark()).prop_map(|(password, mark)| EventKind::Right { password: PasswordTag(password), mark }),
         wrong.prop_map(|(presented, holds, until, level, spent, shown_by)| {
-            What::Wrong(Wrong { presented, holds, until, level, spent, shown_by })
+            EventKind::Wrong(FailedAttempt { presented, holds, until, level, spent, shown_by })
         }),
-        presented().prop_map(What::HeldBack),
-        any::<u32>().prop_map(|spent| What::HoldBegan { spent }),
-        mark().prop_map(|mark| mark.map_or(What::Pardoned, What::ChangedUnseen)),
-        mark().prop_map(|mark| mark.map_or(What::Pardoned, What::Changed)),
+        presented().prop_map(EventKind::HeldBack),
+        any::<u32>().prop_map(|spent| EventKind::HoldBegan { spent }),
+        mark().prop_map(|mark| mark.map_or(EventKind::Pardoned, EventKind::ChangedUnseen)),
+        mark().prop_map(|mark| mark.map_or(EventKind::Pardoned, EventKind::Changed)),
     ];
-    let holder =
-        prop_oneof![name_key().prop_map(Holder::Name), name_key().prop_map(|key| Holder::Account(AccountId(key.0)))];
+    let holder = prop_oneof![
+        name_key().prop_map(RecordKey::Name),
+        name_key().prop_map(|key| RecordKey::Account(AccountId(key.0)))
+    ];
     (holder, tick(), what)
-        .prop_map(|(holder, at, what)| Fact::Account(AccountFact { holder, event: Event { at, what } }))
+        .prop_map(|(holder, at, what)| Fact::Account(AccountFact { holder, event: AccountEvent { at, what } }))
 }
 
 fn facts() -> impl Strategy<Value = Vec<Fact>> {
@@ -109,8 +111,8 @@ fn keys() -> impl Strategy<Value = KeyIds> {
         .prop_map(|(current, previous)| KeyIds { current: KeyId(current), previous: previous.map(KeyId) })
 }
 
-fn standing() -> impl Strategy<Value = Standing> {
-    prop::sample::select(vec![Standing::Joining, Standing::Joined, Standing::Leaving])
+fn standing() -> impl Strategy<Value = MemberPhase> {
+    prop::sample::select(vec![MemberPhase::Joining, MemberPhase::Joined, MemberPhase::Leaving])
 }
 
 fn hello() -> impl Strategy<Value = Message> {
@@ -143,9 +145,9 @@ fn ask() -> impl Strategy<Value = AskId> {
     any::<u64>().prop_map(AskId)
 }
 
-fn refusal() -> impl Strategy<Value = Refusal> {
-    let known = vec![Refusal::OtherCluster, Refusal::Protocol, Refusal::Myself, Refusal::TooMany];
-    prop_oneof![prop::sample::select(known), (5..=u16::MAX).prop_map(Refusal::Other)]
+fn refusal() -> impl Strategy<Value = HelloRefusal> {
+    let known = vec![HelloRefusal::OtherCluster, HelloRefusal::Protocol, HelloRefusal::Myself, HelloRefusal::TooMany];
+    prop_oneof![prop::sample::select(known), (5..=u16::MAX).prop_map(HelloRefusal::Other)]
 }
 
 fn answer() -> impl Strategy<Value = LeaseAnswer> {

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bindproxy::codec::{build, edit, frame};
-use bindproxy_core::account::StateMark;
+use bindproxy_core::account::PasswordVersion;
 use bindproxy_core::cluster::message::{
-    AskId, Hello, KeyId, KeyIds, Leaf, LeaseAnswer, Message, NodeId, Refusal, Standing, Sums, SyncId,
+    AskId, Hello, HelloRefusal, KeyId, KeyIds, Leaf, LeaseAnswer, MemberPhase, Message, NodeId, Sums, SyncId,
 };
 use bindproxy_core::search_cache::update::{
-    Answer, Bucket, Change, ChangeScope, Key, Question, RuleSetId, SearchUpdate,
+    Answer, Bucket, CacheQuery, Change, ChangeScope, Key, RuleSetId, SearchUpdate,
 };
 use bindproxy_core::store::{
-    Conclusion, Digest, Fact, FailureFact, NameFacts, NameKey, Origin, Past, Stamp, Success, Verdict,
+    Conclusion, Digest, EventTime, Fact, FailureFact, NameFacts, NameKey, Origin, Stamp, Success, Verdict,
 };
 use bindproxy_core::time::Tick;
 
@@ -53,7 +53,7 @@ pub(crate) fn failure(number: u8, verdict: &Arc<Verdict>) -> Fact {
         stamp: Stamp::new(at, Origin::new(0xA_BCDE)),
         expires: Tick(at.0 + 900_000),
         level: number,
-        state: StateMark::from_bits(u64::from(number)),
+        state: PasswordVersion::from_bits(u64::from(number)),
         verdict: Arc::clone(verdict),
     })
 }
@@ -62,12 +62,12 @@ pub(crate) fn name() -> Fact {
     Fact::Name(NameFacts {
         name: NameKey(key(1)),
         successes: [
-            Success { digest: Digest(key(2)).password(), at: Past::at(Tick(27_000_000_000)) },
-            Success { digest: Digest(key(3)).password(), at: Past::NEVER },
+            Success { digest: Digest(key(2)).password(), at: EventTime::at(Tick(27_000_000_000)) },
+            Success { digest: Digest(key(3)).password(), at: EventTime::NEVER },
         ],
-        purged: Past::at(Tick(0)),
-        last_good_ended: Past::NEVER,
-        others_purged: Past::at(Tick(26_000_000_000)),
+        purged: EventTime::at(Tick(0)),
+        last_good_ended: EventTime::NEVER,
+        others_purged: EventTime::at(Tick(26_000_000_000)),
         others_except: Digest(key(4)).password(),
     })
 }
@@ -83,7 +83,7 @@ fn facts() -> Vec<Fact> {
         failure(2, &locked),
         failure(3, &wrong),
         name(),
-        Fact::FlushedAll(Past::at(Tick(25_000_000_000))),
+        Fact::FlushedAll(EventTime::at(Tick(25_000_000_000))),
         dormant,
         failure(
             5,
@@ -106,7 +106,7 @@ fn hello() -> Hello {
         name: "corp-0".to_owned(),
         keys: keys(Some(0xFEDC_BA98_7654_3210)),
         now: SENT,
-        standing: Standing::Joining,
+        standing: MemberPhase::Joining,
         entries: 1_000_000,
         port: 7946,
     }
@@ -127,8 +127,8 @@ pub(crate) fn all() -> Vec<(&'static str, Message)> {
     let concluded = |conclusion| Message::Concluded { ask, conclusion };
     vec![
         ("hello", Message::Hello(hello())),
-        ("refused", Message::Refused(Refusal::OtherCluster)),
-        ("refused-later", Message::Refused(Refusal::Other(0x1234))),
+        ("refused", Message::Refused(HelloRefusal::OtherCluster)),
+        ("refused-later", Message::Refused(HelloRefusal::Other(0x1234))),
         ("facts", Message::Facts { sent: SENT, facts: facts() }),
         ("facts-none", Message::Facts { sent: SENT, facts: Vec::new() }),
         ("snapshot-request", Message::SnapshotRequest { cursor: 0x1000_0000_0000_0001 }),
@@ -161,7 +161,7 @@ pub(crate) fn all() -> Vec<(&'static str, Message)> {
         ("searches-flushed-name", changed(ChangeScope::FlushedName(Bucket(0x0102)))),
         ("searches-flushed-all", changed(ChangeScope::FlushedAll)),
         ("search-answered", answered()),
-        ("update", Message::Update { standing: Standing::Leaving, keys: keys(None) }),
+        ("update", Message::Update { standing: MemberPhase::Leaving, keys: keys(None) }),
     ]
 }
 
@@ -173,7 +173,7 @@ fn changed(scope: ChangeScope) -> Message {
 }
 
 fn answered() -> Message {
-    let question = Question {
+    let question = CacheQuery {
         rule_set: RuleSetId(6),
         key: Key(u128::from_le_bytes(key(0x30))),
         rule: 3,

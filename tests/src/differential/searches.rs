@@ -13,7 +13,7 @@ const VIEW: &str = "2.16.840.1.113730.3.4.9";
 pub const VIEW_RESPONSE: &str = "2.16.840.1.113730.3.4.10";
 /// Views and sorted paged searches that a client opens on one connection. slapd holds five; how many of them are
 /// left after a failed bind differs on purpose.
-const MOST_SORTED: usize = 3;
+const MAX_SORTED: usize = 3;
 /// Samba takes 256,000 bytes from an anonymous client, slapd 262,143.
 const ANONYMOUS_REQUEST_BYTES: usize = 240_000;
 
@@ -79,7 +79,7 @@ impl Searches {
     /// Returns the next request of `work`, if there is one.
     pub fn request(&mut self, work: Work, logged_in: bool) -> Option<Message> {
         let opens_sorted = matches!(work, Work::View(_) | Work::FirstPage { sorted: true, .. });
-        if opens_sorted && self.connection.sorted == MOST_SORTED {
+        if opens_sorted && self.connection.sorted == MAX_SORTED {
             return None;
         }
         self.connection.sorted += usize::from(opens_sorted);

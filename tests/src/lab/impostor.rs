@@ -10,7 +10,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bindproxy::tls::{self, Identity, authorities, certificates, private_key};
-use bindproxy_core::cluster::message::{Hello, KeyId, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, Standing};
+use bindproxy_core::cluster::message::{Hello, KeyId, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL};
 use bindproxy_core::cluster::wire;
 use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
@@ -93,7 +93,7 @@ impl Impostor {
                 name: "impostor".to_owned(),
                 keys: KeyIds { current: KeyId(1), previous: None },
                 now: Tick(0),
-                standing: Standing::Joined,
+                standing: MemberPhase::Joined,
                 entries: 0,
                 port: 9,
             },

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use bindproxy_core::store::{Class, LdapVersion, Servers};
+use bindproxy_core::store::{LdapVersion, Servers, VerdictClass};
 use bindproxy_core::time::Tick;
 
 use super::directory::Check;
@@ -215,19 +215,19 @@ impl Oracle {
         }
     }
 
-    pub(super) fn settled(&mut self, id: u64, class: Class, now: Tick) -> Noticed {
+    pub(super) fn settled(&mut self, id: u64, class: VerdictClass, now: Tick) -> Noticed {
         let Some(Attempt { pair, started, .. }) = self.in_flight.remove(&id) else { return Noticed::default() };
         let purged = self.names[pair.0].is_purged(password(pair), started);
         match class {
-            Class::NotAboutPassword => {
+            VerdictClass::NotAboutPassword => {
                 self.disturbed.insert(pair, ());
                 Noticed::default()
             }
-            Class::PasswordWasRight => {
+            VerdictClass::PasswordWasRight => {
                 self.beliefs.remove(&pair);
                 Noticed::default()
             }
-            Class::Success => {
+            VerdictClass::Success => {
                 let versions = [pair, (pair.0, pair.1 ^ VERSION_2)];
                 let forgives = versions.iter().any(|&pair| self.remembered(pair, now).is_some());
                 self.disturbed.extend(versions.map(|pair| (pair, ())));
@@ -238,7 +238,7 @@ impl Oracle {
                 let trust_turned = self.trust.as_mut().is_some_and(|trust| trust.hear(pair.0, false, now));
                 Noticed { trust_turned, others_purged: false }
             }
-            Class::WrongPassword | Class::WrongPasswordShort => {
+            VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 let right = &self.names[pair.0].right;
                 let since_right = right.iter().any(|&(right, at)| right == password(pair) && started <= at);
                 let overtaken = self.remembered(pair, now).is_some_and(|belief| started <= belief.started);
@@ -246,7 +246,7 @@ impl Oracle {
                     return Noticed::default();
                 }
                 let distrusted = self.trust.as_ref().is_some_and(|trust| trust.distrusted);
-                self.failed(pair, started, distrusted || class == Class::WrongPasswordShort, now)
+                self.failed(pair, started, distrusted || class == VerdictClass::WrongPasswordShort, now)
             }
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bindproxy::codec::{build, frame};
 use bindproxy::config::Verdicts;
 use bindproxy_core::store::{
-    BindCache, Class, Conclusion, Credential, Decision, Effect, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome,
-    Policy, PurgeCause, Release, Servers, Source, Verdict, VerdictRules,
+    BindCache, Conclusion, Credential, Decision, FlushScope, HashKey, Keys, Lease, NotRecorded, Outcome, PurgeCause,
+    Release, Servers, Source, StoreEffect, StorePolicy, Verdict, VerdictClass, VerdictRules,
 };
 use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
@@ -395,21 +395,21 @@ impl Simulation {
         let mut noticed = Noticed::default();
         for effect in &settled.effects {
             match effect {
-                Effect::Purged { cause: PurgeCause::UpstreamDistrusted, .. } => {}
-                Effect::Purged { .. } => noticed.others_purged = true,
-                Effect::UpstreamDistrusted { .. } => {
+                StoreEffect::Purged { cause: PurgeCause::UpstreamDistrusted, .. } => {}
+                StoreEffect::Purged { .. } => noticed.others_purged = true,
+                StoreEffect::UpstreamDistrusted { .. } => {
                     noticed.trust_turned = true;
                     self.report.distrusted += 1;
                 }
-                Effect::UpstreamTrusted { .. } => noticed.trust_turned = true,
-                Effect::NotRecorded { reason: NotRecorded::Late, .. } => self.report.late += 1,
-                Effect::NotRecorded { reason, .. } => return Err(format!("not recorded: {reason:?}")),
-                Effect::Learned { .. }
-                | Effect::Succeeded { .. }
-                | Effect::PasswordWasRight { .. }
-                | Effect::Recorded(_)
-                | Effect::Copied(_)
-                | Effect::LastGoodEnded { .. } => {}
+                StoreEffect::UpstreamTrusted { .. } => noticed.trust_turned = true,
+                StoreEffect::NotRecorded { reason: NotRecorded::Late, .. } => self.report.late += 1,
+                StoreEffect::NotRecorded { reason, .. } => return Err(format!("not recorded: {reason:?}")),
+                StoreEffect::Learned { .. }
+                | StoreEffect::Succeeded { .. }
+                | StoreEffect::PasswordWasRight { .. }
+                | StoreEffect::Recorded(_)
+                | StoreEffect::Copied(_)
+                | StoreEffect::LastGoodEnded { .. } => {}
             }
         }
         match settled.class {
@@ -426,7 +426,7 @@ impl Simulation {
         }
         self.report.others_purged += u64::from(noticed.others_purged);
         let forwarded = settled.released.iter().filter(|(_, release)| matches!(release, Release::Forward(_))).count();
-        if settled.class != Some(Class::Success) && forwarded > 1 {
+        if settled.class != Some(VerdictClass::Success) && forwarded > 1 {
             return Err("more than one waiter goes on though the password is not right".into());
         }
         for (waiter, release) in settled.released {
@@ -435,7 +435,13 @@ impl Simulation {
         Ok(())
     }
 
-    fn release(&mut self, waiter: u64, release: Release, class: Option<Class>, by: Attempt) -> Result<(), String> {
+    fn release(
+        &mut self,
+        waiter: u64,
+        release: Release,
+        class: Option<VerdictClass>,
+        by: Attempt,
+    ) -> Result<(), String> {
         let Some(Parked { pair, since, gone }) = self.parked.remove(&waiter) else {
             return Err("somebody is let go who does not wait".into());
         };
@@ -443,9 +449,9 @@ impl Simulation {
             return Err(format!("{pair:?} gets what is for {:?}", by.pair));
         }
         match release {
-            Release::Answer(_) if class == Some(Class::Success) => Err("a success is shared".into()),
+            Release::Answer(_) if class == Some(VerdictClass::Success) => Err("a success is shared".into()),
             Release::Answer(answer) => {
-                if matches!(class, Some(class) if class != Class::NotAboutPassword) {
+                if matches!(class, Some(class) if class != VerdictClass::NotAboutPassword) {
                     self.oracle.told_as_waiter(pair, since, by)?;
                 }
                 match answer.code() {
@@ -515,9 +521,9 @@ impl Simulation {
 }
 
 /// The policy with the hashing keys of these two generations.
-pub(super) fn policy(ttls: Ttls, current: u8, previous: Option<u8>) -> Policy {
+pub(super) fn policy(ttls: Ttls, current: u8, previous: Option<u8>) -> StorePolicy {
     let key = |octet| HashKey::from_bytes([octet; 32]);
-    Policy {
+    StorePolicy {
         ttl: ttls.ttl,
         max_ttl: ttls.max_ttl,
         first_ttl: ttls.first_ttl,

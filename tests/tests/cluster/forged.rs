@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use bindproxy_core::cluster::message::{Message, Refusal};
+use bindproxy_core::cluster::message::{HelloRefusal, Message};
 use bindproxy_core::store::{Digest, Fact, FailureFact, NameKey, Origin, Stamp, Verdict};
 use bindproxy_core::time::Tick;
 use bindproxy_tests::certificates::Authority;
@@ -163,7 +163,7 @@ fn whoever_is_not_a_member_hears_nothing() {
             assert_eq!(lab.pod(0).entries(), 1.0, "{what} was believed");
         }
         if *counted == Some("cluster") {
-            let refused = |message: &Message| matches!(message, Message::Refused(Refusal::OtherCluster));
+            let refused = |message: &Message| matches!(message, Message::Refused(HelloRefusal::OtherCluster));
             assert!(heard.messages.iter().any(refused), "{what}: {heard:?}");
         }
     }

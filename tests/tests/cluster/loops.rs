@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::login;
-use bindproxy_tests::scrape;
-use bindproxy_tests::wait;
+use bindproxy_tests::{scrape, wait};
 use serde_json::Value;
 
 use crate::fixture::{SOON, plan, slapd};
 
 const NAME: &str = "ldap.lab.test";
 /// Checks, the test's own questions, and clients that log in until the answer of the name server has aged.
-const MOST_CONNECTIONS: u64 = 500;
+const MAX_CONNECTIONS: u64 = 500;
 
 /// Connections that the kernel of this pod has accepted.
 fn accepted(lab: &Lab, pod: usize) -> u64 {
@@ -62,7 +61,7 @@ fn a_name_that_leads_to_another_member_and_is_corrected() {
             client.bind(&dn, "right");
             bound.push(client);
             let came = [0, 1].map(|pod| accepted(&lab, pod) - before[pod]);
-            assert!(came.iter().all(|&connections| connections < MOST_CONNECTIONS), "{came:?} connections");
+            assert!(came.iter().all(|&connections| connections < MAX_CONNECTIONS), "{came:?} connections");
             reason(&lab, number) == "PointsAtItself"
         });
     }

@@ -11,7 +11,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, PATIENT, PEOPLE, assert_notice, fixt
 
 const CROWD: u64 = 200;
 /// 64 KiB of what the client sent, some of what it was sent, and what a session takes by itself.
-const MOST_KIB: u64 = 96;
+const MAX_KIB: u64 = 96;
 
 #[test]
 fn are_told_what_is_too_long() {
@@ -127,11 +127,11 @@ mod slow {
                 let _ = client.try_send(&message);
             });
             println!("a request of {octets} octets that does not end: {each} KiB");
-            assert!(each < MOST_KIB, "{each} KiB for each client");
+            assert!(each < MAX_KIB, "{each} KiB for each client");
         }
-        unread_answers("mode: Off", MOST_KIB);
+        unread_answers("mode: Off", MAX_KIB);
         // A client that is cut off keeps up to 32 KiB. For all together, a thread has twice the limit and 8 MiB.
-        unread_answers("mode: Anonymous, maxBacklogBytes: 262144", MOST_KIB + 32 + (512 + 8 * 1024) / CROWD);
+        unread_answers("mode: Anonymous, maxBacklogBytes: 262144", MAX_KIB + 32 + (512 + 8 * 1024) / CROWD);
     }
 
     fn unread_answers(sharing: &str, most_kib: u64) {

@@ -9,21 +9,23 @@ use bindproxy::codec::{build, frame};
 use bindproxy::config;
 use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
 use bindproxy::upstream::target::mark::CheckMark;
-use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, StateMark, read};
+use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, PasswordVersion, read};
 use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
 use bindproxy_core::cluster::owners::Owners;
 use bindproxy_core::stats::PasswordCounter;
-use bindproxy_core::store::record::{Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
+use bindproxy_core::store::record::{
+    EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, SourceTag, Validity,
+};
 use bindproxy_core::store::{
-    BindCache, Credential, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest,
-    PasswordTag, Past, Policy, Servers, Source, Stamp, Success, Verdict, VerdictRules,
+    BindCache, Credential, EventTime, Fact, FailureFact, HashKey, Keys, LdapVersion, NameFacts, Origin, PasswordDigest,
+    PasswordTag, Servers, Source, Stamp, StorePolicy, Success, Verdict, VerdictRules,
 };
 use bindproxy_core::time::Tick;
 
 const KEY: [u8; 32] = *b"0123456789abcdefghijklmnopqrstuv";
 const TTL: Duration = Duration::from_secs(900);
 const NOW: Tick = Tick(100_000);
-const HOLDER: Holder = Holder::Account(AccountId(*b"0123456789abcdef"));
+const HOLDER: RecordKey = RecordKey::Account(AccountId(*b"0123456789abcdef"));
 
 fn hex(octets: &[u8]) -> String {
     octets.iter().map(|octet| format!("{octet:02x}")).collect()
@@ -122,7 +124,7 @@ fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
 }
 
 fn cache() -> BindCache<u64> {
-    let policy = Policy {
+    let policy = StorePolicy {
         ttl: TTL,
         max_ttl: TTL,
         first_ttl: TTL,
@@ -142,13 +144,13 @@ fn tree() -> String {
     let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
     let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(TTL), verdict.into());
     cache.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
-    let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: Past::at(Tick(at)) };
+    let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: EventTime::at(Tick(at)) };
     let facts = NameFacts {
         name: good.name,
         successes: [success(good, 40_000), success(failed, 30_000)],
-        purged: Past::at(Tick(20_000)),
-        last_good_ended: Past::NEVER,
-        others_purged: Past::NEVER,
+        purged: EventTime::at(Tick(20_000)),
+        last_good_ended: EventTime::NEVER,
+        others_purged: EventTime::NEVER,
         others_except: PasswordDigest::NONE,
     };
     cache.merge(&Fact::Name(facts), now);
@@ -156,19 +158,20 @@ fn tree() -> String {
 }
 
 fn tree_of_record() -> String {
-    let (cache, name, mark) = (cache(), login("alice").name, StateMark::NO_ACCOUNT);
-    let presented = Presented { password: PasswordTag(2), source: SourceTag(3), mark: Some(mark), is_old: true };
-    let (holds, shown_by) = (Holds::UntilChange, Some(ServerTag(4)));
+    let (cache, name, mark) = (cache(), login("alice").name, PasswordVersion::NO_ACCOUNT);
+    let presented =
+        PresentedPassword { password: PasswordTag(2), source: SourceTag(3), mark: Some(mark), is_old: true };
+    let (holds, shown_by) = (Validity::UntilChange, Some(ServerTag(4)));
     for what in [
-        What::LoggedInAs(name),
-        What::Named(name),
-        What::Right { password: PasswordTag(1), mark: Some(mark) },
-        What::Wrong(Wrong { presented, holds, until: NOW, level: 1, spent: 2, shown_by }),
-        What::HeldBack(presented),
-        What::HoldBegan { spent: 2 },
-        What::ChangedUnseen(mark),
-        What::Pardoned,
-        What::Changed(mark),
+        EventKind::LoggedInAs(name),
+        EventKind::Named(name),
+        EventKind::Right { password: PasswordTag(1), mark: Some(mark) },
+        EventKind::Wrong(FailedAttempt { presented, holds, until: NOW, level: 1, spent: 2, shown_by }),
+        EventKind::HeldBack(presented),
+        EventKind::HoldBegan { spent: 2 },
+        EventKind::ChangedUnseen(mark),
+        EventKind::Pardoned,
+        EventKind::Changed(mark),
     ] {
         cache.note(HOLDER, what, Tick(50_000));
     }

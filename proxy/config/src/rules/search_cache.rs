@@ -2,14 +2,15 @@
 
 use std::collections::HashSet;
 
-use super::names;
-use crate::problem::Report;
-use crate::tree::quoted;
-use crate::{Config, RequestPasswordPolicy, SearchCache, SearchRule};
 use bindproxy_codec::attribute::may_be_secret;
 use bindproxy_codec::dn::Dn;
 use bindproxy_codec::name::FoldedName;
 use bindproxy_codec::shape::Shape;
+
+use super::names;
+use crate::problem::Report;
+use crate::tree::quoted;
+use crate::{Config, RequestPasswordPolicy, SearchCache, SearchRule};
 
 pub(super) fn check(cache: &SearchCache, config: &Config, report: &mut Report) {
     let SearchCache { max_bytes, max_answer_bytes, share: _, sealed_clients: _, rules } = cache;
@@ -20,8 +21,8 @@ pub(super) fn check(cache: &SearchCache, config: &Config, report: &mut Report) {
     if rules.is_empty() {
         report.warning("searchCache.rules", &[], "nothing is cached without a rule", "write one");
     }
-    if rules.len() > SearchCache::MOST_RULES {
-        let remedy = format!("write at most {}", SearchCache::MOST_RULES);
+    if rules.len() > SearchCache::MAX_RULES {
+        let remedy = format!("write at most {}", SearchCache::MAX_RULES);
         return report.problem("searchCache.rules", &[], format!("{} rules are too many", rules.len()), remedy);
     }
     let mut names = HashSet::new();

@@ -6,9 +6,9 @@ use bindproxy_codec::search::Entry;
 
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
-use super::policy::{Applied, Policy};
-use super::sight::Sight;
-use super::state::{Change, Facts, Lock, Standing, Unreadable, Unsure};
+use super::policy::{AppliedPolicy, PasswordPolicy};
+use super::sight::VisibleEntry;
+use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, UnknownStatus, Unreadable};
 use super::time::DirectoryTime;
 
 /// The two names are only compared with the name of the bind.
@@ -45,18 +45,18 @@ const DISABLED: u32 = 0x2;
 const SMART_CARD: u32 = 0x4_0000;
 
 pub(super) fn facts<'e>(
-    sight: Sight<'e>,
-    policy: Applied,
+    sight: VisibleEntry<'e>,
+    policy: AppliedPolicy,
     directory: &Directory,
     now: DirectoryTime,
-) -> Result<Facts<'e>, Unreadable> {
+) -> Result<EntryFacts<'e>, Unreadable> {
     let entry = sight.entry;
     let id = entry.values("objectGUID").first().ok_or(Unreadable::Hidden("objectGUID"))?;
     let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_file_time);
     let change = match entry.text("pwdLastSet") {
         // The user must set a new password at the next login. It is 0 after each such reset, and the key's version grows.
-        Some("0") => Change::Never,
-        _ => time("pwdLastSet").map_or(Change::Hidden, Change::Password),
+        Some("0") => PasswordChange::Never,
+        _ => time("pwdLastSet").map_or(PasswordChange::Hidden, PasswordChange::Password),
     };
     let flags = sight.count("msDS-User-Account-Control-Computed");
     // The attributes keep their values when the window is over.
@@ -69,7 +69,7 @@ pub(super) fn facts<'e>(
         (_, Some(since), Some(lock_time)) => Lock::Until(since.after(lock_time)),
         (_, None, _) | (_, _, None) => Lock::ForGood,
     };
-    Ok(Facts {
+    Ok(EntryFacts {
         id,
         change,
         version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
@@ -83,7 +83,7 @@ pub(super) fn facts<'e>(
 
 /// The counter is not replicated, so it is absent where the account was neither made nor used. No filter tells that
 /// from a hidden one, but the attributes that come with it do, and so does a controller that shows nobody's.
-fn count(sight: Sight<'_>, directory: &Directory) -> Option<u32> {
+fn count(sight: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
     let has = |name: &str| sight.entry.text(name).is_some();
     match sight.count(COUNTER) {
         Some(1..) if !has("badPasswordTime") => None,
@@ -93,28 +93,28 @@ fn count(sight: Sight<'_>, directory: &Directory) -> Option<u32> {
     }
 }
 
-fn standing(entry: &Entry, flags: u32, change: Change, now: DirectoryTime) -> Standing {
+fn standing(entry: &Entry, flags: u32, change: PasswordChange, now: DirectoryTime) -> AccountStatus {
     let control: Option<u32> = entry.text("userAccountControl").and_then(|text| text.parse().ok());
     let has = |flag: u32| control.is_some_and(|control| control & flag != 0);
     let expires = entry.text("accountExpires");
     if has(DISABLED) {
-        Standing::Disabled
+        AccountStatus::Disabled
     } else if expires.and_then(DirectoryTime::from_file_time).is_some_and(|end| end <= now) {
-        Standing::Expired
+        AccountStatus::Expired
     } else if flags & PASSWORD_EXPIRED != 0 {
-        if change == Change::Never { Standing::MustChangePassword } else { Standing::PasswordExpired }
+        if change == PasswordChange::Never { AccountStatus::MustChangePassword } else { AccountStatus::PasswordExpired }
     } else if entry.values("logonHours").first().is_some_and(|hours| !allows(hours, now)) {
-        Standing::NotNow
+        AccountStatus::NotNow
     } else if control.is_none() {
-        Standing::Unsure(Unsure::Hidden("userAccountControl"))
+        AccountStatus::Unsure(UnknownStatus::Hidden("userAccountControl"))
     } else if expires.is_none() {
-        Standing::Unsure(Unsure::Hidden("accountExpires"))
+        AccountStatus::Unsure(UnknownStatus::Hidden("accountExpires"))
     } else if has(SMART_CARD) {
-        Standing::Unsure(Unsure::SmartCard)
+        AccountStatus::Unsure(UnknownStatus::SmartCard)
     } else if entry.text("userWorkstations").is_some() {
-        Standing::Unsure(Unsure::Workstations)
+        AccountStatus::Unsure(UnknownStatus::Workstations)
     } else {
-        Standing::Usable
+        AccountStatus::Usable
     }
 }
 
@@ -127,8 +127,8 @@ fn allows(logon_hours: &[u8], now: DirectoryTime) -> bool {
 }
 
 /// Reads [`DOMAIN_POLICY`] of the domain's head, or [`POLICY`] of a password settings object.
-pub(super) fn policy(entry: &Entry, [threshold, window, duration]: [&str; 3]) -> Option<Policy> {
-    Some(Policy::from(match entry.text(threshold)?.parse().ok()? {
+pub(super) fn policy(entry: &Entry, [threshold, window, duration]: [&str; 3]) -> Option<PasswordPolicy> {
+    Some(PasswordPolicy::from(match entry.text(threshold)?.parse().ok()? {
         0 => Lockout::Never,
         max_failures => Lockout::After(LockoutPolicy {
             max_failures,

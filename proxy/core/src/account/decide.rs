@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::kind::Kind;
 use super::lockout::ROUNDING;
-use super::state::{AccountState, Change, Lock, Standing, StateMark, Unsure};
+use super::state::{AccountState, AccountStatus, Lock, PasswordChange, PasswordVersion, UnknownStatus};
 
 /// The decision about a password that is remembered as wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub enum RetryDecision {
     /// The account shows that nothing has changed.
     StillWrong,
     /// Nothing is known that would end the failure.
@@ -19,7 +19,7 @@ pub enum Decision {
     NewChance,
 }
 
-impl Decision {
+impl RetryDecision {
     #[must_use]
     pub fn refuses(self) -> bool {
         matches!(self, Self::StillWrong | Self::Refuse)
@@ -28,12 +28,12 @@ impl Decision {
 
 /// A remembered failure whose password is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Remembered {
+pub struct RememberedFailure {
     /// The state of the account under which the password failed.
-    pub credential: StateMark,
+    pub credential: PasswordVersion,
     /// True if the TTL has passed that the failure got at first.
     pub expired: bool,
-    /// False if it has ended, by its TTL or early. Each [`Decision::StillWrong`] moves that end.
+    /// False if it has ended, by its TTL or early. Each [`RetryDecision::StillWrong`] moves that end.
     pub is_live: bool,
     /// True if the password was forwarded once more, and failed again.
     pub has_failed_again: bool,
@@ -43,10 +43,10 @@ pub struct Remembered {
 
 /// What a read says about the failures that are remembered for a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Present {
-    mark: StateMark,
+pub struct CurrentVersion {
+    mark: PasswordVersion,
     /// The mark of this account before its first change.
-    unchanged: StateMark,
+    unchanged: PasswordVersion,
     shows_changes: bool,
     failures: u32,
     /// The further failures that would not lock the account.
@@ -61,15 +61,15 @@ const FOR_TTL: u64 = 0xFFFF << 48;
 
 /// Returns the mark of a failure that ends with its TTL, or earlier when the account leaves the state `mark`.
 #[must_use]
-pub fn for_ttl(mark: StateMark) -> StateMark {
-    StateMark::from_bits(mark.bits() | FOR_TTL).unwrap_or(mark)
+pub fn for_ttl(mark: PasswordVersion) -> PasswordVersion {
+    PasswordVersion::from_bits(mark.bits() | FOR_TTL).unwrap_or(mark)
 }
 
-impl Present {
+impl CurrentVersion {
     /// The directory has no account of the name. It may have one at the next read.
     pub const NOBODY: Self = Self {
-        mark: StateMark::NO_ACCOUNT,
-        unchanged: StateMark::NO_ACCOUNT,
+        mark: PasswordVersion::NO_ACCOUNT,
+        unchanged: PasswordVersion::NO_ACCOUNT,
         shows_changes: false,
         failures: 0,
         room: u32::MAX,
@@ -79,15 +79,15 @@ impl Present {
     #[must_use]
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
         let shows_changes = match state.changed {
-            Change::Password(_) | Change::Entry(_) => true,
+            PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
             // OpenLDAP shows the same for a password that it leaves to another service, as with {SASL}.
-            Change::Never => state.directory != Kind::OpenLdap,
-            Change::Hidden => false,
+            PasswordChange::Never => state.directory != Kind::OpenLdap,
+            PasswordChange::Hidden => false,
         };
         let failures = state.failures.unwrap_or(0);
         Self {
             mark: state.credential,
-            unchanged: StateMark::of(state.account, Change::Never),
+            unchanged: PasswordVersion::of(state.account, PasswordChange::Never),
             shows_changes: shows_changes && !changes_unseen,
             failures,
             room: state.policy.limits().map_or(u32::MAX, |policy| policy.max_failures.saturating_sub(failures + 1)),
@@ -96,7 +96,7 @@ impl Present {
 
     /// Returns whether a failure under `mark` holds, or `None` if its TTL decides.
     #[must_use]
-    pub fn holds(self, mark: StateMark) -> Option<bool> {
+    pub fn holds(self, mark: PasswordVersion) -> Option<bool> {
         if mark == self.mark && self.shows_changes {
             Some(true)
         } else if mark == self.mark || mark == for_ttl(self.mark) {
@@ -114,20 +114,20 @@ impl Present {
 
 /// Decides about a password that is remembered as wrong. `present` is `None` if the account cannot be read.
 #[must_use]
-pub fn repeated(remembered: &Remembered, present: Option<Present>) -> Decision {
-    let Remembered { credential, expired, is_live, has_failed_again, age } = *remembered;
-    let Some(present) = present else { return if expired { Decision::Retry } else { Decision::Refuse } };
+pub fn repeated(remembered: &RememberedFailure, present: Option<CurrentVersion>) -> RetryDecision {
+    let RememberedFailure { credential, expired, is_live, has_failed_again, age } = *remembered;
+    let Some(present) = present else { return if expired { RetryDecision::Retry } else { RetryDecision::Refuse } };
     match present.holds(credential) {
-        Some(true) if credential != present.mark || !present.shows_changes => Decision::Refuse,
-        Some(true) if age >= RETRY_INTERVAL && (present.failures == 0 || present.room >= 2) => Decision::NewChance,
-        Some(true) => Decision::StillWrong,
-        None if is_live => Decision::Refuse,
-        None => Decision::Retry,
+        Some(true) if credential != present.mark || !present.shows_changes => RetryDecision::Refuse,
+        Some(true) if age >= RETRY_INTERVAL && (present.failures == 0 || present.room >= 2) => RetryDecision::NewChance,
+        Some(true) => RetryDecision::StillWrong,
+        None if is_live => RetryDecision::Refuse,
+        None => RetryDecision::Retry,
         Some(false) => {
             // Something may change all the time: a job that writes to every entry, or replicas that disagree.
             let was_retried_by_ttl = credential == for_ttl(credential) || credential == present.unchanged;
             let survived_a_change = has_failed_again && !was_retried_by_ttl;
-            if survived_a_change && is_live && !expired { Decision::Refuse } else { Decision::NewChance }
+            if survived_a_change && is_live && !expired { RetryDecision::Refuse } else { RetryDecision::NewChance }
         }
     }
 }
@@ -137,9 +137,9 @@ pub fn repeated(remembered: &Remembered, present: Option<Present>) -> Decision {
 pub enum Retention {
     /// The directory did not check the password.
     Nothing,
-    UntilChange(StateMark),
+    UntilChange(PasswordVersion),
     /// For its TTL, unless the account changes first.
-    ForTtl(StateMark),
+    ForTtl(PasswordVersion),
     /// For `firstTTLSeconds`.
     Briefly,
     /// For the TTL of a failure without account state.
@@ -149,7 +149,7 @@ pub enum Retention {
 impl Retention {
     /// Returns the mark to store with the failure.
     #[must_use]
-    pub fn mark(self) -> Option<StateMark> {
+    pub fn mark(self) -> Option<PasswordVersion> {
         match self {
             Self::UntilChange(mark) => Some(mark),
             Self::ForTtl(mark) => Some(for_ttl(mark)),
@@ -178,7 +178,7 @@ pub fn is_settling(state: &AccountState) -> bool {
 #[must_use]
 pub fn is_retry_too_risky(state: &AccountState, age: Duration) -> bool {
     let was_settling = state.changed.time().is_some_and(|at| state.read_at.since(at) < age + SETTLING + ROUNDING);
-    was_settling && Present::of(state, false).room == 0
+    was_settling && CurrentVersion::of(state, false).room == 0
 }
 
 /// A bind that was answered with a bare 49, with the states that were read on its connection.
@@ -196,7 +196,7 @@ pub struct Refused<'a> {
 pub enum WasRight {
     No,
     /// Under this state of the account, if that was read.
-    Yes(Option<StateMark>),
+    Yes(Option<PasswordVersion>),
 }
 
 impl Refused<'_> {
@@ -225,7 +225,10 @@ impl Refused<'_> {
         let hides_locks = after.directory == Kind::OpenLdap;
         let checks_nothing = |state: &AccountState| {
             state.lock.is_in_force()
-                || matches!(state.standing, Standing::NotNow | Standing::Expired | Standing::Unsure(Unsure::Idle))
+                || matches!(
+                    state.standing,
+                    AccountStatus::NotNow | AccountStatus::Expired | AccountStatus::Unsure(UnknownStatus::Idle)
+                )
         };
         // A lock whose time is over stays in the entry until a bind is checked, or a little longer at a consumer.
         let has_just_ended = after.lock == Lock::Over
@@ -274,19 +277,19 @@ pub(crate) mod tests {
     /// An account that locks at 5 failures, whose password was changed at `changed`; 0 is never.
     pub(crate) fn account(directory: Kind, changed: i64, failures: u32, lock: Lock) -> AccountState {
         let account = AccountId([1; 16]);
-        let change = if changed == 0 { Change::Never } else { Change::Password(at(changed)) };
+        let change = if changed == 0 { PasswordChange::Never } else { PasswordChange::Password(at(changed)) };
         let policy = LockoutPolicy { max_failures: 5, window: None, lockout: Some(Duration::from_secs(600)) };
         AccountState {
             account,
             dn: "cn=alice".into(),
-            credential: StateMark::of(account, change),
+            credential: PasswordVersion::of(account, change),
             changed: change,
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             failures_began: None,
             lock,
-            standing: Standing::Usable,
+            standing: AccountStatus::Usable,
             directory,
             read_at: at(NOW),
         }
@@ -294,18 +297,18 @@ pub(crate) mod tests {
 
     #[test]
     fn a_remembered_password_comes_again() {
-        use Decision::{NewChance, Refuse, Retry, StillWrong};
+        use RetryDecision::{NewChance, Refuse, Retry, StillWrong};
         let state = |changed, failures| account(Kind::OpenLdap, changed, failures, Lock::Open);
-        let read = |changed, failures| Some(Present::of(&state(changed, failures), false));
+        let read = |changed, failures| Some(CurrentVersion::of(&state(changed, failures), false));
         let (known, never) = (state(5, 0).credential, state(0, 0).credential);
-        let remembered = |credential, expired: bool, has_failed_again, hours: u64| Remembered {
+        let remembered = |credential, expired: bool, has_failed_again, hours: u64| RememberedFailure {
             credential,
             expired,
             is_live: !expired,
             has_failed_again,
             age: Duration::from_secs(hours * 3600),
         };
-        let (unseen, nobody) = (Some(Present::of(&state(5, 0), true)), for_ttl(StateMark::NO_ACCOUNT));
+        let (unseen, nobody) = (Some(CurrentVersion::of(&state(5, 0), true)), for_ttl(PasswordVersion::NO_ACCOUNT));
         for (why, remembered, present, decision) in [
             ("nothing read", remembered(known, false, false, 1), None, Refuse),
             ("nothing read, TTL over", remembered(known, true, false, 1), None, Retry),
@@ -322,7 +325,7 @@ pub(crate) mod tests {
             ("changes are unseen, TTL over", remembered(known, true, false, 0), unseen, Retry),
             ("not counted, TTL over", remembered(for_ttl(known), true, false, 0), read(5, 0), Retry),
             ("not counted, changed", remembered(for_ttl(known), false, true, 0), read(6, 0), NewChance),
-            ("no account", remembered(nobody, false, true, 0), Some(Present::NOBODY), Refuse),
+            ("no account", remembered(nobody, false, true, 0), Some(CurrentVersion::NOBODY), Refuse),
             ("a new account", remembered(nobody, false, true, 0), read(0, 0), NewChance),
         ] {
             assert_eq!(repeated(&remembered, present), decision, "{why}");
@@ -347,7 +350,7 @@ pub(crate) mod tests {
         let (open, locked) = (Lock::Open, Lock::ForGood);
         let mark = |changed| openldap(changed, 0, open).credential;
         let just_failed = AccountState { last_failure: Some(at(NOW)), ..openldap(5, 1, open) };
-        let not_yet = AccountState { standing: Standing::NotNow, ..openldap(5, 0, open) };
+        let not_yet = AccountState { standing: AccountStatus::NotNow, ..openldap(5, 0, open) };
         for (why, before, after, was_right, retention) in [
             ("locked before", Some(openldap(5, 3, locked)), openldap(5, 3, locked), No, Nothing),
             ("not valid yet", Some(not_yet.clone()), not_yet, No, Nothing),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 
 use super::expiry::ExpiryPolicy;
 use super::kind::Kind;
@@ -27,7 +27,7 @@ pub struct Directory {
     /// The reason if the reading account can read no account at all.
     pub readable: Result<(), Unreadable>,
     /// What the survey found missing for some account.
-    pub gaps: BTreeSet<Gap>,
+    pub gaps: BTreeSet<UnprotectedReason>,
     /// True if the survey found an account that hides which policy it names.
     pub hides_references: bool,
     /// The attributes that were seen with a value. For others, the right to search them may come without that to read.

@@ -6,9 +6,9 @@ use bindproxy_codec::search::Entry;
 
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, ROUNDING, some_unless_zero};
-use super::policy::{Applied, Policy};
-use super::sight::Sight;
-use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::policy::{AppliedPolicy, PasswordPolicy};
+use super::sight::VisibleEntry;
+use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
 
 pub(super) const STATE: &[&str] = &[
@@ -37,11 +37,11 @@ pub(super) const WATCHED: &[&str] =
     &["pwdUpdateTime", "passwordRetryCount", "retryCountResetTime", "accountUnlockTime", REFERENCE];
 
 pub(super) fn facts<'e>(
-    sight: Sight<'e>,
-    policy: Applied,
+    sight: VisibleEntry<'e>,
+    policy: AppliedPolicy,
     directory: &Directory,
     now: DirectoryTime,
-) -> Result<Facts<'e>, Unreadable> {
+) -> Result<EntryFacts<'e>, Unreadable> {
     let id = sight.entry.values("nsUniqueId").first().ok_or(Unreadable::Hidden("nsUniqueId"))?;
     let is_hidden = sight.hides("passwordRetryCount") || sight.hides("retryCountResetTime");
     let count = (!is_hidden).then(|| sight.count("passwordRetryCount").unwrap_or(0));
@@ -50,13 +50,13 @@ pub(super) fn facts<'e>(
     let counting = reset.is_some_and(|reset| now <= reset.after(ROUNDING));
     let began = |(kept, reset): (LockoutPolicy, _)| kept.earliest_start(count?.saturating_add(1), reset);
     let standing = match sight.time("passwordExpirationTime") {
-        _ if sight.entry.has_value("nsAccountLock", "true") => Standing::Disabled,
+        _ if sight.entry.has_value("nsAccountLock", "true") => AccountStatus::Disabled,
         // With `passwordMustChange`, an administrator's reset sets it to 1970.
-        Some(DirectoryTime(0)) => Standing::MustChangePassword,
-        Some(end) if end <= now => Standing::PasswordExpired,
-        Some(_) | None => Standing::Usable,
+        Some(DirectoryTime(0)) => AccountStatus::MustChangePassword,
+        Some(end) if end <= now => AccountStatus::PasswordExpired,
+        Some(_) | None => AccountStatus::Usable,
     };
-    Ok(Facts {
+    Ok(EntryFacts {
         id,
         change: change(sight, policy, directory),
         version: None,
@@ -68,21 +68,21 @@ pub(super) fn facts<'e>(
     })
 }
 
-fn change(sight: Sight<'_>, policy: Applied, directory: &Directory) -> Change {
+fn change(sight: VisibleEntry<'_>, policy: AppliedPolicy, directory: &Directory) -> PasswordChange {
     let is_local = !directory.policies.ignores_names && sight.entry.text(REFERENCE).is_some();
     // A time from before the switch was turned off stays in the entry.
     let may_track = policy.read.map_or(!is_local, |read| read.tracks_passwords);
     let tracks = may_track && (is_local || directory.tracks_passwords) && !sight.hides("pwdUpdateTime");
     match (sight.time("pwdUpdateTime").filter(|_| may_track), sight.time("modifyTimestamp")) {
-        (Some(changed), _) => Change::Password(changed),
-        (None, _) if tracks => Change::Never,
-        (None, Some(modified)) => Change::Entry(modified),
-        (None, None) => Change::Hidden,
+        (Some(changed), _) => PasswordChange::Password(changed),
+        (None, _) if tracks => PasswordChange::Never,
+        (None, Some(modified)) => PasswordChange::Entry(modified),
+        (None, None) => PasswordChange::Hidden,
     }
 }
 
 /// A new password clears the count and leaves the time, so the time alone is no lock.
-fn lock(sight: Sight<'_>, policy: Applied, count: Option<u32>, now: DirectoryTime) -> Lock {
+fn lock(sight: VisibleEntry<'_>, policy: AppliedPolicy, count: Option<u32>, now: DirectoryTime) -> Lock {
     let threshold = policy.in_force().and_then(|policy| policy.lockout.policy()).map_or(1, |it| it.max_failures);
     if policy.read.is_some_and(|read| !read.heeds_locks) {
         return Lock::Open;
@@ -96,7 +96,7 @@ fn lock(sight: Sight<'_>, policy: Applied, count: Option<u32>, now: DirectoryTim
     count.map_or(Lock::Hidden, |count| if count >= threshold { lock } else { Lock::Open })
 }
 
-fn last_failure(sight: Sight<'_>, read: Policy, count: u32) -> Option<DirectoryTime> {
+fn last_failure(sight: VisibleEntry<'_>, read: PasswordPolicy, count: u32) -> Option<DirectoryTime> {
     let policy = read.lockout.policy()?;
     match count {
         1 => Some(sight.time("retryCountResetTime")?.before(policy.window?)),
@@ -106,14 +106,14 @@ fn last_failure(sight: Sight<'_>, read: Policy, count: u32) -> Option<DirectoryT
 }
 
 /// Reads the policy of `cn=config`, which has every attribute.
-pub(super) fn global_policy(config: &Entry) -> Option<Policy> {
+pub(super) fn global_policy(config: &Entry) -> Option<PasswordPolicy> {
     let needed = if is_on(config, "passwordLockout")? { &POLICY[..4] } else { &[] };
     let tracks_passwords = is_on(config, "passwordTrackUpdateTime").unwrap_or(true);
-    needed.iter().all(|name| config.text(name).is_some()).then(|| Policy { tracks_passwords, ..policy(config) })
+    needed.iter().all(|name| config.text(name).is_some()).then(|| PasswordPolicy { tracks_passwords, ..policy(config) })
 }
 
 /// A local policy inherits nothing: what it leaves out has the defaults of `slap.h`.
-pub(super) fn policy(entry: &Entry) -> Policy {
+pub(super) fn policy(entry: &Entry) -> PasswordPolicy {
     let number = |name: &str, default: u32| entry.text(name).and_then(|text| text.parse().ok()).unwrap_or(default);
     let duration = |name: &str, default| some_unless_zero(Duration::from_secs(number(name, default).into()));
     let unlocks = is_on(entry, "passwordUnlock").unwrap_or(true);
@@ -123,7 +123,7 @@ pub(super) fn policy(entry: &Entry) -> Policy {
         lockout: duration("passwordLockoutDuration", 3600).filter(|_| unlocks),
     };
     let lockout = if is_on(entry, "passwordLockout") == Some(true) { Lockout::After(limits) } else { Lockout::Never };
-    Policy { tracks_passwords: is_on(entry, "passwordTrackUpdateTime") == Some(true), ..lockout.into() }
+    PasswordPolicy { tracks_passwords: is_on(entry, "passwordTrackUpdateTime") == Some(true), ..lockout.into() }
 }
 
 pub(super) fn is_on(entry: &Entry, switch: &str) -> Option<bool> {

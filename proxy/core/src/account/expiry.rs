@@ -7,7 +7,7 @@ use bindproxy_codec::search::{Entry, Filter};
 
 use super::lockout::some_unless_zero;
 use super::sight;
-use super::state::{Standing, Unsure};
+use super::state::{AccountStatus, UnknownStatus};
 use super::time::DirectoryTime;
 
 pub(super) const ATTRIBUTES: &[&str] = &["pwdMaxAge", "pwdMaxIdle"];
@@ -37,7 +37,7 @@ impl ExpiryPolicy {
 
 /// Decides by the policy that the entry names. The default one stands in `cn=config` only, so without a name all
 /// policies have to agree.
-pub(super) fn standing(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> Standing {
+pub(super) fn standing(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> AccountStatus {
     let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_generalized);
     let named = entry.text("pwdPolicySubentry");
     let possible = || policies.iter().filter(|policy| named.is_none_or(|dn| policy.is_named(dn)));
@@ -47,14 +47,18 @@ pub(super) fn standing(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryT
     let changed = time("pwdChangedTime");
     let has_expired = |policy: &ExpiryPolicy| is_past(changed, policy.max_age);
     if changed.is_some() && possible().next().is_none() {
-        Standing::Unsure(Unsure::Hidden("pwdMaxAge"))
+        AccountStatus::Unsure(UnknownStatus::Hidden("pwdMaxAge"))
     } else if possible().any(has_expired) {
-        if possible().all(has_expired) { Standing::PasswordExpired } else { Standing::Unsure(Unsure::WhichPolicy) }
+        if possible().all(has_expired) {
+            AccountStatus::PasswordExpired
+        } else {
+            AccountStatus::Unsure(UnknownStatus::WhichPolicy)
+        }
     } else if possible().any(|policy| is_past(time("pwdLastSuccess").or(changed), policy.max_idle)) {
         // It applies only to a database with `lastbind`, which cannot be seen from outside.
-        Standing::Unsure(Unsure::Idle)
+        AccountStatus::Unsure(UnknownStatus::Idle)
     } else {
-        Standing::Usable
+        AccountStatus::Usable
     }
 }
 
@@ -75,18 +79,18 @@ mod tests {
         let changed = ("pwdChangedTime", "19700101000000Z");
         let under = |dn| ("pwdPolicySubentry", dn);
         let idle = || policy("cn=idle", "pwdMaxIdle", "50");
-        let hidden = Standing::Unsure(Unsure::Hidden("pwdMaxAge"));
+        let hidden = AccountStatus::Unsure(UnknownStatus::Hidden("pwdMaxAge"));
         for (policies, attributes, expected) in [
-            (vec![short()], vec![changed], Standing::PasswordExpired),
-            (vec![policy("cn=long", "pwdMaxAge", "100")], vec![changed], Standing::Usable),
-            (vec![short()], vec![], Standing::Usable),
-            (vec![short(), never()], vec![changed], Standing::Unsure(Unsure::WhichPolicy)),
-            (vec![short(), never()], vec![changed, under("CN=Short")], Standing::PasswordExpired),
-            (vec![short(), never()], vec![changed, under("cn=never")], Standing::Usable),
+            (vec![short()], vec![changed], AccountStatus::PasswordExpired),
+            (vec![policy("cn=long", "pwdMaxAge", "100")], vec![changed], AccountStatus::Usable),
+            (vec![short()], vec![], AccountStatus::Usable),
+            (vec![short(), never()], vec![changed], AccountStatus::Unsure(UnknownStatus::WhichPolicy)),
+            (vec![short(), never()], vec![changed, under("CN=Short")], AccountStatus::PasswordExpired),
+            (vec![short(), never()], vec![changed, under("cn=never")], AccountStatus::Usable),
             (vec![never()], vec![changed, under("cn=other")], hidden),
             (vec![], vec![changed], hidden),
-            (vec![idle()], vec![changed], Standing::Unsure(Unsure::Idle)),
-            (vec![idle()], vec![changed, ("pwdLastSuccess", "19700101000100Z")], Standing::Usable),
+            (vec![idle()], vec![changed], AccountStatus::Unsure(UnknownStatus::Idle)),
+            (vec![idle()], vec![changed, ("pwdLastSuccess", "19700101000100Z")], AccountStatus::Usable),
         ] {
             let found = standing(&entry("uid=alice", &attributes), &policies, DirectoryTime::from_unix_seconds(100));
             assert_eq!(found, expected, "{policies:?} {attributes:?}");

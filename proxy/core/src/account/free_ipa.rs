@@ -5,9 +5,9 @@ use std::time::Duration;
 use bindproxy_codec::search::Entry;
 
 use super::lockout::{AccountPolicy, Lockout, LockoutPolicy, some_unless_zero};
-use super::policy::{self, Applied, Policy};
-use super::sight::Sight;
-use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::policy::{self, AppliedPolicy, PasswordPolicy};
+use super::sight::VisibleEntry;
+use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
 
 /// The plugin counts only for entries of this class.
@@ -27,12 +27,16 @@ pub(super) const REFERENCE: &str = "krbPwdPolicyReference";
 pub(super) const WATCHED: &[&str] =
     &["krbLastPwdChange", "krbLoginFailedCount", "krbLastFailedAuth", "krbLastAdminUnlock", REFERENCE];
 
-pub(super) fn facts(sight: Sight<'_>, policy: Applied, now: DirectoryTime) -> Result<Facts<'_>, Unreadable> {
+pub(super) fn facts(
+    sight: VisibleEntry<'_>,
+    policy: AppliedPolicy,
+    now: DirectoryTime,
+) -> Result<EntryFacts<'_>, Unreadable> {
     let id = ["ipaUniqueID", "nsUniqueId"].into_iter().find_map(|name| sight.entry.values(name).first());
     let change = match sight.time("krbLastPwdChange") {
-        Some(time) => Change::Password(time),
-        None if sight.hides("krbLastPwdChange") => Change::Hidden,
-        None => Change::Never,
+        Some(time) => PasswordChange::Password(time),
+        None if sight.hides("krbLastPwdChange") => PasswordChange::Hidden,
+        None => PasswordChange::Never,
     };
     let is_hidden = sight.hides("krbLoginFailedCount") || sight.hides("krbLastFailedAuth");
     let count = (!is_hidden).then(|| sight.count("krbLoginFailedCount").unwrap_or(0));
@@ -44,7 +48,7 @@ pub(super) fn facts(sight: Sight<'_>, policy: Applied, now: DirectoryTime) -> Re
         Some(Lock::Over) if !counting => Lock::Open,
         lock => lock.unwrap_or(Lock::Hidden),
     };
-    Ok(Facts {
+    Ok(EntryFacts {
         id: id.ok_or(Unreadable::Hidden("ipaUniqueID"))?,
         change,
         version: None,
@@ -57,7 +61,7 @@ pub(super) fn facts(sight: Sight<'_>, policy: Applied, now: DirectoryTime) -> Re
 }
 
 /// No attribute is the lock. It follows from the count and the policy.
-fn lock(sight: Sight<'_>, policy: Applied, count: u32, now: DirectoryTime) -> Lock {
+fn lock(sight: VisibleEntry<'_>, policy: AppliedPolicy, count: u32, now: DirectoryTime) -> Lock {
     let is_own = matches!(policy.kept, AccountPolicy::Own(_));
     let limits = policy.in_force().and_then(|policy| policy.lockout.policy());
     let Some(last) = sight.time("krbLastFailedAuth").filter(|_| count > 0) else { return Lock::Open };
@@ -77,26 +81,26 @@ fn lock(sight: Sight<'_>, policy: Applied, count: u32, now: DirectoryTime) -> Lo
     }
 }
 
-fn standing(sight: Sight<'_>, now: DirectoryTime) -> Standing {
+fn standing(sight: VisibleEntry<'_>, now: DirectoryTime) -> AccountStatus {
     let is_past = |name| sight.time(name).is_some_and(|end| end <= now);
     if sight.entry.has_value("nsAccountLock", "true") {
-        Standing::Disabled
+        AccountStatus::Disabled
     } else if is_past("krbPrincipalExpiration") {
-        Standing::Expired
+        AccountStatus::Expired
     } else if !is_past("krbPasswordExpiration") {
-        Standing::Usable
+        AccountStatus::Usable
     } else if sight.time("krbPasswordExpiration") == sight.time("krbLastPwdChange") {
         // A password that an administrator has set expires at once.
-        Standing::MustChangePassword
+        AccountStatus::MustChangePassword
     } else {
-        Standing::PasswordExpired
+        AccountStatus::PasswordExpired
     }
 }
 
-pub(super) fn policy(entry: &Entry) -> Policy {
+pub(super) fn policy(entry: &Entry) -> PasswordPolicy {
     let number = |name: &str| entry.text(name).and_then(|text| text.parse::<u32>().ok()).unwrap_or(0);
     let seconds = |name: &str| Duration::from_secs(number(name).into());
-    Policy::from(match number("krbPwdMaxFailure") {
+    PasswordPolicy::from(match number("krbPwdMaxFailure") {
         0 => Lockout::Never,
         max_failures => Lockout::After(LockoutPolicy {
             max_failures,

@@ -17,7 +17,7 @@ pub enum Lookup {
 }
 
 /// Accounts in different containers may have the same last part of a canonical name.
-const MOST_MATCHES: u32 = 50;
+const MAX_MATCHES: u32 = 50;
 
 impl Lookup {
     /// Returns `None` if no account of this directory can have the name.
@@ -49,7 +49,7 @@ impl Lookup {
             scope: Scope::Subtree,
             filter: Filter::all([read::accounts(directory.kind), name.filter()]),
             attributes: names(&attributes),
-            size_limit: MOST_MATCHES,
+            size_limit: MAX_MATCHES,
         });
         Some(Self::Name { searches: searches.collect(), name })
     }

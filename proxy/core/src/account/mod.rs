@@ -28,5 +28,7 @@ pub mod time;
 pub use directory::Directory;
 pub use kind::Kind;
 pub use lockout::{AccountPolicy, Lockout, LockoutPolicy, ROUNDING};
-pub use state::{AccountId, AccountState, Change, Lock, Standing, StateMark, Unreadable, Unsure};
+pub use state::{
+    AccountId, AccountState, AccountStatus, Lock, PasswordChange, PasswordVersion, UnknownStatus, Unreadable,
+};
 pub use time::DirectoryTime;

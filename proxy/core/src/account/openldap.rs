@@ -7,9 +7,9 @@ use bindproxy_codec::search::Entry;
 use super::directory::Directory;
 use super::expiry;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
-use super::policy::{Applied, Policy};
-use super::sight::Sight;
-use super::state::{Change, Facts, Lock, Standing, Unreadable};
+use super::policy::{AppliedPolicy, PasswordPolicy};
+use super::sight::VisibleEntry;
+use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
 
 pub(super) const STATE: &[&str] = &[
@@ -33,17 +33,17 @@ pub(super) const WATCHED: &[&str] = &["pwdChangedTime", "pwdFailureTime", "pwdAc
 const LOCKED_FOR_GOOD: &str = "000001010000Z";
 
 pub(super) fn facts<'e>(
-    sight: Sight<'e>,
-    policy: Applied,
+    sight: VisibleEntry<'e>,
+    policy: AppliedPolicy,
     directory: &Directory,
     now: DirectoryTime,
-) -> Result<Facts<'e>, Unreadable> {
+) -> Result<EntryFacts<'e>, Unreadable> {
     let entry = sight.entry;
     let id = entry.values("entryUUID").first().ok_or(Unreadable::Hidden("entryUUID"))?;
     let change = match sight.time("pwdChangedTime") {
-        Some(time) => Change::Password(time),
-        None if sight.hides("pwdChangedTime") => Change::Hidden,
-        None => Change::Never,
+        Some(time) => PasswordChange::Password(time),
+        None if sight.hides("pwdChangedTime") => PasswordChange::Hidden,
+        None => PasswordChange::Never,
     };
     let failures = entry
         .values("pwdFailureTime")
@@ -53,7 +53,7 @@ pub(super) fn facts<'e>(
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
     let heeds_locks = policy.in_force().is_none_or(|policy| policy.heeds_locks);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
-    Ok(Facts {
+    Ok(EntryFacts {
         id,
         change,
         version: None,
@@ -65,7 +65,7 @@ pub(super) fn facts<'e>(
     })
 }
 
-fn lock(sight: Sight<'_>, lock_time: Option<Duration>, now: DirectoryTime) -> Lock {
+fn lock(sight: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTime) -> Lock {
     /// A lock may have been set after `now` was taken, or by a clock that is ahead.
     const JUST_NOW: Duration = Duration::from_secs(300);
     let Some(since) = sight.entry.text("pwdAccountLockedTime") else {
@@ -79,26 +79,26 @@ fn lock(sight: Sight<'_>, lock_time: Option<Duration>, now: DirectoryTime) -> Lo
     }
 }
 
-fn standing(entry: &Entry, heeds_locks: bool, directory: &Directory, now: DirectoryTime) -> Standing {
+fn standing(entry: &Entry, heeds_locks: bool, directory: &Directory, now: DirectoryTime) -> AccountStatus {
     // A time that cannot be parsed, such as that of `LOCKED_FOR_GOOD`, counts against the account.
     let is = |name: &str, holds: fn(&DirectoryTime, &DirectoryTime) -> bool| {
         entry.text(name).is_some_and(|text| DirectoryTime::from_generalized(text).is_none_or(|time| holds(&time, &now)))
     };
     if heeds_locks && entry.has_value("pwdAccountLockedTime", LOCKED_FOR_GOOD) {
-        Standing::Disabled
+        AccountStatus::Disabled
     } else if is("pwdEndTime", DirectoryTime::le) {
-        Standing::Expired
+        AccountStatus::Expired
     } else if is("pwdStartTime", DirectoryTime::gt) || (heeds_locks && is("pwdAccountTmpLockoutEnd", DirectoryTime::gt))
     {
-        Standing::NotNow
+        AccountStatus::NotNow
     } else if entry.has_value("pwdReset", "TRUE") {
-        Standing::MustChangePassword
+        AccountStatus::MustChangePassword
     } else {
         expiry::standing(entry, &directory.expiry, now)
     }
 }
 
-pub(super) fn policy(entry: &Entry) -> Policy {
+pub(super) fn policy(entry: &Entry) -> PasswordPolicy {
     let number = |name: &str| entry.text(name).and_then(|text| text.parse::<u32>().ok()).unwrap_or(0);
     let duration = |name: &str| some_unless_zero(Duration::from_secs(number(name).into()));
     let (heeds_locks, lock_time) = (entry.has_value("pwdLockout", "TRUE"), duration("pwdLockoutDuration"));
@@ -110,5 +110,5 @@ pub(super) fn policy(entry: &Entry) -> Policy {
         }),
         _ => Lockout::Never,
     };
-    Policy { lockout, heeds_locks, lock_time, tracks_passwords: true }
+    PasswordPolicy { lockout, heeds_locks, lock_time, tracks_passwords: true }
 }

@@ -12,9 +12,9 @@ use super::lookup::{LoginName, Lookup, is_dn};
 use super::read;
 
 /// The most people that one search returns.
-const MOST_PEOPLE: u32 = 50;
+const MAX_PEOPLE: u32 = 50;
 /// The most locked accounts that are listed.
-const MOST_LOCKED: u32 = 200;
+const MAX_LOCKED: u32 = 200;
 /// Active Directory also takes these as a bind name ([MS-ADTS] 5.1.1.1.1), without a domain.
 const OTHER_NAMES: &[&str] = &["sAMAccountName", "displayName", "canonicalName"];
 
@@ -65,7 +65,7 @@ impl People {
     pub fn called(&self, spellings: &[String], directory: &Directory) -> Vec<Search> {
         let named = self.in_any_name(spellings, Filter::equals);
         if spellings.iter().any(|name| is_computer(name)) {
-            return self.below(directory, Filter::all([self.filter.clone(), named]), MOST_PEOPLE);
+            return self.below(directory, Filter::all([self.filter.clone(), named]), MAX_PEOPLE);
         }
         self.persons(directory, [named])
     }
@@ -88,7 +88,7 @@ impl People {
             }
             Kind::ActiveDirectory => Filter::at_least("lockoutTime", "1"),
         };
-        self.below(directory, filter, MOST_LOCKED)
+        self.below(directory, filter, MAX_LOCKED)
     }
 
     /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.
@@ -124,7 +124,7 @@ impl People {
     fn persons(&self, directory: &Directory, filters: impl IntoIterator<Item = Filter>) -> Vec<Search> {
         let no_computer = (directory.kind == Kind::ActiveDirectory).then(|| !Filter::equals("objectClass", "computer"));
         let filters = [self.filter.clone()].into_iter().chain(no_computer).chain(filters);
-        self.below(directory, Filter::all(filters), MOST_PEOPLE)
+        self.below(directory, Filter::all(filters), MAX_PEOPLE)
     }
 
     fn searched(&self) -> impl Iterator<Item = &String> {

@@ -9,7 +9,7 @@ use super::lockout::{AccountPolicy, Lockout};
 
 /// A policy as the directory has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Policy {
+pub struct PasswordPolicy {
     pub(super) lockout: Lockout,
     /// False if a lock in an entry has no effect. OpenLDAP may heed locks although it sets none.
     pub(super) heeds_locks: bool,
@@ -19,7 +19,7 @@ pub struct Policy {
     pub(super) tracks_passwords: bool,
 }
 
-impl From<Lockout> for Policy {
+impl From<Lockout> for PasswordPolicy {
     fn from(lockout: Lockout) -> Self {
         let lock_time = lockout.policy().and_then(|policy| policy.lockout);
         Self { lockout, heeds_locks: lockout != Lockout::Never, lock_time, tracks_passwords: true }
@@ -28,8 +28,8 @@ impl From<Lockout> for Policy {
 
 /// The policy of the accounts that name none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Usual {
-    Read(Policy),
+pub(super) enum DefaultPolicy {
+    Read(PasswordPolicy),
     /// OpenLDAP names it in `cn=config` only. It is one of those that were read.
     OneOfSeveral,
     #[default]
@@ -40,16 +40,16 @@ pub(super) enum Usual {
 pub struct Policies {
     /// `lockoutPolicy` of the configuration.
     pub(super) written: Option<Lockout>,
-    pub(super) usual: Usual,
+    pub(super) usual: DefaultPolicy,
     /// By folded DN. `None`: it cannot be read.
-    pub(super) named: BTreeMap<Vec<u8>, Option<Policy>>,
+    pub(super) named: BTreeMap<Vec<u8>, Option<PasswordPolicy>>,
     /// True if the usual policy holds for all accounts, whichever they name.
     pub(super) ignores_names: bool,
 }
 
 /// What an entry says about its policy.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Reference<'e> {
+pub(super) enum PolicyReference<'e> {
     Usual,
     Named(&'e str),
     Hidden,
@@ -59,28 +59,28 @@ pub(super) enum Reference<'e> {
 
 /// The policy of one account.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Applied {
+pub(super) struct AppliedPolicy {
     /// What the proxy keeps to. A written policy may make it stricter than `read`.
     pub(super) kept: AccountPolicy,
-    pub(super) read: Option<Policy>,
+    pub(super) read: Option<PasswordPolicy>,
     /// True if the directory may lock the account sooner than `kept` says.
     pub(super) may_be_stricter: bool,
 }
 
-impl Applied {
+impl AppliedPolicy {
     /// Returns the best knowledge of what the directory itself does.
-    pub(super) fn in_force(self) -> Option<Policy> {
+    pub(super) fn in_force(self) -> Option<PasswordPolicy> {
         let told = match self.kept {
-            AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout) => Some(Policy::from(lockout)),
+            AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout) => Some(PasswordPolicy::from(lockout)),
             AccountPolicy::Unknown => None,
         };
-        self.read.or(told.map(|policy| Policy { heeds_locks: true, ..policy }))
+        self.read.or(told.map(|policy| PasswordPolicy { heeds_locks: true, ..policy }))
     }
 }
 
 impl Policies {
     /// Notes the policy with this DN, or that it cannot be read.
-    pub fn add(&mut self, dn: &str, policy: Option<Policy>) {
+    pub fn add(&mut self, dn: &str, policy: Option<PasswordPolicy>) {
         self.named.insert(folded(dn), policy);
     }
 
@@ -93,18 +93,18 @@ impl Policies {
     /// Returns true if accounts that name no policy are known to lock no sooner than the strictest one says.
     #[must_use]
     pub fn covers_usual(&self) -> bool {
-        self.written.is_some() || self.usual != Usual::Unread
+        self.written.is_some() || self.usual != DefaultPolicy::Unread
     }
 
     /// Returns true if accounts that name no policy get the strictest, because it is not known which is theirs.
     #[must_use]
     pub fn is_ambiguous(&self) -> bool {
-        self.written.is_none() && self.usual == Usual::OneOfSeveral
+        self.written.is_none() && self.usual == DefaultPolicy::OneOfSeveral
     }
 
     /// Returns the policy with this DN, if it could be read.
     #[must_use]
-    pub fn get(&self, dn: &str) -> Option<Policy> {
+    pub fn get(&self, dn: &str) -> Option<PasswordPolicy> {
         *self.named.get(&folded(dn))?
     }
 
@@ -114,27 +114,37 @@ impl Policies {
         named.chain(self.read_usual()).map(|policy| policy.lockout).chain(self.written).reduce(Lockout::strictest)
     }
 
-    pub(super) fn read_usual(&self) -> Option<Policy> {
-        if let Usual::Read(policy) = self.usual { Some(policy) } else { None }
+    pub(super) fn read_usual(&self) -> Option<PasswordPolicy> {
+        if let DefaultPolicy::Read(policy) = self.usual { Some(policy) } else { None }
     }
 
     /// `strictest` is that of the last survey, so that reading one account changes nothing for another.
-    pub(super) fn applied(&self, reference: Reference<'_>, strictest: Option<Lockout>) -> Applied {
-        let own = |lockout, read| Applied { kept: AccountPolicy::Own(lockout), read, may_be_stricter: false };
-        let read = |policy: Policy| own(self.written.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy));
+    pub(super) fn applied(&self, reference: PolicyReference<'_>, strictest: Option<Lockout>) -> AppliedPolicy {
+        let own = |lockout, read| AppliedPolicy { kept: AccountPolicy::Own(lockout), read, may_be_stricter: false };
+        let read = |policy: PasswordPolicy| {
+            own(self.written.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy))
+        };
         let kept = strictest.map_or(AccountPolicy::Unknown, AccountPolicy::Assumed);
-        let assumed = Applied { kept, read: None, may_be_stricter: true };
-        match (if self.ignores_names { Reference::Usual } else { reference }, self.usual, self.written) {
-            (Reference::Named(dn), _, _) => self.get(dn).map_or(assumed, read),
-            (Reference::Usual, Usual::Read(policy), _) => read(policy),
-            (Reference::Usual, Usual::OneOfSeveral, Some(written)) => own(self.no_laxer_than_all(written), None),
-            (Reference::Usual, Usual::OneOfSeveral, None) => Applied { may_be_stricter: false, ..assumed },
-            (Reference::Usual, Usual::Unread, Some(written)) => own(written, None),
-            (Reference::Hidden | Reference::OneOfListed, _, Some(written)) => own(strictest.unwrap_or(written), None),
-            (Reference::OneOfListed, Usual::Read(_) | Usual::OneOfSeveral, None) if self.has_read_all() => {
+        let assumed = AppliedPolicy { kept, read: None, may_be_stricter: true };
+        match (if self.ignores_names { PolicyReference::Usual } else { reference }, self.usual, self.written) {
+            (PolicyReference::Named(dn), _, _) => self.get(dn).map_or(assumed, read),
+            (PolicyReference::Usual, DefaultPolicy::Read(policy), _) => read(policy),
+            (PolicyReference::Usual, DefaultPolicy::OneOfSeveral, Some(written)) => {
+                own(self.no_laxer_than_all(written), None)
+            }
+            (PolicyReference::Usual, DefaultPolicy::OneOfSeveral, None) => {
+                AppliedPolicy { may_be_stricter: false, ..assumed }
+            }
+            (PolicyReference::Usual, DefaultPolicy::Unread, Some(written)) => own(written, None),
+            (PolicyReference::Hidden | PolicyReference::OneOfListed, _, Some(written)) => {
+                own(strictest.unwrap_or(written), None)
+            }
+            (PolicyReference::OneOfListed, DefaultPolicy::Read(_) | DefaultPolicy::OneOfSeveral, None)
+                if self.has_read_all() =>
+            {
                 self.strictest().map_or(assumed, |lockout| own(lockout, None))
             }
-            (Reference::Usual | Reference::Hidden | Reference::OneOfListed, _, None) => assumed,
+            (PolicyReference::Usual | PolicyReference::Hidden | PolicyReference::OneOfListed, _, None) => assumed,
         }
     }
 
@@ -166,22 +176,22 @@ mod tests {
     #[test]
     fn the_policy_of_an_account() {
         use AccountPolicy::{Assumed, Own};
-        use Reference::{Hidden, Named};
-        let five = Usual::Read(after(5).into());
+        use PolicyReference::{Hidden, Named};
+        let five = DefaultPolicy::Read(after(5).into());
         for (usual, written, reference, kept, may_be_stricter) in [
-            (five, None, Reference::Usual, Own(after(5)), false),
+            (five, None, PolicyReference::Usual, Own(after(5)), false),
             (five, None, Named("CN=Lax"), Own(after(9)), false),
             (five, None, Named("cn=closed"), Assumed(after(4)), true),
             (five, None, Hidden, Assumed(after(4)), true),
-            (five, Some(6), Reference::Usual, Own(after(5)), false),
+            (five, Some(6), PolicyReference::Usual, Own(after(5)), false),
             (five, Some(6), Named("cn=lax"), Own(after(6)), false),
             (five, Some(6), Named("cn=closed"), Assumed(after(4)), true),
             (five, Some(6), Hidden, Own(after(4)), false),
-            (Usual::Unread, None, Reference::Usual, Assumed(after(4)), true),
-            (Usual::Unread, Some(6), Reference::Usual, Own(after(6)), false),
-            (Usual::OneOfSeveral, None, Reference::Usual, Assumed(after(4)), false),
-            (Usual::OneOfSeveral, Some(9), Reference::Usual, Own(after(9)), false),
-            (Usual::OneOfSeveral, Some(10), Reference::Usual, Own(after(4)), false),
+            (DefaultPolicy::Unread, None, PolicyReference::Usual, Assumed(after(4)), true),
+            (DefaultPolicy::Unread, Some(6), PolicyReference::Usual, Own(after(6)), false),
+            (DefaultPolicy::OneOfSeveral, None, PolicyReference::Usual, Assumed(after(4)), false),
+            (DefaultPolicy::OneOfSeveral, Some(9), PolicyReference::Usual, Own(after(9)), false),
+            (DefaultPolicy::OneOfSeveral, Some(10), PolicyReference::Usual, Own(after(4)), false),
         ] {
             let mut policies = Policies { written: written.map(after), usual, ..Policies::default() };
             policies.add("cn=strict", Some(after(4).into()));
@@ -190,6 +200,6 @@ mod tests {
             let applied = policies.applied(reference, policies.strictest());
             assert_eq!((applied.kept, applied.may_be_stricter), (kept, may_be_stricter), "{policies:?} {reference:?}");
         }
-        assert_eq!(Policies::default().applied(Reference::Usual, None).kept, AccountPolicy::Unknown);
+        assert_eq!(Policies::default().applied(PolicyReference::Usual, None).kept, AccountPolicy::Unknown);
     }
 }

@@ -1,21 +1,24 @@
 //! Turns the entry of an account into its state.
 
 use bindproxy_codec::search::{Entry, Filter, Search};
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 
 use super::directory::Directory;
 use super::kind::Kind;
 use super::lockout::{AccountPolicy, Lockout};
-use super::policy::{self, Applied, Policy, Reference};
-use super::sight::{self, Sight};
-use super::state::{AccountId, AccountState, Change, Facts, Lock, Standing, StateMark, Unreadable, Unsure};
+use super::policy::{self, AppliedPolicy, PasswordPolicy, PolicyReference};
+use super::sight::{self, VisibleEntry};
+use super::state::{
+    AccountId, AccountState, AccountStatus, EntryFacts, Lock, PasswordChange, PasswordVersion, UnknownStatus,
+    Unreadable,
+};
 use super::time::DirectoryTime;
 use super::{active_directory, directory_server_389, free_ipa, openldap};
 
 /// The state of an account, and the worst that is missing in it.
 pub struct Reading {
     pub state: AccountState,
-    pub gap: Option<Gap>,
+    pub gap: Option<UnprotectedReason>,
 }
 
 /// Returns the attributes to ask for. None of them is a password.
@@ -129,7 +132,7 @@ pub fn policy_search(dn: &str, kind: Kind) -> Search {
 
 /// Reads a policy in which nothing is hidden.
 #[must_use]
-pub fn policy(entry: &Entry, kind: Kind) -> Option<Policy> {
+pub fn policy(entry: &Entry, kind: Kind) -> Option<PasswordPolicy> {
     match kind {
         Kind::OpenLdap => Some(openldap::policy(entry)),
         Kind::DirectoryServer389 => Some(directory_server_389::policy(entry)),
@@ -140,64 +143,64 @@ pub fn policy(entry: &Entry, kind: Kind) -> Option<Policy> {
 
 /// Reads the state of an account from an entry in which nothing is hidden. `now` is the directory's time.
 pub fn state(entry: &Entry, directory: &Directory, now: DirectoryTime) -> Result<AccountState, Unreadable> {
-    reading(Sight { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
+    reading(VisibleEntry { entry, hidden: &[] }, directory, now).map(|reading| reading.state)
 }
 
 /// Reads the state of an account as far as it can be seen.
-pub fn reading(sight: Sight<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
+pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTime) -> Result<Reading, Unreadable> {
     let is_exempt = directory.kind == Kind::FreeIpa && !sight.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
     let policy = if is_exempt { exempt(directory) } else { applied(sight, directory) };
-    let Facts { id, change, version, failures, last_failure, failures_began, lock, standing } = match kind {
+    let EntryFacts { id, change, version, failures, last_failure, failures_began, lock, standing } = match kind {
         Kind::OpenLdap => openldap::facts(sight, policy, directory, now),
         Kind::DirectoryServer389 => directory_server_389::facts(sight, policy, directory, now),
         Kind::FreeIpa => free_ipa::facts(sight, policy, now),
         Kind::ActiveDirectory => active_directory::facts(sight, policy, directory, now),
     }?;
     let gaps = [
-        (Gap::HiddenCounter, failures.is_none()),
-        (Gap::HiddenPolicy, policy.may_be_stricter),
-        (Gap::HiddenLock, lock == Lock::Hidden),
-        (Gap::HiddenChange, change == Change::Hidden),
+        (UnprotectedReason::HiddenCounter, failures.is_none()),
+        (UnprotectedReason::HiddenPolicy, policy.may_be_stricter),
+        (UnprotectedReason::HiddenLock, lock == Lock::Hidden),
+        (UnprotectedReason::HiddenChange, change == PasswordChange::Hidden),
     ];
     let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
-    let is_unsure = standing == Standing::Usable && (failures.is_none() || lock == Lock::Hidden);
+    let is_unsure = standing == AccountStatus::Usable && (failures.is_none() || lock == Lock::Hidden);
     let account = AccountId::of(id);
     let state = AccountState {
         account,
         dn: sight.entry.dn.as_str().into(),
-        credential: StateMark::of_version(account, change, version),
+        credential: PasswordVersion::of_version(account, change, version),
         changed: change,
         failures,
         last_failure,
         failures_began,
         lock,
-        standing: gap.filter(|_| is_unsure).map_or(standing, |gap| Standing::Unsure(Unsure::Gap(gap))),
+        standing: gap.filter(|_| is_unsure).map_or(standing, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
         policy: policy.kept,
         directory: kind,
         read_at: now,
     };
-    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && standing != Standing::Disabled) })
+    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && standing != AccountStatus::Disabled) })
 }
 
-fn applied(sight: Sight<'_>, directory: &Directory) -> Applied {
+fn applied(sight: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
     let attribute = reference(directory.kind);
     let reference = match sight.entry.text(attribute) {
         Some(dn) if directory.kind == Kind::FreeIpa && free_ipa::is_global_policy(&policy::folded(dn)) => {
-            directory.policies.get(dn).map_or(Reference::Usual, |_| Reference::Named(dn))
+            directory.policies.get(dn).map_or(PolicyReference::Usual, |_| PolicyReference::Named(dn))
         }
-        Some(dn) => Reference::Named(dn),
-        None if sight.hides(attribute) && directory.kind == Kind::OpenLdap => Reference::OneOfListed,
-        None if sight.hides(attribute) => Reference::Hidden,
-        None => Reference::Usual,
+        Some(dn) => PolicyReference::Named(dn),
+        None if sight.hides(attribute) && directory.kind == Kind::OpenLdap => PolicyReference::OneOfListed,
+        None if sight.hides(attribute) => PolicyReference::Hidden,
+        None => PolicyReference::Usual,
     };
     directory.policies.applied(reference, directory.lockout)
 }
 
 /// FreeIPA leaves the lockout of 389 DS off, so nothing locks its system accounts.
-fn exempt(directory: &Directory) -> Applied {
+fn exempt(directory: &Directory) -> AppliedPolicy {
     let kept = AccountPolicy::Own(directory.policies.written.unwrap_or(Lockout::Never));
-    Applied { kept, read: None, may_be_stricter: false }
+    AppliedPolicy { kept, read: None, may_be_stricter: false }
 }
 
 #[cfg(test)]
@@ -224,7 +227,7 @@ mod tests {
         Entry { dn: "cn=alice".to_owned(), attributes: attributes.collect() }
     }
 
-    fn read(kind: Kind, attributes: &[(&str, &[&str])]) -> Result<(Change, u32, Lock), Unreadable> {
+    fn read(kind: Kind, attributes: &[(&str, &[&str])]) -> Result<(PasswordChange, u32, Lock), Unreadable> {
         let state = state(&entry(attributes), &directory(kind), at(NOW))?;
         Ok((state.changed, state.failures.unwrap(), state.lock))
     }
@@ -233,7 +236,7 @@ mod tests {
     fn openldap() {
         let id: (&str, &[&str]) = ("entryUUID", &["c2f0d0a0-6f9c-103f-8a3c-1f0f6c7b2f11"]);
         let changed: (&str, &[&str]) = ("pwdChangedTime", &["20261217180000Z"]);
-        let change = Change::Password(at(NOW - 3600));
+        let change = PasswordChange::Password(at(NOW - 3600));
         let failures: (&str, &[&str]) = ("pwdFailureTime", &["20261217182958.400000Z", "20261217185959.123456Z"]);
         let locked = |since: &'static str| ("pwdAccountLockedTime", [since]);
         let (lately, long_ago, for_good) =
@@ -241,7 +244,7 @@ mod tests {
         let until = Lock::Until(at(NOW - 1 + 1800));
         for (attributes, expected) in [
             (vec![id, changed], Ok((change, 0, Lock::Open))),
-            (vec![id], Ok((Change::Never, 0, Lock::Open))),
+            (vec![id], Ok((PasswordChange::Never, 0, Lock::Open))),
             (vec![id, changed, failures], Ok((change, 1, Lock::Open))),
             (vec![id, changed, (lately.0, &lately.1)], Ok((change, 0, until))),
             (vec![id, changed, (long_ago.0, &long_ago.1)], Ok((change, 0, Lock::Over))),
@@ -262,10 +265,10 @@ mod tests {
         let count: (&str, &[&str]) = ("passwordRetryCount", &["2"]);
         let full: (&str, &[&str]) = ("passwordRetryCount", &["3"]);
         let until = Lock::Until(at(NOW + 1));
-        let change = Change::Password(at(NOW - 3600));
+        let change = PasswordChange::Password(at(NOW - 3600));
         for (attributes, expected) in [
             (vec![id, changed, modified], Ok((change, 0, Lock::Open))),
-            (vec![id, modified], Ok((Change::Never, 0, Lock::Open))),
+            (vec![id, modified], Ok((PasswordChange::Never, 0, Lock::Open))),
             (vec![id, changed, count], Ok((change, 0, Lock::Open))),
             (vec![id, changed, count, ("retryCountResetTime", &["20261217185959Z"])], Ok((change, 2, Lock::Open))),
             (vec![id, changed, count, ("retryCountResetTime", &["20261217185958Z"])], Ok((change, 0, Lock::Open))),
@@ -278,15 +281,15 @@ mod tests {
         }
         let untracked = Directory { tracks_passwords: false, ..directory(Kind::DirectoryServer389) };
         let changed = |attributes: Vec<_>| state(&entry(&attributes), &untracked, at(NOW)).map(|state| state.changed);
-        assert_eq!(changed(vec![id, modified]), Ok(Change::Entry(at(NOW - 1800))));
-        assert_eq!(changed(vec![id]), Ok(Change::Hidden));
+        assert_eq!(changed(vec![id, modified]), Ok(PasswordChange::Entry(at(NOW - 1800))));
+        assert_eq!(changed(vec![id]), Ok(PasswordChange::Hidden));
     }
 
     #[test]
     fn active_directory() {
         let file_time = |seconds: i64| ((seconds + 11_644_473_600) * 10_000_000).to_string();
         let (set, lately, long_ago) = (file_time(NOW - 3600), file_time(NOW - 60), file_time(NOW - 1802));
-        let change = Change::Password(at(NOW - 3600));
+        let change = PasswordChange::Password(at(NOW - 3600));
         let state = |failed: &str, locked: &str, flags: &str| {
             let attributes: [(&str, &[&str]); 6] = [
                 ("objectGUID", &["0123456789abcdef"]),
@@ -314,7 +317,7 @@ mod tests {
         directory.shown.insert("badPwdCount");
         assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, Some(0));
         let hidden = state(&catalog, &directory, at(NOW)).unwrap();
-        assert_eq!((hidden.failures, hidden.lock, hidden.changed), (None, Lock::Hidden, Change::Hidden));
+        assert_eq!((hidden.failures, hidden.lock, hidden.changed), (None, Lock::Hidden, PasswordChange::Hidden));
     }
 
     #[test]
@@ -330,15 +333,15 @@ mod tests {
         };
         let normal: (&str, &[&str]) = ("userAccountControl", &["512"]);
         let never: (&str, &[&str]) = ("accountExpires", &["9223372036854775807"]);
-        assert_eq!(standing(&[normal, never]), Standing::Usable);
-        assert_eq!(standing(&[normal, ("accountExpires", &["0"])]), Standing::Usable);
-        assert_eq!(standing(&[normal, ("accountExpires", &["134420075494971210"])]), Standing::Expired);
-        assert_eq!(standing(&[normal]), Standing::Unsure(Unsure::Hidden("accountExpires")));
-        assert_eq!(standing(&[never]), Standing::Unsure(Unsure::Hidden("userAccountControl")));
+        assert_eq!(standing(&[normal, never]), AccountStatus::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["0"])]), AccountStatus::Usable);
+        assert_eq!(standing(&[normal, ("accountExpires", &["134420075494971210"])]), AccountStatus::Expired);
+        assert_eq!(standing(&[normal]), AccountStatus::Unsure(UnknownStatus::Hidden("accountExpires")));
+        assert_eq!(standing(&[never]), AccountStatus::Unsure(UnknownStatus::Hidden("userAccountControl")));
         // Thursday at 19:00 is hour 115 of the week: bit 3 of byte 14.
         let hours = |byte: char| format!("{}{byte}{}", "\0".repeat(14), "\0".repeat(6));
-        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x08')])]), Standing::Usable);
-        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x77')])]), Standing::NotNow);
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x08')])]), AccountStatus::Usable);
+        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x77')])]), AccountStatus::NotNow);
     }
 
     #[test]

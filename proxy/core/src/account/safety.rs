@@ -8,7 +8,7 @@ use super::lockout::{Lockout, LockoutPolicy};
 
 /// The TTLs of failures where the state of the account is not used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ttls {
+pub struct TtlRange {
     pub ttl: Duration,
     pub max_ttl: Duration,
 }
@@ -16,7 +16,7 @@ pub struct Ttls {
 /// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are
 /// remembered until the account changes.
 #[must_use]
-pub fn of(lockout: Lockout, ttls: Option<Ttls>) -> Safety {
+pub fn of(lockout: Lockout, ttls: Option<TtlRange>) -> Safety {
     let Lockout::After(policy) = lockout else { return Safety::NoLockout };
     let max_failures = policy.max_failures;
     let failures = match ttls {
@@ -29,7 +29,7 @@ pub fn of(lockout: Lockout, ttls: Option<Ttls>) -> Safety {
     }
 }
 
-impl Ttls {
+impl TtlRange {
     /// Counts the failures of one password until the directory forgets them, or returns `None` if it never does.
     ///
     /// Active Directory and 389 DS forget all failures after a time without any, so the TTL has to grow beyond that
@@ -59,7 +59,7 @@ mod tests {
             let window = some_unless_zero(Duration::from_secs(window));
             Lockout::After(LockoutPolicy { max_failures, window, lockout: None })
         };
-        let default = Ttls { ttl: Duration::from_secs(900), max_ttl: Duration::from_secs(86_400) };
+        let default = TtlRange { ttl: Duration::from_secs(900), max_ttl: Duration::from_secs(86_400) };
         for (lockout, ttls, reason, text) in [
             (
                 policy(5, 1800),

@@ -9,12 +9,12 @@ use super::time::DirectoryTime;
 
 /// An entry, and what is missing in it for lack of a right.
 #[derive(Clone, Copy)]
-pub struct Sight<'e> {
+pub struct VisibleEntry<'e> {
     pub entry: &'e Entry,
     pub hidden: &'e [&'static str],
 }
 
-impl Sight<'_> {
+impl VisibleEntry<'_> {
     pub(super) fn hides(self, attribute: &str) -> bool {
         self.hidden.contains(&attribute)
     }

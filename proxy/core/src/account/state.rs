@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 use thiserror::Error;
 
 use super::kind::Kind;
@@ -24,16 +24,16 @@ pub enum Unreadable {
 }
 
 /// The answer of one kind of directory, from which an [`AccountState`] is made.
-pub(super) struct Facts<'e> {
+pub(super) struct EntryFacts<'e> {
     pub(super) id: &'e [u8],
-    pub(super) change: Change,
+    pub(super) change: PasswordChange,
     /// Tells passwords apart whose `change` is the same.
     pub(super) version: Option<u32>,
     pub(super) failures: Option<u32>,
     pub(super) last_failure: Option<DirectoryTime>,
     pub(super) failures_began: Option<DirectoryTime>,
     pub(super) lock: Lock,
-    pub(super) standing: Standing,
+    pub(super) standing: AccountStatus,
 }
 
 /// The state of an account at one moment.
@@ -43,8 +43,8 @@ pub struct AccountState {
     /// The DN of the entry in which the directory counts.
     pub dn: Arc<str>,
     /// Changes whenever the password may have changed. Failed binds, locks and unlocks do not change it.
-    pub credential: StateMark,
-    pub changed: Change,
+    pub credential: PasswordVersion,
+    pub changed: PasswordChange,
     /// The failed binds to which the next one would be added. `None`: the counter is hidden.
     pub failures: Option<u32>,
     /// `None` if there is none, or the directory does not tell: 389 DS does only for the first and the one that locks.
@@ -52,7 +52,7 @@ pub struct AccountState {
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
     pub failures_began: Option<DirectoryTime>,
     pub lock: Lock,
-    pub standing: Standing,
+    pub standing: AccountStatus,
     pub policy: AccountPolicy,
     pub directory: Kind,
     /// The time of the read, by the directory's clock.
@@ -65,11 +65,11 @@ pub struct AccountId(pub [u8; 16]);
 
 /// A hash of an account and the last change of its password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct StateMark(NonZeroU64);
+pub struct PasswordVersion(NonZeroU64);
 
 /// The last change that may have been one of the password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum PasswordChange {
     /// There was none since the directory tracks them.
     Never,
     Password(DirectoryTime),
@@ -81,7 +81,7 @@ pub enum Change {
 
 /// What keeps the right password out, besides a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum AccountStatus {
     Usable,
     /// The directory refuses everything until the user has changed the password.
     MustChangePassword,
@@ -91,16 +91,16 @@ pub enum Standing {
     Expired,
     /// The account is not valid yet, or not at this hour.
     NotNow,
-    Unsure(Unsure),
+    Unsure(UnknownStatus),
 }
 
 /// The reason why an entry does not tell if the right password is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Unsure {
+pub enum UnknownStatus {
     #[error("the directory does not show {0}")]
     Hidden(&'static str),
     #[error(transparent)]
-    Gap(Gap),
+    Gap(UnprotectedReason),
     #[error("the password has expired under one of the directory's policies, and it does not show which one applies")]
     WhichPolicy,
     #[error("the password policy shuts accounts that were not used for as long as this one")]
@@ -132,20 +132,20 @@ impl AccountId {
     }
 }
 
-impl StateMark {
+impl PasswordVersion {
     /// The state of a name that has no account.
     pub const NO_ACCOUNT: Self = Self(NonZeroU64::MIN);
 
-    pub(super) fn of(account: AccountId, change: Change) -> Self {
+    pub(super) fn of(account: AccountId, change: PasswordChange) -> Self {
         Self::of_version(account, change, None)
     }
 
-    pub(super) fn of_version(account: AccountId, change: Change, version: Option<u32>) -> Self {
+    pub(super) fn of_version(account: AccountId, change: PasswordChange, version: Option<u32>) -> Self {
         let (kind, time) = match change {
-            Change::Never => (0, 0),
-            Change::Password(time) => (1, time.0),
-            Change::Entry(time) => (2, time.0),
-            Change::Hidden => (3, 0),
+            PasswordChange::Never => (0, 0),
+            PasswordChange::Password(time) => (1, time.0),
+            PasswordChange::Entry(time) => (2, time.0),
+            PasswordChange::Hidden => (3, 0),
         };
         let mut hasher = blake3::Hasher::new();
         hasher.update(&account.0).update(&[kind]).update(&time.to_be_bytes());
@@ -171,7 +171,7 @@ fn first<const N: usize>(hash: &blake3::Hash) -> [u8; N] {
     std::array::from_fn(|index| hash.as_bytes()[index])
 }
 
-impl Change {
+impl PasswordChange {
     #[must_use]
     pub fn time(self) -> Option<DirectoryTime> {
         match self {

@@ -2,13 +2,13 @@
 
 use bindproxy_codec::dn::Dn;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 
 use super::directory::{Directory, Domain};
 use super::expiry::{self, ExpiryPolicy};
 use super::kind::Kind;
 use super::lockout::Lockout;
-use super::policy::{Policy, Usual};
+use super::policy::{DefaultPolicy, PasswordPolicy};
 use super::state::Unreadable;
 use super::time::DirectoryTime;
 use super::{active_directory, directory_server_389, free_ipa, read};
@@ -36,7 +36,7 @@ const LIGHTWEIGHT: &str = "1.2.840.113556.1.4.1851";
 const NORMAL_USER: &str = "805306368";
 
 /// The most policies that are read.
-const MOST_POLICIES: u32 = 100;
+const MAX_POLICIES: u32 = 100;
 /// So many accounts stand for all. What is hidden in another one is found when it is read.
 pub const SAMPLE: u32 = 20;
 
@@ -50,7 +50,7 @@ pub struct Configured {
 
 /// A question to the directory about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
+pub enum SurveyQuery {
     /// The policy of the accounts that name none.
     UsualPolicy,
     /// Any Kerberos principal, by which FreeIPA is known if its rootDSE does not tell.
@@ -118,7 +118,7 @@ fn has_no_base(root: &Entry, configured: &Configured) -> bool {
 
 /// Returns the first searches for this kind of directory, in the order in which [`learn`] needs their answers.
 #[must_use]
-pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)> {
+pub fn questions(directory: &Directory, root: &Entry) -> Vec<(SurveyQuery, Search)> {
     let mut questions = Vec::new();
     let mut ask = |question, searches: Vec<Search>| questions.extend(searches.into_iter().map(|it| (question, it)));
     let (bases, class) = (&directory.base_dns[..], |class| Filter::equals("objectClass", class));
@@ -129,43 +129,43 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(Question, Search)>
     match directory.kind {
         Kind::OpenLdap => {
             let contexts: Vec<String> = naming_contexts(root).collect();
-            ask(Question::Expiry, below(&contexts, &expiry::filter(), expiry::ATTRIBUTES, MOST_POLICIES));
-            ask(Question::Time, vec![Search::of_entry("cn=Current,cn=Time,cn=Monitor", &["monitorTimestamp"])]);
+            ask(SurveyQuery::Expiry, below(&contexts, &expiry::filter(), expiry::ATTRIBUTES, MAX_POLICIES));
+            ask(SurveyQuery::Time, vec![Search::of_entry("cn=Current,cn=Time,cn=Monitor", &["monitorTimestamp"])]);
         }
         Kind::DirectoryServer389 => {
             let attributes = [directory_server_389::POLICY, &[directory_server_389::LOCAL_POLICIES]].concat();
-            ask(Question::UsualPolicy, vec![Search::of_entry("cn=config", &attributes)]);
-            ask(Question::Principal, below(bases, &class(free_ipa::PRINCIPAL), &["passwordRetryCount"], SAMPLE));
-            ask(Question::Switches, switches);
+            ask(SurveyQuery::UsualPolicy, vec![Search::of_entry("cn=config", &attributes)]);
+            ask(SurveyQuery::Principal, below(bases, &class(free_ipa::PRINCIPAL), &["passwordRetryCount"], SAMPLE));
+            ask(SurveyQuery::Switches, switches);
             let attributes = ["pwdUpdateTime", directory_server_389::REFERENCE];
-            ask(Question::Tracking, below(bases, &Filter::present("pwdUpdateTime"), &attributes, SAMPLE));
-            ask(Question::Time, time);
+            ask(SurveyQuery::Tracking, below(bases, &Filter::present("pwdUpdateTime"), &attributes, SAMPLE));
+            ask(SurveyQuery::Time, time);
         }
         Kind::FreeIpa => {
-            ask(Question::Switches, switches);
-            ask(Question::Time, time);
+            ask(SurveyQuery::Switches, switches);
+            ask(SurveyQuery::Time, time);
         }
         Kind::ActiveDirectory => {
-            ask(Question::UsualPolicy, vec![Search::of_entry(default, &active_directory::DOMAIN_POLICY)]);
+            ask(SurveyQuery::UsualPolicy, vec![Search::of_entry(default, &active_directory::DOMAIN_POLICY)]);
             let partitions = format!("CN=Partitions,{}", root.text("configurationNamingContext").unwrap_or_default());
             let named = Filter::any(["nETBIOSName", "uPNSuffixes"].map(Filter::present));
             let attributes = ["nETBIOSName", "dnsRoot", "uPNSuffixes"];
-            ask(Question::Domains, below(&[partitions], &named, &attributes, MOST_POLICIES));
+            ask(SurveyQuery::Domains, below(&[partitions], &named, &attributes, MAX_POLICIES));
             let system = [format!("CN=System,{default}")];
-            ask(Question::Trusts, below(&system, &class("trustedDomain"), &["trustDirection"], MOST_POLICIES));
+            ask(SurveyQuery::Trusts, below(&system, &class("trustedDomain"), &["trustDirection"], MAX_POLICIES));
             let counted = Filter::all([normal_user(), Filter::present(active_directory::COUNTER)]);
-            ask(Question::Counter, below(bases, &counted, &[active_directory::COUNTER], 1));
+            ask(SurveyQuery::Counter, below(bases, &counted, &[active_directory::COUNTER], 1));
         }
     }
     questions
 }
 
 /// Adds the answer to a question. An answer without entries changes nothing.
-pub fn learn(directory: &mut Directory, question: Question, entries: &[Entry], asked_at: DirectoryTime) {
+pub fn learn(directory: &mut Directory, question: SurveyQuery, entries: &[Entry], asked_at: DirectoryTime) {
     let Some(first) = entries.first() else { return };
     let policies = &mut directory.policies;
     match question {
-        Question::UsualPolicy => {
+        SurveyQuery::UsualPolicy => {
             let read = if directory.kind == Kind::ActiveDirectory {
                 active_directory::policy(first, active_directory::DOMAIN_POLICY)
             } else {
@@ -173,36 +173,37 @@ pub fn learn(directory: &mut Directory, question: Question, entries: &[Entry], a
                     directory_server_389::is_on(first, directory_server_389::LOCAL_POLICIES) == Some(false);
                 directory_server_389::global_policy(first)
             };
-            policies.usual = read.map_or(Usual::Unread, Usual::Read);
+            policies.usual = read.map_or(DefaultPolicy::Unread, DefaultPolicy::Read);
         }
         // A KDC may also keep its principals in a 389 DS that counts by itself.
-        Question::Principal => {
+        SurveyQuery::Principal => {
             let counts = entries.iter().any(|entry| entry.text("passwordRetryCount").is_some());
             if !counts && policies.read_usual().is_none_or(|policy| policy.lockout == Lockout::Never) {
-                (directory.kind, policies.usual, policies.ignores_names) = (Kind::FreeIpa, Usual::Unread, false);
+                (directory.kind, policies.usual, policies.ignores_names) =
+                    (Kind::FreeIpa, DefaultPolicy::Unread, false);
             }
         }
-        Question::Switches => {
+        SurveyQuery::Switches => {
             if directory.kind == Kind::FreeIpa && first.has_value("ipaConfigString", "KDC:Disable Lockout") {
-                (policies.usual, policies.ignores_names) = (Usual::Read(Lockout::Never.into()), true);
+                (policies.usual, policies.ignores_names) = (DefaultPolicy::Read(Lockout::Never.into()), true);
             }
         }
-        Question::Expiry => directory.expiry.extend(entries.iter().map(ExpiryPolicy::of)),
-        Question::Domains => entries.iter().for_each(|entry| learn_domain(directory, entry)),
+        SurveyQuery::Expiry => directory.expiry.extend(entries.iter().map(ExpiryPolicy::of)),
+        SurveyQuery::Domains => entries.iter().for_each(|entry| learn_domain(directory, entry)),
         // 1 is a trust that only lets this domain's accounts into the other ([MS-ADTS] 6.1.6.7.12).
-        Question::Trusts => {
+        SurveyQuery::Trusts => {
             let lets_in = entries.iter().any(|trust| !matches!(trust.text("trustDirection"), Some("0" | "1")));
-            directory.gaps.extend(lets_in.then_some(Gap::OtherDomains));
+            directory.gaps.extend(lets_in.then_some(UnprotectedReason::OtherDomains));
         }
         // A local policy has a switch of its own.
-        Question::Tracking => {
+        SurveyQuery::Tracking => {
             let is_usual =
                 |entry: &Entry| policies.ignores_names || entry.text(directory_server_389::REFERENCE).is_none();
             let shows = entries.iter().any(|entry| is_usual(entry) && entry.text("pwdUpdateTime").is_some());
             directory.tracks_passwords |= shows && policies.read_usual().is_none_or(|policy| policy.tracks_passwords);
         }
-        Question::Counter => directory.shown.extend(read::newly_shown(first, directory)),
-        Question::Time => {
+        SurveyQuery::Counter => directory.shown.extend(read::newly_shown(first, directory)),
+        SurveyQuery::Time => {
             let time = first.text("monitorTimestamp").or_else(|| first.text("currentTime"));
             set_clock(directory, time, asked_at);
         }
@@ -215,7 +216,7 @@ fn learn_domain(directory: &mut Directory, entry: &Entry) {
     match entry.text("nETBIOSName") {
         Some(name) if entry.has_value("dnsRoot", &domain.dns) => name.clone_into(&mut domain.netbios),
         Some(_) => {
-            directory.gaps.insert(Gap::OtherDomains);
+            directory.gaps.insert(UnprotectedReason::OtherDomains);
             suffixes.extend_from_slice(entry.values("dnsRoot"));
         }
         None => {}
@@ -238,7 +239,7 @@ pub fn policies(directory: &Directory, root: &Entry) -> Vec<Search> {
     let filter = Filter::all(classes.iter().map(|class| Filter::equals("objectClass", class)));
     let mut bases = suffixes(root);
     bases.extend(directory.base_dns.iter().filter(|base| !suffixes(root).contains(base)).cloned());
-    below(&bases, &filter, read::policy_attributes(directory.kind), MOST_POLICIES)
+    below(&bases, &filter, read::policy_attributes(directory.kind), MAX_POLICIES)
 }
 
 /// Returns the searches for entries that name a policy, each in its only attribute. They find the policies that the
@@ -252,21 +253,21 @@ pub fn references(directory: &Directory) -> Vec<Search> {
         Kind::ActiveDirectory => "msDS-PSOApplied",
         Kind::OpenLdap | Kind::DirectoryServer389 => read::reference(directory.kind),
     };
-    below(&directory.base_dns, &Filter::present(attribute), &[attribute], MOST_POLICIES)
+    below(&directory.base_dns, &Filter::present(attribute), &[attribute], MAX_POLICIES)
 }
 
 /// Returns the search for the settings of OpenLDAP that name the usual policy, each in its only attribute.
 #[must_use]
 pub fn usual_reference(directory: &Directory) -> Option<Search> {
     const DEFAULT: &str = "olcPPolicyDefault";
-    let searches = below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MOST_POLICIES);
+    let searches = below(&["cn=config".to_owned()], &Filter::present(DEFAULT), &[DEFAULT], MAX_POLICIES);
     searches.into_iter().find(|_| directory.kind == Kind::OpenLdap)
 }
 
 /// Works out the usual policy from those that were read. `told` are the DNs that [`usual_reference`] has found.
 pub fn settle_policies(directory: &mut Directory, told: &[String]) {
     let policies = &mut directory.policies;
-    let candidates: Vec<Option<Policy>> = match directory.kind {
+    let candidates: Vec<Option<PasswordPolicy>> = match directory.kind {
         Kind::OpenLdap if told.is_empty() => policies.named.values().copied().collect(),
         Kind::OpenLdap => told.iter().map(|dn| policies.get(dn)).collect(),
         Kind::FreeIpa if !policies.ignores_names => {
@@ -274,10 +275,10 @@ pub fn settle_policies(directory: &mut Directory, told: &[String]) {
         }
         Kind::FreeIpa | Kind::DirectoryServer389 | Kind::ActiveDirectory => Vec::new(),
     };
-    let candidates: Vec<Policy> = candidates.into_iter().flatten().collect();
+    let candidates: Vec<PasswordPolicy> = candidates.into_iter().flatten().collect();
     if let Some(first) = candidates.first() {
         let agree = candidates.iter().all(|policy| policy == first);
-        policies.usual = if agree { Usual::Read(*first) } else { Usual::OneOfSeveral };
+        policies.usual = if agree { DefaultPolicy::Read(*first) } else { DefaultPolicy::OneOfSeveral };
     }
     settle_strictest(directory);
 }
@@ -351,7 +352,7 @@ mod tests {
     const ASKED: DirectoryTime = DirectoryTime(1_797_534_000_500_000);
 
     /// Runs the first questions with these entries as their answers.
-    fn survey(root: &[(&str, &str)], answers: &[(Question, &[(&str, &str)])]) -> Directory {
+    fn survey(root: &[(&str, &str)], answers: &[(SurveyQuery, &[(&str, &str)])]) -> Directory {
         let root = entry(root);
         let mut directory = begin(&root, &Configured::default(), ASKED).unwrap();
         for (question, _) in questions(&directory, &root) {
@@ -375,18 +376,21 @@ mod tests {
             ("lockoutDuration", "-9223372036854775808"),
         ];
         let own: &[(&str, &str)] = &[("nETBIOSName", "CORP"), ("dnsRoot", "corp.example")];
-        let alone = survey(&root, &[(Question::UsualPolicy, policy), (Question::Domains, own)]);
+        let alone = survey(&root, &[(SurveyQuery::UsualPolicy, policy), (SurveyQuery::Domains, own)]);
         let expected = LockoutPolicy { max_failures: 5, window: Some(Duration::from_secs(1800)), lockout: None };
         assert_eq!((alone.policy(), alone.clock_ahead), (Some(expected), 4_500_000));
         assert_eq!((alone.domain.netbios.as_str(), alone.gaps.len()), ("CORP", 0));
 
         let child: &[(&str, &str)] = &[("nETBIOSName", "EU"), ("dnsRoot", "eu.corp.example")];
-        let domains = [&[("uPNSuffixes", "mail.example")][..], child, own].map(|answer| (Question::Domains, answer));
+        let domains = [&[("uPNSuffixes", "mail.example")][..], child, own].map(|answer| (SurveyQuery::Domains, answer));
         let forest = survey(&root, &domains);
         assert_eq!(forest.domain.suffixes, ["mail.example", "eu.corp.example"]);
-        assert_eq!((forest.domain.netbios.as_str(), forest.gaps.first()), ("CORP", Some(&Gap::OtherDomains)));
+        assert_eq!(
+            (forest.domain.netbios.as_str(), forest.gaps.first()),
+            ("CORP", Some(&UnprotectedReason::OtherDomains))
+        );
         for (direction, gaps) in [("1", 0), ("2", 1), ("3", 1)] {
-            assert_eq!(survey(&root, &[(Question::Trusts, &[("trustDirection", direction)])]).gaps.len(), gaps);
+            assert_eq!(survey(&root, &[(SurveyQuery::Trusts, &[("trustDirection", direction)])]).gaps.len(), gaps);
         }
     }
 
@@ -396,9 +400,9 @@ mod tests {
         let on = directory_server_389::POLICY.iter().map(|name| (*name, "3")).collect::<Vec<_>>();
         for (answers, kind) in [
             (vec![], Kind::DirectoryServer389),
-            (vec![(Question::Principal, &[][..])], Kind::FreeIpa),
-            (vec![(Question::Principal, &[("passwordRetryCount", "0")][..])], Kind::DirectoryServer389),
-            (vec![(Question::Principal, &[][..]), (Question::UsualPolicy, &on[..])], Kind::DirectoryServer389),
+            (vec![(SurveyQuery::Principal, &[][..])], Kind::FreeIpa),
+            (vec![(SurveyQuery::Principal, &[("passwordRetryCount", "0")][..])], Kind::DirectoryServer389),
+            (vec![(SurveyQuery::Principal, &[][..]), (SurveyQuery::UsualPolicy, &on[..])], Kind::DirectoryServer389),
         ] {
             assert_eq!(survey(&root, &answers).kind, kind, "{answers:?}");
         }

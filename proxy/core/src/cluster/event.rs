@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::message::{AskId, Hello, KeyIds, Message};
 use super::waiter::{PeerWaiter, Waiter};
 use crate::search_cache::update::SearchUpdate;
-use crate::store::{Conclusion, Credential, Effect as BindEffect, Release, Verdict};
+use crate::store::{Conclusion, Credential, Release, StoreEffect, Verdict};
 use crate::time::Tick;
 
 /// One connection, for its lifetime. A node sends its facts and questions on connections that it dialled, and its
@@ -22,7 +22,7 @@ pub enum Direction {
 
 /// An input of the node.
 #[derive(Debug)]
-pub enum Event {
+pub enum NodeEvent {
     /// A connection is up: both sides have checked the certificates and exchanged greetings.
     Linked {
         link: LinkId,
@@ -45,7 +45,7 @@ pub enum Event {
         others: usize,
     },
     /// This node's cache learned or forgot something.
-    Learned(Vec<BindEffect>),
+    Learned(Vec<StoreEffect>),
     /// This node's search cache has an update for the other members.
     Searches(SearchUpdate),
     /// Effects were dropped because too many were queued. Compare with every member instead.
@@ -96,7 +96,7 @@ pub enum Event {
 /// The reply to a session that asked the owner of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Permission {
-    /// Ask the directory, and report the outcome with [`Event::Concluded`].
+    /// Ask the directory, and report the outcome with [`NodeEvent::Concluded`].
     Granted,
     /// Ask the directory; no report is needed.
     Free,
@@ -112,7 +112,7 @@ pub enum Permission {
 
 /// An order from the node to its event loop.
 #[derive(Debug)]
-pub enum Effect<S> {
+pub enum NodeEffect<S> {
     /// The message is encoded once for all connections.
     Send {
         links: Vec<LinkId>,
@@ -133,16 +133,16 @@ pub enum Effect<S> {
     /// Release waiters of this process.
     Release(Vec<(Waiter<S>, Release)>),
     /// Changes that came from other members, for metrics and the log. They must not be sent to peers again.
-    Merged(Vec<BindEffect>),
+    Merged(Vec<StoreEffect>),
     /// Pass another member's update on to the search cache.
     Searches(SearchUpdate),
-    /// The admin API of another member asks. Reply with [`Event::Answered`].
+    /// The admin API of another member asks. Reply with [`NodeEvent::Answered`].
     Answer {
         link: LinkId,
         number: u64,
         query: Vec<u8>,
     },
-    /// A member's reply to [`Event::Gather`]. The body is `None` if there was no query.
+    /// A member's reply to [`NodeEvent::Gather`]. The body is `None` if there was no query.
     Gathered {
         number: u64,
         /// The member's node name.
@@ -163,12 +163,12 @@ pub enum Effect<S> {
     MembersChanged,
     /// The other members have processed all facts, or the time for it has passed. The process may end.
     Left,
-    Count(Count),
+    Count(MetricEvent),
 }
 
 /// An event for the metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Count {
+pub enum MetricEvent {
     /// A pushed fact was new here.
     Propagated {
         /// Cluster time between sending and receiving.

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::event::{Direction, LinkId};
-use super::message::{Hello, KeyIds, NodeId, Standing};
+use super::message::{Hello, KeyIds, MemberPhase, NodeId};
 
 /// Half seconds since the node started. Its timers count these, so setting a clock does not disturb them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ pub enum State {
 pub struct Member {
     pub node: NodeId,
     pub name: String,
-    pub standing: Standing,
+    pub standing: MemberPhase,
     pub keys: KeyIds,
     /// As in its greeting.
     pub features: u64,
@@ -59,9 +59,11 @@ impl Member {
     #[must_use]
     pub fn state(&self) -> State {
         match self.standing {
-            Standing::Leaving => State::Left,
-            Standing::Joining | Standing::Joined if self.dialled.is_some() && self.accepted.is_some() => State::Alive,
-            Standing::Joining | Standing::Joined => State::Suspect,
+            MemberPhase::Leaving => State::Left,
+            MemberPhase::Joining | MemberPhase::Joined if self.dialled.is_some() && self.accepted.is_some() => {
+                State::Alive
+            }
+            MemberPhase::Joining | MemberPhase::Joined => State::Suspect,
         }
     }
 
@@ -74,7 +76,7 @@ impl Member {
     /// Returns the connection to a member that may own names: one that serves and answers.
     #[must_use]
     pub fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
-        self.channel(mine).filter(|_| self.standing == Standing::Joined && !self.unresponsive)
+        self.channel(mine).filter(|_| self.standing == MemberPhase::Joined && !self.unresponsive)
     }
 }
 

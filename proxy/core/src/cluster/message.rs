@@ -44,7 +44,7 @@ impl KeyIds {
 
 /// The stage of a member's run. It only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum MemberPhase {
     /// It copies what the others know, and serves no clients yet.
     Joining,
     Joined,
@@ -69,7 +69,7 @@ pub struct Hello {
     pub keys: KeyIds,
     /// The member's cluster time.
     pub now: Tick,
-    pub standing: Standing,
+    pub standing: MemberPhase,
     /// The number of failed binds that the member holds.
     pub entries: u32,
     /// The port that the member listens on. The other side dials it back there, at the address that the connection came
@@ -79,7 +79,7 @@ pub struct Hello {
 
 /// The reason why a connection is refused; sent instead of a `Hello`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum HelloRefusal {
     /// `cluster.name` differs.
     OtherCluster,
     /// No common protocol version.
@@ -132,7 +132,7 @@ pub struct Leaf {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Hello(Hello),
-    Refused(Refusal),
+    Refused(HelloRefusal),
     /// Facts, hashed with the sender's keys. Pushed as they happen, and sent in reply to `Want` and `Leaves`.
     Facts {
         /// The sender's cluster time. TTLs count from then, so the time in transit does not lengthen them.
@@ -253,7 +253,7 @@ pub enum Message {
     },
     /// The sender's standing or keys have changed.
     Update {
-        standing: Standing,
+        standing: MemberPhase,
         keys: KeyIds,
     },
     /// An update of the sender's search cache.

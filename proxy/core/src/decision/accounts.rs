@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::account::decide::{self, Decision, Present};
-use crate::account::{AccountId, AccountState, Kind, Lockout, StateMark};
-use crate::store::record::{Holder, ServerTag};
-use crate::store::{BindCache, Credential, Effect, NameKey};
+use crate::account::decide::{self, CurrentVersion, RetryDecision};
+use crate::account::{AccountId, AccountState, Kind, Lockout, PasswordVersion};
+use crate::store::record::{RecordKey, ServerTag};
+use crate::store::{BindCache, Credential, NameKey, StoreEffect};
 use crate::time::Tick;
 
 /// Names whose last state is kept. Two that share a slot replace each other, which costs one more read.
@@ -54,7 +54,7 @@ pub struct Accounts {
 struct Seen {
     name: NameKey,
     account: Option<AccountId>,
-    present: Present,
+    present: CurrentVersion,
     at: Tick,
 }
 
@@ -67,7 +67,7 @@ impl Default for Accounts {
 impl Accounts {
     /// Returns whether a failure under `mark` holds by a read of less than `within` ago, or `None` if its TTL decides.
     #[must_use]
-    pub fn holds(&self, name: &NameKey, mark: StateMark, within: Duration, now: Tick) -> Option<bool> {
+    pub fn holds(&self, name: &NameKey, mark: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
         let seen = self.slot(name).lock();
         let fresh = seen.as_ref().filter(|seen| seen.name == *name && (seen.at..seen.at.after(within)).contains(&now));
         fresh.map_or(Some(false), |seen| seen.present.holds(mark))
@@ -80,13 +80,13 @@ impl Accounts {
     }
 
     /// Notes what the directory said about a name. Returns that, unless it said nothing.
-    pub fn note<W>(&self, cache: &BindCache<W>, name: NameKey, read: &Read, now: Tick) -> Option<Present> {
+    pub fn note<W>(&self, cache: &BindCache<W>, name: NameKey, read: &Read, now: Tick) -> Option<CurrentVersion> {
         let (account, present) = match &read.found {
             Found::Account(state) => {
-                let unseen = cache.record(Holder::Account(state.account)).changed_unseen(state.credential);
-                (Some(state.account), Present::of(state, unseen.is_some()))
+                let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.credential);
+                (Some(state.account), CurrentVersion::of(state, unseen.is_some()))
             }
-            Found::Nobody => (None, Present::NOBODY),
+            Found::Nobody => (None, CurrentVersion::NOBODY),
             Found::Unreadable | Found::Late => return None,
         };
         *self.slot(&name).lock() = Some(Seen { name, account, present, at: now });
@@ -98,21 +98,21 @@ impl Accounts {
     pub fn recheck<W>(
         &self,
         cache: &BindCache<W>,
-        (credential, failure): (&Credential, &decide::Remembered),
+        (credential, failure): (&Credential, &decide::RememberedFailure),
         read: Option<&Read>,
         now: Tick,
-    ) -> (bool, Option<Effect>) {
+    ) -> (bool, Option<StoreEffect>) {
         let present = read.and_then(|read| self.note(cache, credential.name, read, now));
         match decide::repeated(failure, present) {
             // It waits for room before a lock, unless it is right under another name. Only the record tells that.
-            Decision::Refuse if present.is_some() && !failure.is_live => (false, None),
-            decision @ (Decision::StillWrong | Decision::Refuse) => {
-                cache.confirm(credential, decision == Decision::StillWrong, now);
+            RetryDecision::Refuse if present.is_some() && !failure.is_live => (false, None),
+            decision @ (RetryDecision::StillWrong | RetryDecision::Refuse) => {
+                cache.confirm(credential, decision == RetryDecision::StillWrong, now);
                 (true, None)
             }
-            Decision::Retry => (false, None),
+            RetryDecision::Retry => (false, None),
             // Otherwise the owner of the name would answer with the failure that is in doubt.
-            Decision::NewChance => (false, cache.account_changed(credential, now)),
+            RetryDecision::NewChance => (false, cache.account_changed(credential, now)),
         }
     }
 

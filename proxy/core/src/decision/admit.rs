@@ -10,18 +10,18 @@ use std::time::Duration;
 use bindproxy_config::{SoftLockout, UnresolvedNames};
 
 use super::accounts::{Accounts, Found, Read};
-use super::budget::{Budget, Claim};
+use super::budget::{Budget, Candidate};
 use super::forwarded::Forwarded;
-use crate::account::decide::{self, Present};
-use crate::account::{AccountId, AccountPolicy, AccountState, Change, Kind, Lock, Lockout, StateMark};
-use crate::decision::forwarded::Unprotected;
-use crate::store::record::{Holder, Holds, Presented, Record, What, Wrong};
-use crate::store::sprays::Tried;
-use crate::store::{BindCache, Credential, Effect, PasswordTag, PasswordTags, Source, Verdict};
+use crate::account::decide::{self, CurrentVersion};
+use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lock, Lockout, PasswordChange, PasswordVersion};
+use crate::decision::forwarded::UnprotectedAttempt;
+use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
+use crate::store::sprays::SprayEvidence;
+use crate::store::{BindCache, Credential, PasswordTag, PasswordTags, Source, StoreEffect, Verdict};
 use crate::time::Tick;
 
 /// Replicas may disagree for a while about the account that a name leads to.
-const MOST_LOCKS: u32 = 4;
+const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
 
@@ -48,7 +48,7 @@ pub struct Bind<'a> {
 
 /// The next step of a bind.
 #[derive(Debug)]
-pub enum Next {
+pub enum AdmitStep {
     /// Give up an earlier lock, wait for this one, and call [`Admit::locked`].
     Lock(AccountLock),
     /// Read the account on the connection that would carry the bind, and call [`Admit::read`].
@@ -57,13 +57,13 @@ pub enum Next {
     ReadAfter(Duration),
     /// Send the bind, and keep the lock until [`Forwarded::record`] has reached the other members.
     Send(Forwarded),
-    Refuse(Arc<Verdict>, Refusal),
+    Refuse(Arc<Verdict>, RefusalReason),
     /// Answer "busy": it is not known whether a failure would lock the account.
     Busy,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum RefusalReason {
     /// The password has failed for this account.
     StillWrong,
     /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
@@ -76,9 +76,9 @@ pub enum Refusal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AccountLock {
     /// Try any password that is not known to be right, so that each sees the failures of the one before.
-    Budget(Holder),
+    Budget(RecordKey),
     /// Try this password, under whatever name. It only saves failures, so a bind may go on without it.
-    Password(Holder, PasswordTag),
+    Password(RecordKey, PasswordTag),
 }
 
 /// The decision about one bind.
@@ -89,11 +89,11 @@ pub struct Admit<'a, W> {
     bind: Bind<'a>,
     is_last_good: bool,
     is_account_locked: bool,
-    holder: Option<(Holder, PasswordTags)>,
+    holder: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
     has_waited_for_logins: bool,
-    effects: Vec<Effect>,
+    effects: Vec<StoreEffect>,
 }
 
 impl<'a, W> Admit<'a, W> {
@@ -117,7 +117,7 @@ impl<'a, W> Admit<'a, W> {
 
     /// Returns the refusal of a sprayed password, which comes before [`Self::start`] so that it reads no account and uses
     /// none of its budget. `is_sprayed` is asked only if the password would be refused, and gets the account if known.
-    pub fn refuse_sprayed(&self, now: Tick, is_sprayed: impl FnOnce(Option<AccountId>) -> bool) -> Option<Next> {
+    pub fn refuse_sprayed(&self, now: Tick, is_sprayed: impl FnOnce(Option<AccountId>) -> bool) -> Option<AdmitStep> {
         let credential = &self.bind.credential;
         if self.is_last_good || self.cache.is_after_flush(&credential.name, now) {
             return None;
@@ -127,36 +127,36 @@ impl<'a, W> Admit<'a, W> {
             Protection::ByName => None,
             _ => recorded().or_else(|| self.accounts.id(&credential.name)),
         };
-        let is_proven = account.map(Holder::Account).is_some_and(|holder| {
+        let is_proven = account.map(RecordKey::Account).is_some_and(|holder| {
             let record = self.cache.record(holder);
             self.is_proven(&record, self.cache.password_tags(holder, self.bind.password), record.last_mark())
         });
-        (!is_proven && is_sprayed(account)).then(|| Next::Refuse(self.refusal(None), Refusal::Sprayed))
+        (!is_proven && is_sprayed(account)).then(|| AdmitStep::Refuse(self.refusal(None), RefusalReason::Sprayed))
     }
 
     /// Returns what a refusal says about the password. One that was held back counts as wrong.
     #[must_use]
-    pub fn tried(&self, refusal: Refusal) -> Option<Tried> {
-        let counts = matches!(refusal, Refusal::HeldBack { .. })
+    pub fn tried(&self, refusal: RefusalReason) -> Option<SprayEvidence> {
+        let counts = matches!(refusal, RefusalReason::HeldBack { .. })
             && !self.is_account_locked
             && !self.cache.was_right(&self.bind.credential);
-        counts.then(|| Tried::Guess(self.holder.and_then(|(holder, _)| holder.account())))
+        counts.then(|| SprayEvidence::Guess(self.holder.and_then(|(holder, _)| holder.account())))
     }
 
     /// Returns the first step.
-    pub fn start(&mut self, now: Tick) -> Next {
+    pub fn start(&mut self, now: Tick) -> AdmitStep {
         if matches!(self.protection, Protection::ByName) {
-            return Next::Send(self.forwarded(None, now));
+            return AdmitStep::Send(self.forwarded(None, now));
         }
         let known = self.cache.record_of(&self.bind.credential);
-        let is_usual = |(_, record): &(Holder, Arc<Record>)| {
+        let is_usual = |(_, record): &(RecordKey, Arc<Record>)| {
             record.is_calm() && record.changed_since_login().is_none() && !self.has_other_logins(record)
         };
         if self.is_last_good && known.as_ref().is_none_or(is_usual) {
-            return Next::Send(self.forwarded(None, now));
+            return AdmitStep::Send(self.forwarded(None, now));
         }
-        let seen = || Some(Holder::Account(self.accounts.id(&self.bind.credential.name)?));
-        let Some(holder) = known.map(|(holder, _)| holder).or_else(seen) else { return Next::Read };
+        let seen = || Some(RecordKey::Account(self.accounts.id(&self.bind.credential.name)?));
+        let Some(holder) = known.map(|(holder, _)| holder).or_else(seen) else { return AdmitStep::Read };
         let (password, record) = (self.turn_to(holder), self.cache.record(holder));
         let is_proven = self.is_proven(&record, password, record.last_mark());
         // After a change, the former password would otherwise fail under all of its names at the same moment.
@@ -168,24 +168,24 @@ impl<'a, W> Admit<'a, W> {
     }
 
     /// Continues with the lock that was asked for.
-    pub fn locked(&mut self, now: Tick) -> Next {
+    pub fn locked(&mut self, now: Tick) -> AdmitStep {
         let is_trusted = self.is_last_good
             && self.holder.is_some_and(|(holder, password)| {
                 let record = self.cache.record(holder);
                 self.is_proven(&record, password, record.last_mark())
             });
-        if is_trusted { Next::Send(self.forwarded(None, now)) } else { Next::Read }
+        if is_trusted { AdmitStep::Send(self.forwarded(None, now)) } else { AdmitStep::Read }
     }
 
     /// Continues with what the directory says about the account.
-    pub fn read(&mut self, read: Read, now: Tick) -> Next {
+    pub fn read(&mut self, read: Read, now: Tick) -> AdmitStep {
         let name = self.bind.credential.name;
         let present = self.accounts.note(self.cache, name, &read, now);
         self.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
         let holder = match &read.found {
-            Found::Account(state) => Holder::Account(state.account),
-            Found::Nobody => Holder::Name(name),
-            Found::Unreadable | Found::Late => self.holder.map_or(Holder::Name(name), |(holder, _)| holder),
+            Found::Account(state) => RecordKey::Account(state.account),
+            Found::Nobody => RecordKey::Name(name),
+            Found::Unreadable | Found::Late => self.holder.map_or(RecordKey::Name(name), |(holder, _)| holder),
         };
         let password = self.turn_to(holder);
         self.note_shown_failures(holder, &read);
@@ -194,14 +194,14 @@ impl<'a, W> Admit<'a, W> {
         if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present, now)) {
             return match self.protection {
                 Protection::Shadow => {
-                    Next::Send(Forwarded { was_known_wrong: true, ..self.forwarded(Some(read), now) })
+                    AdmitStep::Send(Forwarded { was_known_wrong: true, ..self.forwarded(Some(read), now) })
                 }
-                _ => Next::Refuse(verdict, Refusal::StillWrong),
+                _ => AdmitStep::Refuse(verdict, RefusalReason::StillWrong),
             };
         }
         let is_proven = self.is_proven(&record, password, read.state().map(|state| state.credential));
         let soft_lockout = match (&self.protection, &read.found) {
-            (Protection::SoftLockout(_), Found::Late) if !is_proven => return Next::Busy,
+            (Protection::SoftLockout(_), Found::Late) if !is_proven => return AdmitStep::Busy,
             (Protection::SoftLockout(settings), _) if !is_proven => Some(settings.clone()),
             _ => None,
         };
@@ -211,11 +211,11 @@ impl<'a, W> Admit<'a, W> {
         }
         if let Some(pause) = self.wait_for_logins(&record, password, &read, now).filter(|_| lock.is_some()) {
             self.has_waited_for_logins = true;
-            return Next::ReadAfter(pause);
+            return AdmitStep::ReadAfter(pause);
         }
         match soft_lockout {
             Some(settings) => self.spend(&settings, holder, record, read, now),
-            None => Next::Send(self.forwarded(Some(read), now)),
+            None => AdmitStep::Send(self.forwarded(Some(read), now)),
         }
     }
 
@@ -223,17 +223,17 @@ impl<'a, W> Admit<'a, W> {
     #[must_use]
     pub fn counted_account(&self) -> Option<AccountId> {
         match (&self.protection, self.holder) {
-            (Protection::SoftLockout(_), Some((Holder::Account(account), _))) => Some(account),
+            (Protection::SoftLockout(_), Some((RecordKey::Account(account), _))) => Some(account),
             _ => None,
         }
     }
 
     /// Returns what the other members must know. Call it after each step.
-    pub fn take_effects(&mut self) -> Vec<Effect> {
+    pub fn take_effects(&mut self) -> Vec<StoreEffect> {
         std::mem::take(&mut self.effects)
     }
 
-    fn turn_to(&mut self, holder: Holder) -> PasswordTags {
+    fn turn_to(&mut self, holder: RecordKey) -> PasswordTags {
         let known = self.holder.filter(|(known, _)| *known == holder);
         let password = known.map_or_else(|| self.cache.password_tags(holder, self.bind.password), |(_, tags)| tags);
         self.holder = Some((holder, password));
@@ -245,47 +245,48 @@ impl<'a, W> Admit<'a, W> {
     }
 
     /// Returns true if the password was right, and nothing says that it has been changed.
-    fn is_proven(&self, record: &Record, password: PasswordTags, mark: Option<StateMark>) -> bool {
+    fn is_proven(&self, record: &Record, password: PasswordTags, mark: Option<PasswordVersion>) -> bool {
         match record.right(password) {
             Some(right) => right.mark.zip(mark).is_none_or(|(then, now)| then == now),
             None => self.is_last_good && record.wrong(password).is_none(),
         }
     }
 
-    fn lock_for(&self, holder: Holder, password: PasswordTags, is_proven: bool) -> Option<AccountLock> {
+    fn lock_for(&self, holder: RecordKey, password: PasswordTags, is_proven: bool) -> Option<AccountLock> {
         match (&self.protection, holder) {
             (Protection::SoftLockout(_), _) if !is_proven => Some(AccountLock::Budget(holder)),
-            (Protection::ByName | Protection::Shadow, _) | (_, Holder::Name(_)) => None,
-            (_, Holder::Account(_)) => Some(AccountLock::Password(holder, password.current)),
+            (Protection::ByName | Protection::Shadow, _) | (_, RecordKey::Name(_)) => None,
+            (_, RecordKey::Account(_)) => Some(AccountLock::Password(holder, password.current)),
         }
     }
 
-    fn wait_for(&mut self, lock: AccountLock) -> Next {
+    fn wait_for(&mut self, lock: AccountLock) -> AdmitStep {
         self.lock = Some(lock);
         self.locks_taken += 1;
-        if self.locks_taken > MOST_LOCKS { Next::Busy } else { Next::Lock(lock) }
+        if self.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
     }
 
     /// From now on this server's counter alone speaks for these failures, so that an unlock there ends them.
-    fn note_shown_failures(&mut self, holder: Holder, read: &Read) {
+    fn note_shown_failures(&mut self, holder: RecordKey, read: &Read) {
         let Some(counter) = read.state().and_then(|state| state.failures) else { return };
-        let is_shown = |(_, wrong): &(Tick, Wrong)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
+        let is_shown =
+            |(_, wrong): &(Tick, FailedAttempt)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
         let shown: Vec<_> = self.cache.record(holder).failures().filter(is_shown).collect();
         for (at, wrong) in shown {
             self.effects.extend(self.cache.note(
                 holder,
-                What::Wrong(Wrong { shown_by: Some(read.server), ..wrong }),
+                EventKind::Wrong(FailedAttempt { shown_by: Some(read.server), ..wrong }),
                 at,
             ));
         }
     }
 
     /// From now on the former password takes the lock too, at all members.
-    fn note_change(&mut self, holder: Holder, read: &Read, now: Tick) {
+    fn note_change(&mut self, holder: RecordKey, read: &Read, now: Tick) {
         let Some(mark) = read.state().map(|state| state.credential) else { return };
         let known = Some(self.cache.record(holder)).and_then(|record| record.last_success().and(record.last_mark()));
         if known.is_some_and(|known| known != mark) {
-            self.effects.extend(self.cache.note(holder, What::Changed(mark), now));
+            self.effects.extend(self.cache.note(holder, EventKind::Changed(mark), now));
         }
     }
 
@@ -305,7 +306,7 @@ impl<'a, W> Admit<'a, W> {
         record: &Record,
         password: PasswordTags,
         read: &Read,
-        present: Present,
+        present: CurrentVersion,
         now: Tick,
     ) -> Option<Arc<Verdict>> {
         let credential = &self.bind.credential;
@@ -325,18 +326,18 @@ impl<'a, W> Admit<'a, W> {
             !decide::is_settling(state) && (state.failures > Some(0) || record.has_success_under(state.credential, at));
         let mark = match wrong.holds {
             _ if is_void => return None,
-            Holds::UntilChange => state.credential,
-            Holds::Settling if has_settled => state.credential,
-            Holds::Settling if decide::is_settling(state) => decide::for_ttl(state.credential),
-            Holds::Settling | Holds::ForTtl
+            Validity::UntilChange => state.credential,
+            Validity::Settling if has_settled => state.credential,
+            Validity::Settling if decide::is_settling(state) => decide::for_ttl(state.credential),
+            Validity::Settling | Validity::ForTtl
                 if now < wrong.until || decide::is_retry_too_risky(state, now.since(at)) =>
             {
                 decide::for_ttl(state.credential)
             }
-            Holds::Settling | Holds::ForTtl | Holds::NotAtAll => return None,
+            Validity::Settling | Validity::ForTtl | Validity::NotAtAll => return None,
         };
-        let is_live = now < wrong.until || (wrong.holds == Holds::Settling && decide::is_settling(state));
-        let failure = decide::Remembered {
+        let is_live = now < wrong.until || (wrong.holds == Validity::Settling && decide::is_settling(state));
+        let failure = decide::RememberedFailure {
             credential: mark,
             expired: !is_live,
             is_live,
@@ -347,18 +348,25 @@ impl<'a, W> Admit<'a, W> {
             return None;
         }
         let verdict = self.refusal(read.kind);
-        let mark = Some(mark).filter(|_| wrong.holds != Holds::Settling || has_settled);
+        let mark = Some(mark).filter(|_| wrong.holds != Validity::Settling || has_settled);
         self.effects.extend(self.cache.adopt(credential, (at, wrong), mark, &verdict, now));
         self.effects.extend(self.cache.note_names(credential.name, state, now));
         Some(verdict)
     }
 
     /// Applies the soft lockout.
-    fn spend(&mut self, settings: &SoftLockout, holder: Holder, record: Arc<Record>, read: Read, now: Tick) -> Next {
+    fn spend(
+        &mut self,
+        settings: &SoftLockout,
+        holder: RecordKey,
+        record: Arc<Record>,
+        read: Read,
+        now: Tick,
+    ) -> AdmitStep {
         let &SoftLockout { reserve, unresolved_names } = settings;
         let (password, state) = (self.turn_to(holder), read.state());
         if matches!(read.found, Found::Nobody) && unresolved_names == UnresolvedNames::Refuse {
-            return Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at: None });
+            return AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at: None });
         }
         let unprotected = unprotected(&read);
         let lockout = match state.map(|state| state.policy) {
@@ -366,28 +374,28 @@ impl<'a, W> Admit<'a, W> {
             Some(AccountPolicy::Unknown) | None => read.lockout,
         };
         let Some(policy) = lockout.and_then(Lockout::policy) else {
-            return Next::Send(Forwarded { unprotected, ..self.forwarded(Some(read), now) });
+            return AdmitStep::Send(Forwarded { unprotected, ..self.forwarded(Some(read), now) });
         };
         let pardoned = match holder {
-            Holder::Account(_) => record.pardoned(),
-            Holder::Name(name) => self.cache.purged_at(&name),
+            RecordKey::Account(_) => record.pardoned(),
+            RecordKey::Name(name) => self.cache.purged_at(&name),
         };
         let budget = Budget { policy, reserve, record: &record, state, server: read.server, pardoned, now };
         let mark = state.map(|state| state.credential);
         let (source, is_old, spent) = (self.bind.source.tag(), record.is_old(password, mark), budget.spent());
         let was_right = record.right(password).is_some();
-        if budget.allows(&Claim { password, source, was_right, is_old }) {
-            return Next::Send(Forwarded { unprotected, spent: Some(spent), ..self.forwarded(Some(read), now) });
+        if budget.allows(&Candidate { password, source, was_right, is_old }) {
+            return AdmitStep::Send(Forwarded { unprotected, spent: Some(spent), ..self.forwarded(Some(read), now) });
         }
         let began_at = record.hold_began(spent).is_none().then_some(spent);
         // A record that somebody holds is copied when it changes.
         drop(record);
-        let held_back = What::HeldBack(Presented { password: password.current, source, mark, is_old });
-        let events = began_at.map(|spent| What::HoldBegan { spent }).into_iter().chain([held_back]);
+        let held_back = EventKind::HeldBack(PresentedPassword { password: password.current, source, mark, is_old });
+        let events = began_at.map(|spent| EventKind::HoldBegan { spent }).into_iter().chain([held_back]);
         self.effects.extend(events.filter_map(|what| self.cache.note(holder, what, now)));
         self.effects
             .extend(state.into_iter().flat_map(|state| self.cache.note_names(self.bind.credential.name, state, now)));
-        Next::Refuse(self.refusal(read.kind), Refusal::HeldBack { began_at })
+        AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at })
     }
 
     /// Returns an answer that cannot be told from the directory's own to a wrong password.
@@ -413,17 +421,17 @@ impl<'a, W> Admit<'a, W> {
 }
 
 /// Returns the reason why the soft lockout cannot be sure about this account.
-fn unprotected(read: &Read) -> Option<Unprotected> {
+fn unprotected(read: &Read) -> Option<UnprotectedAttempt> {
     match &read.found {
-        Found::Nobody => Some(Unprotected::UnresolvedName),
-        Found::Unreadable | Found::Late => Some(Unprotected::Unreadable),
+        Found::Nobody => Some(UnprotectedAttempt::UnresolvedName),
+        Found::Unreadable | Found::Late => Some(UnprotectedAttempt::Unreadable),
         Found::Account(AccountState { policy: AccountPolicy::Own(Lockout::Never), .. }) => None,
-        Found::Account(AccountState { failures: None, .. }) => Some(Unprotected::HiddenCounter),
+        Found::Account(AccountState { failures: None, .. }) => Some(UnprotectedAttempt::HiddenCounter),
         Found::Account(AccountState { policy: AccountPolicy::Assumed(_) | AccountPolicy::Unknown, .. }) => {
-            Some(Unprotected::UnknownPolicy)
+            Some(UnprotectedAttempt::UnknownPolicy)
         }
-        Found::Account(AccountState { lock: Lock::Hidden, .. }) => Some(Unprotected::HiddenLock),
-        Found::Account(AccountState { changed: Change::Hidden, .. }) => Some(Unprotected::HiddenChange),
+        Found::Account(AccountState { lock: Lock::Hidden, .. }) => Some(UnprotectedAttempt::HiddenLock),
+        Found::Account(AccountState { changed: PasswordChange::Hidden, .. }) => Some(UnprotectedAttempt::HiddenChange),
         Found::Account(_) => None,
     }
 }

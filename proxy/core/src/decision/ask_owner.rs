@@ -28,7 +28,7 @@ pub struct AskOwner {
 
 /// The next step of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum AskOwnerStep {
     /// Ask the current owner.
     Ask,
     /// Ask the current owner after a pause.
@@ -67,7 +67,7 @@ pub enum Permit {
 }
 
 impl AskOwner {
-    /// Starts an attempt that ends after `limit`. The first step is [`Next::Ask`].
+    /// Starts an attempt that ends after `limit`. The first step is [`AskOwnerStep::Ask`].
     #[must_use]
     pub fn new(strict: bool, now: Tick, limit: Duration) -> Self {
         let give_up_at = now.after(limit);
@@ -76,10 +76,10 @@ impl AskOwner {
         attempt
     }
 
-    fn start_over(&mut self, now: Tick) -> Next {
+    fn start_over(&mut self, now: Tick) -> AskOwnerStep {
         self.told_to_wait = false;
         self.first_reply_by = now.after(if self.strict { STRICT_DEADLINE } else { LEASE_DEADLINE });
-        Next::Ask
+        AskOwnerStep::Ask
     }
 
     /// Returns the time at which [`Self::late`] must be called.
@@ -89,32 +89,32 @@ impl AskOwner {
     }
 
     /// Processes the owner's reply.
-    pub fn told(&mut self, permission: Permission, now: Tick) -> Next {
+    pub fn told(&mut self, permission: Permission, now: Tick) -> AskOwnerStep {
         let went = if self.told_to_wait { LeaseResult::Waited } else { LeaseResult::Granted };
         match permission {
             Permission::Waiting => {
                 self.told_to_wait = true;
-                Next::Await
+                AskOwnerStep::Await
             }
-            Permission::Granted | Permission::Free => Next::Decided(Permit::Go, went),
-            Permission::Verdict(verdict) => Next::Decided(Permit::Answer(verdict), LeaseResult::Verdict),
+            Permission::Granted | Permission::Free => AskOwnerStep::Decided(Permit::Go, went),
+            Permission::Verdict(verdict) => AskOwnerStep::Decided(Permit::Answer(verdict), LeaseResult::Verdict),
             // The owner went away while this attempt waited. All attempts that waited there ask the next owner, which
             // lets one of them continue.
             Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),
-            Permission::AskAgain => Next::Ask,
-            Permission::Unable if self.strict => Next::AskAfter(PAUSE),
-            Permission::Unable => Next::Decided(Permit::Go, LeaseResult::Unleased),
+            Permission::AskAgain => AskOwnerStep::Ask,
+            Permission::Unable if self.strict => AskOwnerStep::AskAfter(PAUSE),
+            Permission::Unable => AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased),
         }
     }
 
     /// Processes the absence of a reply until [`Self::due`].
-    pub fn late(&mut self, now: Tick) -> Next {
+    pub fn late(&mut self, now: Tick) -> AskOwnerStep {
         if now >= self.give_up_at {
-            Next::Decided(Permit::TimedOut, LeaseResult::Waited)
+            AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited)
         } else if self.strict {
-            Next::Decided(Permit::Busy, LeaseResult::Busy)
+            AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy)
         } else if self.one_was_silent {
-            Next::Decided(Permit::Go, LeaseResult::Unleased)
+            AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased)
         } else {
             // The silent owner is skipped from now on, so this asks the next one.
             self.one_was_silent = true;
@@ -133,28 +133,31 @@ mod tests {
     fn two_silent_owners_are_enough() {
         let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
         assert_eq!(attempt.due(), Tick(100));
-        assert_eq!(attempt.late(Tick(100)), Next::Ask);
+        assert_eq!(attempt.late(Tick(100)), AskOwnerStep::Ask);
         assert_eq!(attempt.due(), Tick(200));
-        assert_eq!(attempt.late(Tick(200)), Next::Decided(Permit::Go, LeaseResult::Unleased));
+        assert_eq!(attempt.late(Tick(200)), AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
     }
 
     #[test]
     fn strict_never_goes_on_without_an_owner() {
         let mut attempt = AskOwner::new(true, Tick(0), LIMIT);
-        assert_eq!(attempt.told(Permission::Unable, Tick(1)), Next::AskAfter(PAUSE));
+        assert_eq!(attempt.told(Permission::Unable, Tick(1)), AskOwnerStep::AskAfter(PAUSE));
         assert_eq!(attempt.due(), Tick(2_000));
-        assert_eq!(attempt.late(Tick(2_000)), Next::Decided(Permit::Busy, LeaseResult::Busy));
+        assert_eq!(attempt.late(Tick(2_000)), AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy));
     }
 
     #[test]
     fn who_waits_for_an_owner_that_goes_away_asks_the_next_one() {
         for gone in [Permission::Unable, Permission::AskAgain] {
             let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
-            assert_eq!(attempt.told(Permission::Waiting, Tick(1)), Next::Await);
+            assert_eq!(attempt.told(Permission::Waiting, Tick(1)), AskOwnerStep::Await);
             assert_eq!(attempt.due(), Tick(10_000));
-            assert_eq!(attempt.told(gone, Tick(5_000)), Next::Ask);
+            assert_eq!(attempt.told(gone, Tick(5_000)), AskOwnerStep::Ask);
             assert_eq!(attempt.due(), Tick(5_100));
-            assert_eq!(attempt.told(Permission::Granted, Tick(5_001)), Next::Decided(Permit::Go, LeaseResult::Granted));
+            assert_eq!(
+                attempt.told(Permission::Granted, Tick(5_001)),
+                AskOwnerStep::Decided(Permit::Go, LeaseResult::Granted)
+            );
         }
     }
 
@@ -162,6 +165,6 @@ mod tests {
     fn nobody_waits_longer_than_a_request_may_take() {
         let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
         attempt.told(Permission::Waiting, Tick(1));
-        assert_eq!(attempt.late(Tick(10_000)), Next::Decided(Permit::TimedOut, LeaseResult::Waited));
+        assert_eq!(attempt.late(Tick(10_000)), AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited));
     }
 }

@@ -7,18 +7,18 @@ use bindproxy_codec::code;
 
 use super::accounts::{Accounts, Found, Read};
 use crate::account::decide::{self, Refused, Retention, WasRight};
-use crate::account::{AccountState, Kind, Lock, StateMark};
-use crate::store::record::{Holder, Holds, Presented, Record, What, Wrong};
-use crate::store::sprays::Tried;
-use crate::store::{BindCache, Class, Credential, Effect, PasswordTags, Source, Verdict};
+use crate::account::{AccountState, Kind, Lock, PasswordVersion};
+use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
+use crate::store::sprays::SprayEvidence;
+use crate::store::{BindCache, Credential, PasswordTags, Source, StoreEffect, Verdict, VerdictClass};
 use crate::time::Tick;
 
-const A_TICK: Duration = Duration::from_millis(1);
-const LATE_COUNT: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(120)];
+const ONE_TICK: Duration = Duration::from_millis(1);
+const RECOUNT_PAUSES: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(120)];
 
 /// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Unprotected {
+pub enum UnprotectedAttempt {
     /// No account was found for the name.
     UnresolvedName,
     /// The account could not be read at all.
@@ -35,11 +35,11 @@ pub struct Forwarded {
     /// Set in shadow mode, if the account shows that the password would have been refused.
     pub was_known_wrong: bool,
     /// The reason why the soft lockout cannot be sure that a failure locks nobody.
-    pub unprotected: Option<Unprotected>,
+    pub unprotected: Option<UnprotectedAttempt>,
     pub(super) reads_accounts: bool,
     pub(super) was_last_good: bool,
     /// `None` for the usual login, whose success changes no record.
-    pub(super) holder: Option<Holder>,
+    pub(super) holder: Option<RecordKey>,
     /// The failures before this attempt. Set if the soft lockout has counted them.
     pub(super) spent: Option<u32>,
     pub(super) before: Option<Box<Read>>,
@@ -61,7 +61,7 @@ pub struct Answered<'a, W> {
 
 /// The record that an answer goes into.
 struct Subject {
-    holder: Holder,
+    holder: RecordKey,
     record: Arc<Record>,
     password: PasswordTags,
 }
@@ -81,7 +81,7 @@ impl Forwarded {
         let (before, after) = (self.before()?, after?.state()?);
         let counts_late = matches!(after.directory, Kind::DirectoryServer389 | Kind::FreeIpa);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
-        let pause = LATE_COUNT.get(reads.checked_sub(1)?).copied();
+        let pause = RECOUNT_PAUSES.get(reads.checked_sub(1)?).copied();
         pause.filter(|_| self.spent.is_some() && counts_late && is_missing)
     }
 
@@ -103,7 +103,7 @@ impl Forwarded {
     pub fn retention<W>(&self, answered: &Answered<'_, W>) -> Retention {
         let read = answered.after.as_ref().or(self.before.as_deref());
         if read.is_some_and(|read| matches!(read.found, Found::Nobody)) && !self.was_last_good {
-            return Retention::ForTtl(StateMark::NO_ACCOUNT);
+            return Retention::ForTtl(PasswordVersion::NO_ACCOUNT);
         }
         let subject = answered.after.as_ref().and_then(|_| self.subject(answered));
         let refused = subject.as_ref().and_then(|subject| self.refused(answered, subject));
@@ -114,11 +114,11 @@ impl Forwarded {
     pub fn record<W>(
         &self,
         answered: &Answered<'_, W>,
-        (class, retention): (Option<Class>, Retention),
-        learned: &[Effect],
-    ) -> Vec<Effect> {
-        let is_right = matches!(class, Some(Class::Success | Class::PasswordWasRight));
-        let is_wrong = matches!(class, Some(Class::WrongPassword | Class::WrongPasswordShort));
+        (class, retention): (Option<VerdictClass>, Retention),
+        learned: &[StoreEffect],
+    ) -> Vec<StoreEffect> {
+        let is_right = matches!(class, Some(VerdictClass::Success | VerdictClass::PasswordWasRight));
+        let is_wrong = matches!(class, Some(VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort));
         let subject = if (is_right && self.holder.is_some()) || is_wrong { self.subject(answered) } else { None };
         let Some(subject) = subject else { return Vec::new() };
         let events =
@@ -127,7 +127,7 @@ impl Forwarded {
         let Subject { holder, record, password } = subject;
         let has_failed = is_right && record.wrong(password).is_some();
         let others = record.names().filter(|name| has_failed && !credential.name_keys().has(*name));
-        let mut effects: Vec<Effect> = others.map(|name| cache.end_failures(&name, self.sent_at)).collect();
+        let mut effects: Vec<StoreEffect> = others.map(|name| cache.end_failures(&name, self.sent_at)).collect();
         // A record that somebody holds is copied when it changes.
         drop(record);
         effects.extend(events.into_iter().filter_map(|(what, at)| cache.note(holder, what, at)));
@@ -143,14 +143,14 @@ impl Forwarded {
     /// Returns what the answer says about the password. One that was right for the name before is no guess: a whole class
     /// may have had it. A locked account may refuse every password.
     #[must_use]
-    pub fn tried<W>(&self, answered: &Answered<'_, W>, class: Class) -> Option<Tried> {
+    pub fn tried<W>(&self, answered: &Answered<'_, W>, class: VerdictClass) -> Option<SprayEvidence> {
         match class {
-            Class::Success | Class::PasswordWasRight => Some(Tried::Right),
-            Class::NotAboutPassword => None,
-            Class::WrongPassword | Class::WrongPasswordShort => {
+            VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
+            VerdictClass::NotAboutPassword => None,
+            VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 let is_locked = self.before().is_some_and(|state| state.lock.is_in_force());
                 let counts = !is_locked && !answered.cache.was_right(&answered.credential);
-                counts.then(|| Tried::Guess(self.holder.and_then(Holder::account)))
+                counts.then(|| SprayEvidence::Guess(self.holder.and_then(RecordKey::account)))
             }
         }
     }
@@ -161,12 +161,12 @@ impl Forwarded {
 
     fn subject<W>(&self, answered: &Answered<'_, W>) -> Option<Subject> {
         let Answered { cache, credential, password, after, .. } = answered;
-        let read = after.as_ref().and_then(Read::state).map(|state| Holder::Account(state.account));
+        let read = after.as_ref().and_then(Read::state).map(|state| RecordKey::Account(state.account));
         let known = || Some(cache.record_of(credential).filter(|_| self.reads_accounts)?.0);
         let holder = read.or(self.holder).or_else(known)?;
         let record = cache.record(holder);
         // Only the soft lockout needs the record of a name.
-        let is_needed = matches!(holder, Holder::Account(_)) || self.spent.is_some() || !record.is_calm();
+        let is_needed = matches!(holder, RecordKey::Account(_)) || self.spent.is_some() || !record.is_calm();
         is_needed.then(|| Subject { holder, record, password: cache.password_tags(holder, password) })
     }
 
@@ -185,7 +185,7 @@ impl Forwarded {
         &self,
         answered: &Answered<'_, W>,
         Subject { holder, record, password }: &Subject,
-    ) -> Vec<(What, Tick)> {
+    ) -> Vec<(EventKind, Tick)> {
         let read = self.before().map(|state| state.credential);
         let known = record.right(*password);
         if read.is_none()
@@ -197,14 +197,15 @@ impl Forwarded {
         }
         // A failure that was answered meanwhile may have come after it, and must keep counting.
         let failed = record.wrong(*password);
-        let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(A_TICK);
+        let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(ONE_TICK);
         let mark = read.or_else(|| known?.mark);
-        let mut events = vec![(What::Right { password: password.current, mark }, at)];
-        if matches!(holder, Holder::Account(_)) {
-            events.push((What::LoggedInAs(answered.credential.name), at));
+        let mut events = vec![(EventKind::Right { password: password.current, mark }, at)];
+        if matches!(holder, RecordKey::Account(_)) {
+            events.push((EventKind::LoggedInAs(answered.credential.name), at));
         }
-        let was_tied = |(_, wrong): (Tick, Wrong)| wrong.holds == Holds::UntilChange && wrong.presented.mark == read;
-        events.extend(read.filter(|_| failed.is_some_and(was_tied)).map(|mark| (What::ChangedUnseen(mark), at)));
+        let was_tied =
+            |(_, wrong): (Tick, FailedAttempt)| wrong.holds == Validity::UntilChange && wrong.presented.mark == read;
+        events.extend(read.filter(|_| failed.is_some_and(was_tied)).map(|mark| (EventKind::ChangedUnseen(mark), at)));
         events
     }
 
@@ -213,8 +214,8 @@ impl Forwarded {
         answered: &Answered<'_, W>,
         subject: &Subject,
         retention: Retention,
-        learned: &[Effect],
-    ) -> Vec<(What, Tick)> {
+        learned: &[StoreEffect],
+    ) -> Vec<(EventKind, Tick)> {
         let Subject { holder: _, record, password } = subject;
         let refused = self.refused(answered, subject);
         let state = refused.map(|refused| refused.after).or(self.before());
@@ -223,16 +224,16 @@ impl Forwarded {
         let is_former = refused.is_some_and(|refused| refused.is_former());
         let is_active_directory = state.is_some_and(|state| state.directory == Kind::ActiveDirectory);
         let ttl = learned.iter().find_map(|effect| match effect {
-            Effect::Learned { life, level, state, .. } => Some((*life, *level, *state)),
+            StoreEffect::Learned { life, level, state, .. } => Some((*life, *level, *state)),
             _ => None,
         });
         let holds = match ttl {
-            None => Holds::NotAtAll,
+            None => Validity::NotAtAll,
             // Active Directory gives the same answer to a right password with a domain that it does not know.
-            Some(_) if is_active_directory && !was_counted && !is_former => Holds::NotAtAll,
-            Some((_, _, tied)) if tied.is_some() && tied == mark => Holds::UntilChange,
-            Some(_) if is_former && state.is_some_and(decide::is_settling) => Holds::Settling,
-            Some(_) => Holds::ForTtl,
+            Some(_) if is_active_directory && !was_counted && !is_former => Validity::NotAtAll,
+            Some((_, _, tied)) if tied.is_some() && tied == mark => Validity::UntilChange,
+            Some(_) if is_former && state.is_some_and(decide::is_settling) => Validity::Settling,
+            Some(_) => Validity::ForTtl,
         };
         let counter = refused.and_then(|refused| refused.after.failures);
         let spent = match counter {
@@ -241,21 +242,21 @@ impl Forwarded {
         };
         let shown_by = answered.after.as_ref().map(|after| after.server).filter(|_| was_counted);
         // A success that was sent in the same tick must not look like the later one.
-        let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(A_TICK)));
+        let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
         let (life, level, _) = ttl.unwrap_or_default();
-        let presented = Presented {
+        let presented = PresentedPassword {
             password: password.current,
             source: answered.source.tag(),
             mark,
             is_old: record.is_old(*password, mark),
         };
-        let wrong = Wrong { presented, holds, until: answered.now.after(life), level, spent, shown_by };
+        let wrong = FailedAttempt { presented, holds, until: answered.now.after(life), level, spent, shown_by };
         // Active Directory takes the former password for a while after a change, and then no more.
         let was_changed_unseen = was_counted
             && !is_active_directory
             && record.right(*password).is_some_and(|right| right.mark == mark && record.pardoned() < Some(right.at));
-        let unseen = mark.filter(|_| was_changed_unseen).map(What::ChangedUnseen);
-        let events = unseen.into_iter().chain([What::Wrong(wrong)]);
+        let unseen = mark.filter(|_| was_changed_unseen).map(EventKind::ChangedUnseen);
+        let events = unseen.into_iter().chain([EventKind::Wrong(wrong)]);
         events.filter(|_| retention != Retention::Nothing).map(|what| (what, at)).collect()
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bindproxy_config::SearchCache;
 
-use super::update::{Bucket, ChangeScope, Question};
+use super::update::{Bucket, CacheQuery, ChangeScope};
 use crate::time::Tick;
 
 /// The reason why the answer to a search was removed.
@@ -23,10 +23,10 @@ impl SearchRemoval {
 }
 
 /// A write whose answer the proxy will not see counts as going on for this long.
-pub const DOUBT: Duration = Duration::from_secs(10);
+pub const UNANSWERED_WRITE_DURATION: Duration = Duration::from_secs(10);
 
 pub(super) struct Invalidations {
-    rules: [Tick; SearchCache::MOST_RULES],
+    rules: [Tick; SearchCache::MAX_RULES],
     any_write: Tick,
     names: BTreeMap<Bucket, Tick>,
     flushed: Tick,
@@ -59,11 +59,11 @@ impl Invalidations {
     }
 
     /// Returns the kind of change that covers a request which began at `began`.
-    pub(super) fn covering(&self, question: &Question, began: Tick) -> Option<SearchRemoval> {
+    pub(super) fn covering(&self, question: &CacheQuery, began: Tick) -> Option<SearchRemoval> {
         if began > self.latest {
             return None;
         }
-        let Question { rule_set: _, key: _, rule, depends_on_everything, identity, base } = question;
+        let CacheQuery { rule_set: _, key: _, rule, depends_on_everything, identity, base } = question;
         let of_rule = self.rules.get(usize::from(*rule)).filter(|_| !depends_on_everything);
         let mut flushes = [identity, base].into_iter().filter_map(|name| self.names.get(name)).chain([&self.flushed]);
         if flushes.any(|&flushed| began <= flushed) {
@@ -75,8 +75,8 @@ impl Invalidations {
 
     /// Takes back marks that a wrong clock has set far ahead. They would switch the cache off until then.
     pub(super) fn limit(&mut self, now: Tick) {
-        if now.until(self.latest) > 2 * DOUBT {
-            *self = Self::new(now.after(DOUBT));
+        if now.until(self.latest) > 2 * UNANSWERED_WRITE_DURATION {
+            *self = Self::new(now.after(UNANSWERED_WRITE_DURATION));
         }
     }
 }

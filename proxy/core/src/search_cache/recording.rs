@@ -14,7 +14,7 @@ use super::update::Answer;
 const RESULT_BYTES: usize = 24;
 
 /// The answer must not be kept, and the recording must be dropped.
-pub struct Unfit;
+pub struct NotCacheable;
 
 #[derive(Default)]
 pub struct Recording {
@@ -27,9 +27,9 @@ pub struct Recording {
 
 impl Recording {
     /// Adds a message before the last one, or its start.
-    pub fn add(&mut self, start: &[u8], peek: &Peek) -> Result<(), Unfit> {
+    pub fn add(&mut self, start: &[u8], peek: &Peek) -> Result<(), NotCacheable> {
         if self.unfinished.replace(*peek).is_some() {
-            return Err(Unfit);
+            return Err(NotCacheable);
         }
         self.octets.reserve(peek.total + RESULT_BYTES);
         self.add_rest(start)
@@ -39,12 +39,12 @@ impl Recording {
         self.unfinished.is_some()
     }
 
-    pub fn add_rest(&mut self, piece: &[u8]) -> Result<(), Unfit> {
+    pub fn add_rest(&mut self, piece: &[u8]) -> Result<(), NotCacheable> {
         self.octets.extend_from_slice(piece);
         let entry = &self.octets[self.checked..];
         if let Some(peek) = self.unfinished.take_if(|peek| entry.len() >= peek.total) {
             if !is_harmless_entry(entry, &peek) {
-                return Err(Unfit);
+                return Err(NotCacheable);
             }
             self.checked = self.octets.len();
         }

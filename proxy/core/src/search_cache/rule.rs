@@ -34,14 +34,14 @@ pub enum Mismatch {
 }
 
 /// A search and its identity. Names are folded only if a rule gets that far, and once for all rules.
-pub struct Asked<'a> {
+pub struct ParsedSearch<'a> {
     pub(super) identity: Identity<'a>,
     pub(super) request: &'a SearchRequest<'a>,
     base: OnceCell<Option<Dn>>,
     name: OnceCell<FoldedName>,
 }
 
-impl<'a> Asked<'a> {
+impl<'a> ParsedSearch<'a> {
     pub fn new(identity: Identity<'a>, request: &'a SearchRequest<'a>) -> Self {
         Self { identity, request, base: OnceCell::new(), name: OnceCell::new() }
     }
@@ -90,11 +90,11 @@ impl Rule {
     /// Returns why the rule does not take a search, or `None` if it does.
     #[must_use]
     pub fn explain(&self, identity: Identity<'_>, request: &SearchRequest<'_>) -> Option<Mismatch> {
-        self.mismatch(&Asked::new(identity, request))
+        self.mismatch(&ParsedSearch::new(identity, request))
     }
 
     /// Tests the cheap fields first, because every search of every client passes through here.
-    pub(super) fn mismatch(&self, asked: &Asked<'_>) -> Option<Mismatch> {
+    pub(super) fn mismatch(&self, asked: &ParsedSearch<'_>) -> Option<Mismatch> {
         let has_all = |allowed: &Vec<String>| {
             asked.request.attributes().all(|name| allowed.iter().any(|one| name.eq_ignore_ascii_case(one.as_bytes())))
         };

@@ -10,8 +10,8 @@ use bindproxy_codec::{oid, shape};
 use bindproxy_config as config;
 use zeroize::Zeroizing;
 
-use super::rule::{Asked, Identity, Rule};
-use super::update::{Bucket, ChangeScope, Key, Question, RuleSetId};
+use super::rule::{Identity, ParsedSearch, Rule};
+use super::update::{Bucket, CacheQuery, ChangeScope, Key, RuleSetId};
 use crate::store::Keys;
 
 /// Change it when a release computes questions differently, so that members do not mix them during an update.
@@ -34,7 +34,7 @@ impl RuleSet {
     /// Returns `None` if there is no rule.
     #[must_use]
     pub fn new(config: &config::SearchCache, keys: &Keys) -> Option<Self> {
-        let rules = config.rules.iter().take(config::SearchCache::MOST_RULES).map(Rule::new);
+        let rules = config.rules.iter().take(config::SearchCache::MAX_RULES).map(Rule::new);
         let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
         let key = keys.derived(KEY_CONTEXT).into_iter().next()?;
         let mut rule_set = Self { id: RuleSetId::default(), config: config.clone(), rules, key };
@@ -46,17 +46,17 @@ impl RuleSet {
     }
 
     /// Returns the position of the first rule that takes the search.
-    pub fn rule_for(&self, asked: &Asked<'_>) -> Option<u8> {
+    pub fn rule_for(&self, asked: &ParsedSearch<'_>) -> Option<u8> {
         u8::try_from(self.rules.iter().position(|rule| rule.mismatch(asked).is_none())?).ok()
     }
 
     /// Returns `None` if the answer must not be kept, although `rule` takes the search.
-    pub fn question(&self, rule: u8, asked: &Asked<'_>) -> Option<Question> {
+    pub fn question(&self, rule: u8, asked: &ParsedSearch<'_>) -> Option<CacheQuery> {
         if !may_be_kept(asked.request) {
             return None;
         }
         let config = &self.rules[usize::from(rule)].config;
-        Some(Question {
+        Some(CacheQuery {
             rule_set: self.id,
             key: self.key_of(asked.identity, asked.request.octets, config.ttl_seconds.duration())?,
             rule,

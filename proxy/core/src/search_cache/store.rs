@@ -10,27 +10,27 @@ use hashbrown::hash_table::Entry;
 
 use super::invalidations::Invalidations;
 use super::segmented_lru::SegmentedLru;
-use super::update::{Answer, Change, ChangeScope, Key, Question, RuleSetId};
+use super::update::{Answer, CacheQuery, Change, ChangeScope, Key, RuleSetId};
 use crate::search_cache::invalidations::SearchRemoval;
 use crate::time::Tick;
 
 /// Time limit for waiting for an equal search. Its client may not read, and then its answer never arrives.
-pub const LONGEST_WAIT: Duration = Duration::from_secs(1);
+pub const COALESCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Numbers of removed answers, by rule and reason.
-pub type Removed = [[u64; SearchRemoval::ALL.len()]; SearchCache::MOST_RULES];
+pub type Removed = [[u64; SearchRemoval::ALL.len()]; SearchCache::MAX_RULES];
 
 pub struct Store<Waiter> {
     rule_set: RuleSetId,
     lru: SegmentedLru,
     invalidations: Invalidations,
     /// At most one for each outstanding search of a session.
-    flights: HashTable<Flight<Waiter>>,
+    flights: HashTable<SearchFlight<Waiter>>,
     last_flight: FlightId,
     removed: Removed,
 }
 
-struct Flight<Waiter> {
+struct SearchFlight<Waiter> {
     key: Key,
     id: FlightId,
     began: Tick,
@@ -40,7 +40,7 @@ struct Flight<Waiter> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlightId(u64);
 
-pub enum Decision<'a, Waiter> {
+pub enum SearchDecision<'a, Waiter> {
     Hit(Arc<Answer>),
     /// Ask the directory, then call [`Store::land`].
     Lead(FlightId),
@@ -70,27 +70,27 @@ impl<Waiter> Store<Waiter> {
         std::mem::replace(&mut self.lru, SegmentedLru::new(max_bytes))
     }
 
-    pub fn decide(&mut self, question: &Question, now: Tick) -> Decision<'_, Waiter> {
+    pub fn decide(&mut self, question: &CacheQuery, now: Tick) -> SearchDecision<'_, Waiter> {
         if question.rule_set != self.rule_set || self.invalidations.covering(question, now).is_some() {
-            return Decision::Bypass;
+            return SearchDecision::Bypass;
         }
         if let Some(slot) = self.lru.find(question.key)
             && let Some(answer) = self.checked(slot, now).cloned()
         {
             self.lru.touch(slot);
-            return Decision::Hit(answer);
+            return SearchDecision::Hit(answer);
         }
         let is_of_use =
-            |began| now.since(began) < LONGEST_WAIT && self.invalidations.covering(question, began).is_none();
+            |began| now.since(began) < COALESCE_TIMEOUT && self.invalidations.covering(question, began).is_none();
         let key = question.key;
         match self.flights.entry(key.0 as u64, |flight| flight.key == key, |flight| flight.key.0 as u64) {
             Entry::Occupied(flight) if is_of_use(flight.get().began) => {
-                Decision::Follow(&mut flight.into_mut().waiters)
+                SearchDecision::Follow(&mut flight.into_mut().waiters)
             }
             entry => {
                 self.last_flight.0 += 1;
-                entry.insert(Flight { key, id: self.last_flight, began: now, waiters: Vec::new() });
-                Decision::Lead(self.last_flight)
+                entry.insert(SearchFlight { key, id: self.last_flight, began: now, waiters: Vec::new() });
+                SearchDecision::Lead(self.last_flight)
             }
         }
     }

@@ -26,7 +26,7 @@ pub struct Bucket(pub u16);
 
 /// What the store knows about a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Question {
+pub struct CacheQuery {
     pub rule_set: RuleSetId,
     pub key: Key,
     /// The position of its rule.
@@ -40,7 +40,7 @@ pub struct Question {
 /// The complete answer to a search. Times are those of the cluster.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Answer {
-    pub question: Question,
+    pub question: CacheQuery,
     /// No later than the request was sent.
     pub began: Tick,
     pub expires: Tick,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::offenders::Failed;
 
 /// The most days that are kept.
-pub const MOST_DAYS: usize = 31;
+pub const MAX_DAYS: usize = 31;
 
 /// A day in UTC, counted from 1970-01-01.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ impl Counts {
     }
 }
 
-/// The counts of the last [`MOST_DAYS`] days that had any.
+/// The counts of the last [`MAX_DAYS`] days that had any.
 #[derive(Clone, Debug, Default)]
 pub struct Days(VecDeque<(Day, Counts)>);
 
@@ -72,7 +72,7 @@ impl Days {
             // The clock may have been set back.
             Some((latest, counts)) if *latest >= today => counts.record(failed),
             Some(_) | None => {
-                if self.0.len() == MOST_DAYS {
+                if self.0.len() == MAX_DAYS {
                     self.0.pop_front();
                 }
                 let mut counts = Counts::default();
@@ -103,7 +103,7 @@ mod tests {
         }
         days.record(Day(7), Failed::Forwarded(passwords));
         let counts = |day| days.since(Day(day)).map(|(_, counts)| counts).collect::<Vec<_>>();
-        assert_eq!(counts(0).len(), MOST_DAYS);
+        assert_eq!(counts(0).len(), MAX_DAYS);
         let yesterday = Counts { refused: 1, forwarded: 1, in_shadow: 1, avoidable: 1 };
         let today = Counts { forwarded: 2, avoidable: 0, ..yesterday };
         assert_eq!(counts(38), [yesterday, today]);

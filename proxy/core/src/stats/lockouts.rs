@@ -21,7 +21,7 @@ use crate::time::Tick;
 const GROUPS: usize = 1024;
 const GROUP: usize = 4;
 /// The most failures that are counted for a name. Active Directory's threshold is at most 999.
-const MOST_FAILURES: u32 = 1000;
+const MAX_FAILURES: u32 = 1000;
 /// An administrator unlocks an account within this time, if it does not end by itself.
 const UNLOCKED_WITHIN: Duration = Duration::from_secs(86_400);
 /// Binds that reach the directory within this time may all see that they locked the account.
@@ -30,11 +30,11 @@ const AT_ONCE: Duration = Duration::from_secs(10);
 /// The failures of the names that failed lately.
 pub struct Lockouts(LazyLock<Box<[Mutex<Group>]>>);
 
-type Group = [Option<Run>; GROUP];
+type Group = [Option<FailureStreak>; GROUP];
 
 /// The failures of one name since its last success, without a pause after which the directory forgets them.
 #[derive(Debug)]
-struct Run {
+struct FailureStreak {
     name: NameKey,
     /// When clients sent the latest of them; no more than lock an account.
     sent: VecDeque<Tick>,
@@ -72,11 +72,11 @@ impl Lockouts {
         known: impl FnOnce() -> Option<u32>,
         now: Tick,
     ) -> bool {
-        if policy.max_failures > MOST_FAILURES {
+        if policy.max_failures > MAX_FAILURES {
             return false;
         }
         let mut group = self.group(name).lock();
-        let run = Run::of(&mut group, name, policy, now);
+        let run = FailureStreak::of(&mut group, name, policy, now);
         if now < run.locked_until {
             return false;
         }
@@ -95,7 +95,7 @@ impl Lockouts {
     /// prevented it, or `None` if the lockout is known already. `known` is that of [`Self::failed`].
     pub fn locked(&self, name: &NameKey, policy: &LockoutPolicy, known: u32, now: Tick) -> Option<bool> {
         let mut group = self.group(name).lock();
-        let run = Run::of(&mut group, name, policy, now);
+        let run = FailureStreak::of(&mut group, name, policy, now);
         if now < run.locked_until {
             return None;
         }
@@ -108,7 +108,7 @@ impl Lockouts {
     pub fn succeeded(&self, name: &NameKey, now: Tick) {
         let mut group = self.group(name).lock();
         // Without the cache, the account would be locked, and the bind would have failed.
-        let is_over = |run: &mut Run| run.name == *name && now >= run.locked_until;
+        let is_over = |run: &mut FailureStreak| run.name == *name && now >= run.locked_until;
         for place in group.iter_mut() {
             place.take_if(is_over);
         }
@@ -119,7 +119,7 @@ impl Lockouts {
     }
 }
 
-impl Run {
+impl FailureStreak {
     /// Returns the run of a name, and begins a new one if there is none or the directory has forgotten it.
     fn of<'a>(group: &'a mut Group, name: &NameKey, policy: &LockoutPolicy, now: Tick) -> &'a mut Self {
         let is_forgotten = |run: &Self| {

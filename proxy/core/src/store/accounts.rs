@@ -4,25 +4,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cache::BindCache;
-use super::effect::Effect;
+use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact, Stamp};
 use super::key::{Credential, NameKey, PasswordTags};
-use super::record::{AccountFact, Event, Holder, Record, What, Wrong};
-use super::rules::Class;
+use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, Record, RecordKey};
+use super::rules::VerdictClass;
 use super::verdict::Verdict;
-use crate::account::{AccountState, StateMark};
+use crate::account::{AccountState, PasswordVersion};
 use crate::time::Tick;
 
 impl<W> BindCache<W> {
     /// Returns the record of an account. It is empty if nothing is known.
     #[must_use]
-    pub fn record(&self, holder: Holder) -> Arc<Record> {
+    pub fn record(&self, holder: RecordKey) -> Arc<Record> {
         self.records.read().get(holder).cloned().unwrap_or_default()
     }
 
     /// Returns the record to which the name of this attempt has led before.
     #[must_use]
-    pub fn record_of(&self, credential: &Credential) -> Option<(Holder, Arc<Record>)> {
+    pub fn record_of(&self, credential: &Credential) -> Option<(RecordKey, Arc<Record>)> {
         let records = self.records.read();
         let found = credential.name_keys().all().find_map(|name| records.of_name(name));
         found.map(|(holder, record)| (holder, Arc::clone(record)))
@@ -30,7 +30,7 @@ impl<W> BindCache<W> {
 
     /// Hashes a password for a record.
     #[must_use]
-    pub fn password_tags(&self, holder: Holder, password: &[u8]) -> PasswordTags {
+    pub fn password_tags(&self, holder: RecordKey, password: &[u8]) -> PasswordTags {
         match self.policy.load().keys.password_tags(&holder.octets(), password) {
             PasswordTags { current, previous: Some(previous) } if self.is_by_previous() => {
                 PasswordTags { current: previous, previous: Some(current) }
@@ -40,17 +40,17 @@ impl<W> BindCache<W> {
     }
 
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
-    pub fn note(&self, holder: Holder, what: What, at: Tick) -> Option<Effect> {
-        let fact = AccountFact { holder, event: Event { at, what } };
-        self.records.write().add(&fact, at).then_some(Effect::Recorded(fact))
+    pub fn note(&self, holder: RecordKey, what: EventKind, at: Tick) -> Option<StoreEffect> {
+        let fact = AccountFact { holder, event: AccountEvent { at, what } };
+        self.records.write().add(&fact, at).then_some(StoreEffect::Recorded(fact))
     }
 
     /// Notes that a name and the account's DN lead to it, so that a flush or a new password under one counts for all.
-    pub fn note_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<Effect> {
-        let holder = Holder::Account(state.account);
+    pub fn note_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
+        let holder = RecordKey::Account(state.account);
         let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != holder);
         let names = [name, self.name_key(state.dn.as_bytes())].into_iter().filter(is_new);
-        names.filter_map(|name| self.note(holder, What::Named(name), now)).collect()
+        names.filter_map(|name| self.note(holder, EventKind::Named(name), now)).collect()
     }
 
     /// Returns the time of the last flush of a name, or of a change of its password through a member.
@@ -61,7 +61,7 @@ impl<W> BindCache<W> {
 
     /// Ends the failures of a name, because one of them may be of a password that is right under another name now. They
     /// keep their levels.
-    pub fn end_failures(&self, name: &NameKey, now: Tick) -> Effect {
+    pub fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
         self.shard(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
@@ -69,11 +69,11 @@ impl<W> BindCache<W> {
     pub fn adopt(
         &self,
         &Credential { name, digest, previous: _, twins: _ }: &Credential,
-        (at, wrong): (Tick, Wrong),
-        state: Option<StateMark>,
+        (at, wrong): (Tick, FailedAttempt),
+        state: Option<PasswordVersion>,
         verdict: &Arc<Verdict>,
         now: Tick,
-    ) -> Vec<Effect> {
+    ) -> Vec<StoreEffect> {
         // Later than what this name has of the same attempt, and than a purge that has spared the account.
         let stamp =
             Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).after(Duration::from_millis(1)), self.origin());
@@ -85,12 +85,12 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shard(name).entries.latest_answer(name);
-        latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == Class::WrongPassword))
+        latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 
     /// Returns what an answer says about the password.
     #[must_use]
-    pub fn classify(&self, verdict: &Verdict) -> Class {
+    pub fn classify(&self, verdict: &Verdict) -> VerdictClass {
         self.policy.load().rules.classify(verdict)
     }
 }

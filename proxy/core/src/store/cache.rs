@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use zeroize::Zeroizing;
 
-use super::effect::Effect;
+use super::effect::StoreEffect;
 use super::explain::{Explanation, NameQuery};
 use super::fact::Origin;
 use super::flight::{Decision, Lease};
@@ -19,10 +19,10 @@ use super::record::Records;
 use super::rules::VerdictRules;
 use super::shard::{SWEEP_BATCH, Shard};
 use super::source::Source;
-use super::trust::Upstreams;
+use super::trust::TrustByServer;
 use super::ttl::{Servers, Ttls};
 use super::verdict::Verdict;
-use crate::account::{StateMark, decide};
+use crate::account::{PasswordVersion, decide};
 use crate::time::Tick;
 
 /// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
@@ -31,14 +31,14 @@ const MAX_SHARDS: usize = 64;
 const MIN_QUOTA: usize = 64;
 
 /// Time for which a flush gives an attempt.
-pub const FLUSH_COUNTS: Duration = Duration::from_secs(600);
+pub const FLUSH_ATTEMPT_LIFETIME: Duration = Duration::from_secs(600);
 /// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
 /// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
 pub const SWEEP_SLOTS: usize = 512;
 
 /// Settings that can change while the cache runs.
 #[derive(Clone, Debug)]
-pub struct Policy {
+pub struct StorePolicy {
     /// TTL of a password's first failure.
     pub ttl: Duration,
     /// Upper limit of the TTL, which doubles with each failure. Purges are remembered for the same time.
@@ -53,7 +53,7 @@ pub struct Policy {
     pub keys: Keys,
 }
 
-impl Policy {
+impl StorePolicy {
     pub(super) fn ttls(&self) -> Ttls {
         Ttls { ttl: self.ttl, max_ttl: self.max_ttl, first_ttl: self.first_ttl, servers: self.servers }
     }
@@ -61,9 +61,9 @@ impl Policy {
 
 /// A failure that is valid until the account changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Remembered {
+pub struct CachedFailure {
     pub verdict: Arc<Verdict>,
-    pub failure: decide::Remembered,
+    pub failure: decide::RememberedFailure,
 }
 
 /// Fill level of the store, and counters since its creation.
@@ -94,10 +94,10 @@ pub struct Stats {
 /// The failed-bind cache. `W` is the caller's handle for a waiting client.
 pub struct BindCache<W> {
     pub(super) shards: Box<[Mutex<Shard<W>>]>,
-    pub(super) policy: ArcSwap<Policy>,
+    pub(super) policy: ArcSwap<StorePolicy>,
     pub(super) verdicts: Mutex<Interner>,
     pub(super) records: RwLock<Records>,
-    pub(super) upstreams: Upstreams,
+    pub(super) upstreams: TrustByServer,
     /// This node's [`Origin`], for the stamps of its attempts.
     origin: AtomicU32,
     by_previous: AtomicBool,
@@ -108,7 +108,7 @@ impl<W> BindCache<W> {
     /// Creates an empty store for at most `max_entries` failed binds. With 0 it stores nothing, but identical attempts
     /// still wait for each other.
     #[must_use]
-    pub fn new(max_entries: u32, policy: Policy) -> Self {
+    pub fn new(max_entries: u32, policy: StorePolicy) -> Self {
         let wanted = (max_entries as usize / MIN_QUOTA).clamp(1, MAX_SHARDS);
         // A power of two, so that bits of the name's hash select the shard.
         let count = 1 << wanted.ilog2();
@@ -118,7 +118,7 @@ impl<W> BindCache<W> {
             policy: ArcSwap::from_pointee(policy),
             verdicts: Mutex::new(Interner::default()),
             records: RwLock::default(),
-            upstreams: Upstreams::default(),
+            upstreams: TrustByServer::default(),
             origin: AtomicU32::new(0),
             by_previous: AtomicBool::new(false),
             by_ascii_folding: AtomicBool::new(false),
@@ -135,7 +135,7 @@ impl<W> BindCache<W> {
     }
 
     /// Replaces the policy. Existing entries keep their TTL.
-    pub fn set_policy(&self, policy: Policy) {
+    pub fn set_policy(&self, policy: StorePolicy) {
         self.policy.store(Arc::new(policy));
     }
 
@@ -257,7 +257,7 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
         now: Tick,
         waiter: impl FnOnce() -> W,
     ) -> Decision {
@@ -281,7 +281,7 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
         let Credential { name, digest, previous, twins: _ } = *credential;
@@ -293,14 +293,14 @@ impl<W> BindCache<W> {
 
     /// Returns the failure of this password if it is tied to a state of the account.
     #[must_use]
-    pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<Remembered> {
+    pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<CachedFailure> {
         let ttls = self.policy.load().ttls();
         let fact =
             self.shard(&credential.name).entries.fact(&credential.name, &credential.digest, ttls.max_ttl, now)?;
         let sent = fact.stamp.at();
-        Some(Remembered {
+        Some(CachedFailure {
             verdict: fact.verdict,
-            failure: decide::Remembered {
+            failure: decide::RememberedFailure {
                 credential: fact.state?,
                 expired: now >= sent.after(ttls.of_level(fact.level)),
                 is_live: now < fact.expires,
@@ -317,7 +317,7 @@ impl<W> BindCache<W> {
     }
 
     /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
-    pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<Effect> {
+    pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<StoreEffect> {
         let ttls = self.policy.load().ttls();
         self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &ttls, now)
     }
@@ -342,7 +342,7 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn is_after_flush(&self, name: &NameKey, now: Tick) -> bool {
         let since = self.purged_at(name).map(|purged| now.since(purged));
-        since.is_some_and(|since| since < FLUSH_COUNTS && self.attempts_within(name, Some(since), now) == 0)
+        since.is_some_and(|since| since < FLUSH_ATTEMPT_LIFETIME && self.attempts_within(name, Some(since), now) == 0)
     }
 
     /// Returns true if a password of this name was right since it is remembered.

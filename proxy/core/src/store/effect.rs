@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use super::fact::{Fact, Stamp};
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::record::{AccountFact, What};
+use super::record::{AccountFact, EventKind};
 use super::verdict::Verdict;
-use crate::account::StateMark;
+use crate::account::PasswordVersion;
 
 /// A change to what [`super::BindCache`] knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum StoreEffect {
     Learned {
         name: NameKey,
         digest: Digest,
@@ -24,7 +24,7 @@ pub enum Effect {
         /// Failures of this password in a row, see [`super::FailureFact::level`].
         level: u8,
         /// See [`super::FailureFact::state`].
-        state: Option<StateMark>,
+        state: Option<PasswordVersion>,
     },
     /// The directory reported a wrong password, but the failure was not recorded.
     NotRecorded { name: NameKey, reason: NotRecorded },
@@ -82,7 +82,7 @@ pub enum Effect {
 
 /// How much the other members need an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Telling {
+pub enum Delivery {
     Never,
     /// Any client can cause it, at any rate. A comparison makes up for its loss.
     IfRoom,
@@ -90,22 +90,24 @@ pub enum Telling {
     Always,
 }
 
-impl Effect {
+impl StoreEffect {
     #[must_use]
-    pub fn telling(&self) -> Telling {
+    pub fn telling(&self) -> Delivery {
         match self {
-            Self::Purged { .. } | Self::LastGoodEnded { .. } => Telling::Always,
+            Self::Purged { .. } | Self::LastGoodEnded { .. } => Delivery::Always,
             Self::Succeeded { told, .. } | Self::PasswordWasRight { told, .. } => {
                 if *told {
-                    Telling::Always
+                    Delivery::Always
                 } else {
-                    Telling::Never
+                    Delivery::Never
                 }
             }
-            Self::Recorded(fact) if fact.event.what == What::Pardoned => Telling::Always,
-            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Telling::Always,
-            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Telling::IfRoom,
-            Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => Telling::Never,
+            Self::Recorded(fact) if fact.event.what == EventKind::Pardoned => Delivery::Always,
+            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Always,
+            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Delivery::IfRoom,
+            Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => {
+                Delivery::Never
+            }
         }
     }
 

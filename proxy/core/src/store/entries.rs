@@ -9,11 +9,11 @@ use hashbrown::hash_table::Entry as IndexEntry;
 use super::explain::EntryExplanation;
 use super::fact::{FailureFact, Stamp};
 use super::key::{Digest, NameKey};
-use super::merge::Cover;
+use super::merge::FailureStatus;
 use super::slab::{Hand, Slab};
-use super::ttl::{Past, Ttls};
+use super::ttl::{EventTime, Ttls};
 use super::verdict::Verdict;
-use crate::account::StateMark;
+use crate::account::PasswordVersion;
 use crate::time::Tick;
 
 /// Number of buckets for counting entries by source. The counters take 4 KB per shard.
@@ -35,10 +35,10 @@ pub(super) struct Entry {
     verdict: Arc<Verdict>,
     stamp: Stamp,
     pub(super) expires: Tick,
-    state: Option<StateMark>,
-    recorded: Coarse,
+    state: Option<PasswordVersion>,
+    recorded: CoarseTick,
     /// Time of the latest hit, or of the recording if there was none.
-    pub(super) used: Coarse,
+    pub(super) used: CoarseTick,
     pub(super) hits: u32,
     /// The next entry of the same name.
     next: u32,
@@ -67,7 +67,7 @@ impl Entry {
 
     fn hit(&mut self, now: Tick) {
         self.hits = self.hits.saturating_add(1);
-        self.used = Coarse::of(now);
+        self.used = CoarseTick::of(now);
     }
 
     /// Returns the end of the time for which an expired entry is kept.
@@ -91,9 +91,9 @@ impl Entry {
 /// A tick in units of 256 ms. This is precise enough to order hits and to print ages, and it lasts for 34 years of
 /// cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Coarse(u32);
+pub(super) struct CoarseTick(u32);
 
-impl Coarse {
+impl CoarseTick {
     pub(super) fn of(tick: Tick) -> Self {
         Self(u32::try_from(tick.0 >> 8).unwrap_or(u32::MAX))
     }
@@ -112,7 +112,7 @@ pub(super) struct Failure<'a> {
     pub(super) since: Tick,
     pub(super) expires: Tick,
     pub(super) level: u8,
-    pub(super) state: Option<StateMark>,
+    pub(super) state: Option<PasswordVersion>,
     /// The bucket of the source that sent the password.
     pub(super) source: usize,
 }
@@ -127,7 +127,7 @@ pub(super) struct Stored {
 
 /// Live failures that were voided by facts about their name.
 #[derive(Debug, Default)]
-pub(super) struct Forgiven {
+pub(super) struct VoidedFailures {
     pub(super) purged: usize,
     pub(super) ended: usize,
     pub(super) right: Vec<Digest>,
@@ -202,7 +202,7 @@ impl Entries {
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
         now: Tick,
     ) -> Option<Arc<Verdict>> {
         let slot = self.find(name, digest)?;
@@ -269,7 +269,7 @@ impl Entries {
             entry.verdict = Arc::clone(verdict);
             entry.stamp = stamp;
             entry.expires = expires;
-            entry.recorded = Coarse::of(since);
+            entry.recorded = CoarseTick::of(since);
             entry.used = entry.used.max(entry.recorded);
             entry.level = level;
             entry.state = state;
@@ -293,8 +293,8 @@ impl Entries {
             stamp,
             expires,
             state,
-            recorded: Coarse::of(since),
-            used: Coarse::of(since),
+            recorded: CoarseTick::of(since),
+            used: CoarseTick::of(since),
             hits: 0,
             next: END,
             source: source as u16,
@@ -314,25 +314,25 @@ impl Entries {
 
     /// Applies `cover` to each entry of the name. An entry that has only ended stays dormant and keeps its level,
     /// because its password may still be wrong.
-    pub(super) fn forgive(&mut self, name: &NameKey, cover: impl Fn(&Digest, Tick) -> Cover) -> Forgiven {
-        let mut forgiven = Forgiven::default();
+    pub(super) fn forgive(&mut self, name: &NameKey, cover: impl Fn(&Digest, Tick) -> FailureStatus) -> VoidedFailures {
+        let mut forgiven = VoidedFailures::default();
         let mut at = self.head(name);
         while let Some(entry) = self.slab.get_mut(at) {
             let slot = std::mem::replace(&mut at, entry.next);
             let (digest, lived) = (entry.digest, entry.live);
             match cover(&digest, entry.stamp.at()) {
-                Cover::Open => {}
-                Cover::Ended(tick) => {
+                FailureStatus::Open => {}
+                FailureStatus::Ended(tick) => {
                     entry.expires = entry.expires.min(tick);
                     entry.live = false;
                     self.live -= usize::from(lived);
                     forgiven.ended += usize::from(lived);
                 }
-                Cover::Purged => {
+                FailureStatus::Purged => {
                     self.free(slot);
                     forgiven.purged += usize::from(lived);
                 }
-                Cover::Right => {
+                FailureStatus::Right => {
                     self.free(slot);
                     forgiven.right.extend(lived.then_some(digest));
                 }
@@ -353,7 +353,7 @@ impl Entries {
     }
 
     /// Removes all entries whose attempts began up to `until`. Returns the number of live ones.
-    pub(super) fn remove_until(&mut self, until: Past) -> usize {
+    pub(super) fn remove_until(&mut self, until: EventTime) -> usize {
         let before = self.live;
         let later = |slot| self.slab.get(slot).is_some_and(|entry: &Entry| !until.covers(entry.stamp.at()));
         if !(0..self.slab.slots()).any(later) {

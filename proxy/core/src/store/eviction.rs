@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use super::entries::{Coarse, Entries, Entry, Failure, PEERS};
+use super::entries::{CoarseTick, Entries, Entry, Failure, PEERS};
 use crate::time::Tick;
 
 /// Maximum number of entries per name. This is more than one person's devices and applications need.
@@ -18,18 +18,18 @@ const SOURCE_SHARE: usize = 8;
 ///
 /// A dormant entry with a recent hit still knows how often its password failed, so it is worth as much as a live one
 /// without hits.
-type Rank = (u8, Reverse<Coarse>);
+type Rank = (u8, Reverse<CoarseTick>);
 
 /// A failure from a peer that needs room in the store.
 #[derive(Clone, Copy)]
-struct Newcomer {
+struct PeerFailure {
     live: bool,
-    used: Coarse,
+    used: CoarseTick,
 }
 
-impl Newcomer {
+impl PeerFailure {
     fn of(failure: &Failure<'_>, now: Tick) -> Self {
-        Self { live: failure.expires > now, used: Coarse::of(failure.since) }
+        Self { live: failure.expires > now, used: CoarseTick::of(failure.since) }
     }
 
     /// Returns whether the failure may replace an entry of this rank.
@@ -48,7 +48,7 @@ impl Entries {
     /// is worth less than the entry that it would replace. Otherwise nodes with full stores would fill each other for
     /// ever.
     pub(super) fn make_room(&mut self, failure: &Failure<'_>, now: Tick) -> bool {
-        let newcomer = (failure.source == PEERS).then(|| Newcomer::of(failure, now));
+        let newcomer = (failure.source == PEERS).then(|| PeerFailure::of(failure, now));
         if self.chain(&failure.name).count() >= MAX_PER_NAME {
             // Entries with hits stay, however many passwords are tried for the name.
             let worst = self

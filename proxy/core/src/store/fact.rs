@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use super::key::{Digest, NameKey, PasswordDigest};
 use super::record::AccountFact;
-use super::ttl::Past;
+use super::ttl::EventTime;
 use super::verdict::Verdict;
-use crate::account::StateMark;
+use crate::account::PasswordVersion;
 use crate::time::Tick;
 
 /// A 20-bit node tag that orders stamps of the same millisecond.
@@ -70,7 +70,7 @@ pub struct FailureFact {
     /// `firstTTLSeconds`, because the failure may soon be outdated.
     pub level: u8,
     /// The state of the account under which the password is wrong, if it is known.
-    pub state: Option<StateMark>,
+    pub state: Option<PasswordVersion>,
     /// The answer for further binds with this password.
     pub verdict: Arc<Verdict>,
 }
@@ -80,7 +80,7 @@ pub struct FailureFact {
 pub struct Success {
     pub digest: PasswordDigest,
     /// Time of the latest success.
-    pub at: Past,
+    pub at: EventTime,
 }
 
 /// All facts about a name except its failures. Always complete: a receiver needs nothing else.
@@ -90,12 +90,12 @@ pub struct NameFacts {
     /// The last two passwords that succeeded, the latest first.
     pub successes: [Success; 2],
     /// Attempts that began up to this time are void, because of a flush or a password change.
-    pub purged: Past,
+    pub purged: EventTime,
     /// Time at which the last good password stopped being valid.
-    pub last_good_ended: Past,
+    pub last_good_ended: EventTime,
     /// Attempts that began up to this time are void unless they used `others_except`: the last good password failed, so
     /// the other passwords get a new chance.
-    pub others_purged: Past,
+    pub others_purged: EventTime,
     /// The last good password whose failure caused that purge.
     pub others_except: PasswordDigest,
 }
@@ -106,6 +106,6 @@ pub enum Fact {
     Failure(FailureFact),
     Name(NameFacts),
     /// Everything was flushed: attempts that began up to this time are void.
-    FlushedAll(Past),
+    FlushedAll(EventTime),
     Account(AccountFact),
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bindproxy_config::Verdicts;
 
-use super::{HashKey, Keys, Policy, Servers, VerdictRules};
+use super::{HashKey, Keys, Servers, StorePolicy, VerdictRules};
 
 /// Returns the default settings of a process with one upstream and no cluster.
-pub(crate) fn policy() -> Policy {
-    Policy {
+pub(crate) fn policy() -> StorePolicy {
+    StorePolicy {
         ttl: Duration::from_secs(900),
         max_ttl: Duration::from_secs(86_400),
         first_ttl: Duration::from_secs(10),

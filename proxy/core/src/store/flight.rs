@@ -8,7 +8,7 @@ use bindproxy_codec::code;
 use hashbrown::HashTable;
 
 use super::key::{Credential, Digest, NameKey};
-use super::rules::Class;
+use super::rules::VerdictClass;
 use super::source::Source;
 use super::trust::ends_with_code;
 use super::verdict::Verdict;
@@ -106,11 +106,13 @@ impl Conclusion {
     /// They have the same name, password and LDAP version, so they share every answer about these. That includes codes
     /// 49 and 19 for locked, disabled and expired accounts: another attempt would get the same answer, and locked
     /// accounts are the ones with many waiting devices. Any other code is about a single request, connection or moment.
-    pub(super) fn of(class: Class, verdict: Arc<Verdict>) -> Self {
+    pub(super) fn of(class: VerdictClass, verdict: Arc<Verdict>) -> Self {
         match class {
-            Class::Success => Self::Success,
-            Class::WrongPassword | Class::WrongPasswordShort | Class::PasswordWasRight => Self::Verdict(verdict),
-            Class::NotAboutPassword => match verdict.code() {
+            VerdictClass::Success => Self::Success,
+            VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort | VerdictClass::PasswordWasRight => {
+                Self::Verdict(verdict)
+            }
+            VerdictClass::NotAboutPassword => match verdict.code() {
                 code::INVALID_CREDENTIALS | code::CONSTRAINT_VIOLATION => Self::Verdict(verdict),
                 _ => Self::Fault,
             },

@@ -2,12 +2,12 @@
 
 use super::fact::{NameFacts, Success};
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::ttl::Past;
+use super::ttl::EventTime;
 use crate::time::Tick;
 
 /// The effect of a name's facts on one of its failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cover {
+pub(super) enum FailureStatus {
     /// The failure counts.
     Open,
     /// The failure expired at this tick. Its level is kept.
@@ -19,9 +19,9 @@ pub(super) enum Cover {
 }
 
 impl Success {
-    pub(super) const NEVER: Self = Self { digest: PasswordDigest::NONE, at: Past::NEVER };
+    pub(super) const NEVER: Self = Self { digest: PasswordDigest::NONE, at: EventTime::NEVER };
 
-    fn order(&self) -> (Past, [u8; 16]) {
+    fn order(&self) -> (EventTime, [u8; 16]) {
         (self.at, *self.digest.octets())
     }
 }
@@ -31,9 +31,9 @@ impl NameFacts {
         Self {
             name,
             successes: [Success::NEVER; 2],
-            purged: Past::NEVER,
-            last_good_ended: Past::NEVER,
-            others_purged: Past::NEVER,
+            purged: EventTime::NEVER,
+            last_good_ended: EventTime::NEVER,
+            others_purged: EventTime::NEVER,
             others_except: PasswordDigest::NONE,
         }
     }
@@ -54,13 +54,13 @@ impl NameFacts {
     }
 
     pub(super) fn join_success(&mut self, new: Success) {
-        if new.at == Past::NEVER {
+        if new.at == EventTime::NEVER {
             return;
         }
         let [first, second] = &mut self.successes;
-        if first.digest == new.digest && first.at != Past::NEVER {
+        if first.digest == new.digest && first.at != EventTime::NEVER {
             first.at = first.at.max(new.at);
-        } else if second.digest == new.digest && second.at != Past::NEVER {
+        } else if second.digest == new.digest && second.at != EventTime::NEVER {
             second.at = second.at.max(new.at);
         } else {
             let (kept, displaced) = if new.order() > second.order() { (new, *second) } else { (*second, new) };
@@ -72,8 +72,8 @@ impl NameFacts {
         }
     }
 
-    pub(super) fn join_others(&mut self, at: Past, except: PasswordDigest) {
-        if at == Past::NEVER {
+    pub(super) fn join_others(&mut self, at: EventTime, except: PasswordDigest) {
+        if at == EventTime::NEVER {
             return;
         }
         let ours = (self.others_purged, self.others_except);
@@ -86,15 +86,15 @@ impl NameFacts {
     }
 
     /// Returns how the facts affect a failure of `digest` whose attempt began at `sent`.
-    pub(super) fn cover(&self, digest: &Digest, sent: Tick) -> Cover {
+    pub(super) fn cover(&self, digest: &Digest, sent: Tick) -> FailureStatus {
         if self.purged.covers(sent) {
-            return Cover::Purged;
+            return FailureStatus::Purged;
         }
         let password = digest.password();
         if self.successes.iter().any(|success| success.digest == password && success.at.covers(sent)) {
-            return Cover::Right;
+            return FailureStatus::Right;
         }
-        self.ended_at(digest, sent).map_or(Cover::Open, Cover::Ended)
+        self.ended_at(digest, sent).map_or(FailureStatus::Open, FailureStatus::Ended)
     }
 
     /// Returns when a purge of the name's other passwords ended such a failure.
@@ -103,7 +103,7 @@ impl NameFacts {
     }
 
     /// Returns the time of the latest fact.
-    pub(super) fn touched(&self) -> Past {
+    pub(super) fn touched(&self) -> EventTime {
         let Self { name: _, successes, purged, last_good_ended, others_purged, others_except: _ } = self;
         // Successes are sorted, the latest first.
         successes[0].at.max(*purged).max(*last_good_ended).max(*others_purged)

@@ -34,8 +34,8 @@ mod ttl;
 mod twins;
 pub mod verdict;
 
-pub use cache::{BindCache, FLUSH_COUNTS, Policy, Remembered, SWEEP_SLOTS, Stats};
-pub use effect::{Effect, NotRecorded, PurgeCause, Telling};
+pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS, Stats, StorePolicy};
+pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
 pub use flight::{Conclusion, Decision, Lease, Release};
@@ -45,10 +45,10 @@ pub use key::{
 };
 pub use name_hash_cache::NameHashCache;
 pub use purge::{FlushScope, Flushed};
-pub use replicate::{Compared, Export};
-pub use rules::{Class, VerdictRules};
+pub use replicate::{ComparedFacts, Export};
+pub use rules::{VerdictClass, VerdictRules};
 pub use settle::{Outcome, Settled};
 pub use source::Source;
 pub use tree::Tree;
-pub use ttl::{Past, Servers};
+pub use ttl::{EventTime, Servers};
 pub use verdict::{PolicyError, Verdict};

@@ -20,11 +20,11 @@ pub(super) struct NameHashes {
 pub struct NameHashCache {
     /// Identifies the hashing keys in use. The cache is emptied when they change.
     generation: u64,
-    slots: Vec<Option<Remembered>>,
+    slots: Vec<Option<CachedHashes>>,
 }
 
 #[derive(Clone, Debug)]
-struct Remembered {
+struct CachedHashes {
     name: Box<[u8]>,
     hashes: NameHashes,
 }
@@ -50,7 +50,7 @@ impl NameHashCache {
             Some(remembered) if *remembered.name == *name => remembered.hashes,
             Some(_) | None => {
                 let hashes = compute();
-                *slot = Some(Remembered { name: name.into(), hashes });
+                *slot = Some(CachedHashes { name: name.into(), hashes });
                 hashes
             }
         }

@@ -7,25 +7,25 @@ use hashbrown::HashTable;
 
 use super::fact::{NameFacts, Success};
 use super::key::{Digest, NameKey, PasswordDigest};
-use super::merge::Cover;
+use super::merge::FailureStatus;
 use super::slab::{Hand, Slab};
-use super::ttl::Past;
+use super::ttl::EventTime;
 use crate::time::Tick;
 
 /// Facts about a name are kept for `maxTTL` plus this time. A failure that a fact voids may be recorded a request
 /// timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about the fact.
-pub(super) const REMEMBERED_LONGER: Duration = Duration::from_secs(60);
+pub(super) const EXTRA_RETENTION: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct NameEntry {
     pub(super) facts: NameFacts,
     /// A later success of the latest good password that peers were not told about.
-    refreshed: Past,
+    refreshed: EventTime,
 }
 
-impl Known {
+impl NameEntry {
     /// Returns the time of the latest fact.
-    fn touched(&self) -> Past {
+    fn touched(&self) -> EventTime {
         self.facts.touched().max(self.refreshed)
     }
 
@@ -42,12 +42,12 @@ impl Known {
         (at > self.facts.last_good_ended).then_some(Success { digest: latest.digest, at })
     }
 
-    fn cover(&self, digest: &Digest, sent: Tick) -> Cover {
+    fn cover(&self, digest: &Digest, sent: Tick) -> FailureStatus {
         match self.facts.cover(digest, sent) {
-            Cover::Open | Cover::Ended(_)
+            FailureStatus::Open | FailureStatus::Ended(_)
                 if self.refreshed.covers(sent) && self.facts.successes[0].digest == digest.password() =>
             {
-                Cover::Right
+                FailureStatus::Right
             }
             cover => cover,
         }
@@ -56,14 +56,14 @@ impl Known {
 
 /// A name's facts before and after a merge with those of a peer.
 #[derive(Debug)]
-pub(super) struct Joined {
+pub(super) struct MergedNameFacts {
     pub(super) before: NameFacts,
     pub(super) after: NameFacts,
 }
 
 #[derive(Debug)]
 pub(super) struct NameTable {
-    slab: Slab<Known>,
+    slab: Slab<NameEntry>,
     by_name: HashTable<u32>,
     quota: usize,
     /// Position of the next eviction.
@@ -71,10 +71,10 @@ pub(super) struct NameTable {
     /// Position of the next sweep.
     broom: Hand,
     /// Time of the last flush of everything. Peers know it too.
-    flushed_all: Past,
+    flushed_all: EventTime,
     /// Attempts that began up to this time are void for all names, because the facts about some names were evicted.
     /// Peers do not know this time.
-    horizon: Past,
+    horizon: EventTime,
 }
 
 impl NameTable {
@@ -85,8 +85,8 @@ impl NameTable {
             quota,
             hand: Hand::default(),
             broom: Hand::default(),
-            flushed_all: Past::NEVER,
-            horizon: Past::NEVER,
+            flushed_all: EventTime::NEVER,
+            horizon: EventTime::NEVER,
         }
     }
 
@@ -102,18 +102,19 @@ impl NameTable {
         self.slab.slots()
     }
 
-    pub(super) fn at(&self, slot: u32) -> Option<&Known> {
+    pub(super) fn at(&self, slot: u32) -> Option<&NameEntry> {
         self.slab.get(slot)
     }
 
     /// Returns whether an attempt sent at `sent` is outdated by a purge or by a success with the same password.
     pub(super) fn is_late(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
-        self.is_beyond(sent) || self.cover(name, digest, sent) != Cover::Open
+        self.is_beyond(sent) || self.cover(name, digest, sent) != FailureStatus::Open
     }
 
     /// Returns whether an attempt sent at `sent` is outdated by a purge.
     pub(super) fn is_purged(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
-        self.is_beyond(sent) || matches!(self.cover(name, digest, sent), Cover::Purged | Cover::Ended(_))
+        self.is_beyond(sent)
+            || matches!(self.cover(name, digest, sent), FailureStatus::Purged | FailureStatus::Ended(_))
     }
 
     /// Like [`Self::is_purged`], also where a success of the same password hides the purge in [`Self::cover`].
@@ -128,8 +129,8 @@ impl NameTable {
     }
 
     /// Returns how the facts about the name affect a failure.
-    pub(super) fn cover(&self, name: &NameKey, digest: &Digest, sent: Tick) -> Cover {
-        self.get(name).map_or(Cover::Open, |known| known.cover(digest, sent))
+    pub(super) fn cover(&self, name: &NameKey, digest: &Digest, sent: Tick) -> FailureStatus {
+        self.get(name).map_or(FailureStatus::Open, |known| known.cover(digest, sent))
     }
 
     /// Records that a password was valid at `now`. Returns whether to tell peers. Repeated successes of the last good
@@ -145,7 +146,7 @@ impl NameTable {
         let flushed_all = self.flushed_all;
         let Some(known) = self.get_or_insert(name) else { return false };
         let [latest, earlier] = known.facts.successes;
-        let at = Past::at(now);
+        let at = EventTime::at(now);
         if !forgives {
             let is_last_good = known.last_good().is_some_and(|good| good.digest == digest);
             if is_last_good && latest.at.within(ttl, now) {
@@ -164,7 +165,7 @@ impl NameTable {
     }
 
     pub(super) fn is_last_good(&self, name: &NameKey, digest: &Digest) -> bool {
-        self.get(name).and_then(Known::last_good).is_some_and(|good| good.digest == digest.password())
+        self.get(name).and_then(NameEntry::last_good).is_some_and(|good| good.digest == digest.password())
     }
 
     pub(super) fn was_right(&self, name: &NameKey, digest: &Digest) -> bool {
@@ -173,7 +174,7 @@ impl NameTable {
 
     /// Returns whether this is the last good password of the name and was valid less than `time` ago.
     pub(super) fn was_right_within(&self, name: &NameKey, digest: &Digest, time: Duration, now: Tick) -> bool {
-        let last_good = self.get(name).and_then(Known::last_good);
+        let last_good = self.get(name).and_then(NameEntry::last_good);
         last_good.is_some_and(|good| good.digest == digest.password() && good.at.within(time, now))
     }
 
@@ -181,19 +182,19 @@ impl NameTable {
     pub(super) fn last_good_failed(&mut self, name: &NameKey, sent: Tick) {
         if let Some(known) = self.get_mut(name) {
             let facts = known.unfold();
-            facts.last_good_ended = facts.last_good_ended.max(Past::before(sent));
+            facts.last_good_ended = facts.last_good_ended.max(EventTime::before(sent));
         }
     }
 
     /// Returns whether the name has a good password, or had one less than `time` ago.
     pub(super) fn had_a_good_one_within(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
-        let is = |known: &Known| known.last_good().is_some() || known.facts.last_good_ended.within(time, now);
+        let is = |known: &NameEntry| known.last_good().is_some() || known.facts.last_good_ended.within(time, now);
         self.get(name).is_some_and(is)
     }
 
     /// Returns whether the name has or had a good password.
     pub(super) fn had_a_good_one(&self, name: &NameKey) -> bool {
-        self.get(name).is_some_and(|known| known.facts.successes[0].at != Past::NEVER)
+        self.get(name).is_some_and(|known| known.facts.successes[0].at != EventTime::NEVER)
     }
 
     /// Returns the time of the last good password's latest success.
@@ -202,7 +203,7 @@ impl NameTable {
     }
 
     /// Records a purge of the name. After a password change, the last good password is not good any longer.
-    pub(super) fn purged(&mut self, name: &NameKey, at: Past, password_changed: bool) {
+    pub(super) fn purged(&mut self, name: &NameKey, at: EventTime, password_changed: bool) {
         let Some(known) = self.get_or_insert(name) else {
             self.horizon = self.horizon.max(at);
             return;
@@ -220,11 +221,11 @@ impl NameTable {
     }
 
     /// Records a flush of everything. Last good passwords stay, because they are not failures.
-    pub(super) fn purged_all(&mut self, at: Past) {
+    pub(super) fn purged_all(&mut self, at: EventTime) {
         self.flushed_all = self.flushed_all.max(at);
     }
 
-    pub(super) fn flushed_all(&self) -> Past {
+    pub(super) fn flushed_all(&self) -> EventTime {
         self.flushed_all
     }
 
@@ -235,7 +236,7 @@ impl NameTable {
     }
 
     /// Records such a purge.
-    pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: Past) {
+    pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: EventTime) {
         match self.get_or_insert(name) {
             Some(known) => known.unfold().join_others(at, except),
             None => self.horizon = self.horizon.max(at),
@@ -253,7 +254,7 @@ impl NameTable {
     }
 
     /// Merges a peer's facts about a name. Returns `None` if there is no room for them.
-    pub(super) fn join(&mut self, facts: &NameFacts) -> Option<Joined> {
+    pub(super) fn join(&mut self, facts: &NameFacts) -> Option<MergedNameFacts> {
         if self.slot(&facts.name).is_none() && !self.make_room_for(facts.touched()) {
             self.horizon = self.horizon.max(facts.touched());
             return None;
@@ -269,14 +270,14 @@ impl NameTable {
             after.join(facts);
         }
         known.facts = after;
-        Some(Joined { before, after })
+        Some(MergedNameFacts { before, after })
     }
 
     /// Treats all purges as made at `now`.
     pub(super) fn restamp(&mut self, now: Tick) {
-        let raise = |past: &mut Past| {
-            if *past != Past::NEVER {
-                *past = Past::at(now).max(*past);
+        let raise = |past: &mut EventTime| {
+            if *past != EventTime::NEVER {
+                *past = EventTime::at(now).max(*past);
             }
         };
         for slot in 0..self.slab.slots() {
@@ -295,7 +296,7 @@ impl NameTable {
         for _ in 0..slots.min(self.slab.slots() as usize) {
             let slot = self.broom.advance(&self.slab);
             let Some(known) = self.slab.get(slot) else { continue };
-            if known.last_good().is_none() && !known.touched().within(max_ttl + REMEMBERED_LONGER, now) {
+            if known.last_good().is_none() && !known.touched().within(max_ttl + EXTRA_RETENTION, now) {
                 self.free(slot);
             } else if self.slab.len() > self.quota {
                 self.evict();
@@ -308,17 +309,17 @@ impl NameTable {
         self.by_name.find(name.table_hash(), is_of).copied()
     }
 
-    fn get(&self, name: &NameKey) -> Option<&Known> {
+    fn get(&self, name: &NameKey) -> Option<&NameEntry> {
         self.slab.get(self.slot(name)?)
     }
 
-    fn get_mut(&mut self, name: &NameKey) -> Option<&mut Known> {
+    fn get_mut(&mut self, name: &NameKey) -> Option<&mut NameEntry> {
         let slot = self.slot(name)?;
         self.slab.get_mut(slot)
     }
 
     /// Returns `None` only if the quota is zero.
-    fn get_or_insert(&mut self, name: &NameKey) -> Option<&mut Known> {
+    fn get_or_insert(&mut self, name: &NameKey) -> Option<&mut NameEntry> {
         if let Some(slot) = self.slot(name) {
             return self.slab.get_mut(slot);
         }
@@ -328,7 +329,7 @@ impl NameTable {
         if self.slab.len() >= self.quota {
             self.evict();
         }
-        let slot = self.slab.insert(Known { facts: NameFacts::nothing(*name), refreshed: Past::NEVER });
+        let slot = self.slab.insert(NameEntry { facts: NameFacts::nothing(*name), refreshed: EventTime::NEVER });
         let Self { slab, by_name, .. } = self;
         by_name.insert_unique(name.table_hash(), slot, |&slot| {
             slab.get(slot).map_or(0, |known| known.facts.name.table_hash())
@@ -346,7 +347,7 @@ impl NameTable {
     }
 
     /// Makes room for a name that was last updated at `touched`. Returns false if none of the next names is older.
-    fn make_room_for(&mut self, touched: Past) -> bool {
+    fn make_room_for(&mut self, touched: EventTime) -> bool {
         if self.slab.len() < self.quota {
             return true;
         }
@@ -361,7 +362,7 @@ impl NameTable {
     }
 
     /// Returns the least recently updated of the next names.
-    fn oldest(&mut self) -> Option<(Past, u32)> {
+    fn oldest(&mut self) -> Option<(EventTime, u32)> {
         let oldest = self.hand.find_highest(&self.slab, |known| Reverse(known.touched()));
         oldest.map(|(Reverse(at), slot)| (at, slot))
     }

@@ -1,10 +1,10 @@
 //! The part of the cache that makes failures void: on request, or because a password was changed.
 
 use super::cache::BindCache;
-use super::effect::{Effect, PurgeCause};
+use super::effect::{PurgeCause, StoreEffect};
 use super::key::{NameKey, NameKeys};
-use super::record::{AccountFact, Event, Holder, What};
-use super::ttl::Past;
+use super::record::{AccountEvent, AccountFact, EventKind, RecordKey};
+use super::ttl::EventTime;
 use crate::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,13 +21,13 @@ pub struct Flushed {
     /// Number of live entries removed.
     pub removed: usize,
     /// The purges to send to peers.
-    pub effects: Vec<Effect>,
+    pub effects: Vec<StoreEffect>,
 }
 
 impl<W> BindCache<W> {
     /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
     /// now.
-    pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<Effect> {
+    pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
 
@@ -41,10 +41,10 @@ impl<W> BindCache<W> {
             }
             FlushScope::All => {
                 let policy = self.policy.load();
-                let until = Past::at(now.after(policy.forgiveness));
+                let until = EventTime::at(now.after(policy.forgiveness));
                 let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
                 let life = policy.max_ttl;
-                let effect = Effect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, life };
+                let effect = StoreEffect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, life };
                 Flushed { removed, effects: vec![effect] }
             }
         }
@@ -68,18 +68,18 @@ impl<W> BindCache<W> {
         let mut names: Vec<NameKey> = names.into_iter().collect();
         let mut records = self.records.write();
         for place in 0..names.len() {
-            let Some((holder @ Holder::Account(_), record)) = records.of_name(names[place]) else { continue };
+            let Some((holder @ RecordKey::Account(_), record)) = records.of_name(names[place]) else { continue };
             for other in record.names() {
                 names.extend((!names.contains(&other)).then_some(other));
             }
-            let pardon = AccountFact { holder, event: Event { at: until, what: What::Pardoned } };
-            flushed.effects.extend(records.add(&pardon, now).then_some(Effect::Recorded(pardon)));
+            let pardon = AccountFact { holder, event: AccountEvent { at: until, what: EventKind::Pardoned } };
+            flushed.effects.extend(records.add(&pardon, now).then_some(StoreEffect::Recorded(pardon)));
         }
         drop(records);
         for name in names {
             let removed = self.shard(&name).purge(&name, cause == PurgeCause::PasswordChanged, until);
             flushed.removed += removed;
-            flushed.effects.push(Effect::Purged {
+            flushed.effects.push(StoreEffect::Purged {
                 name: Some(name),
                 except: None,
                 cause,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cache::BindCache;
-use super::effect::{Effect, PurgeCause};
+use super::effect::{PurgeCause, StoreEffect};
 use super::entries::Entry;
 use super::fact::{Fact, FailureFact, NameFacts};
 use super::flight::{Conclusion, Lease};
@@ -15,14 +15,14 @@ use super::record::AccountFact;
 use super::settle::Settled;
 use super::shard::Merged;
 use super::tree::{self, Selection, Tree};
-use super::ttl::Past;
+use super::ttl::EventTime;
 use super::verdict::Verdict;
 use crate::time::Tick;
 
 /// Slots read while a shard is locked once; this takes about ten microseconds.
 const SLICE: u32 = 512;
 /// Time for which a successful password counts as valid without asking the owner of the name.
-const A_MOMENT: Duration = Duration::from_secs(1);
+const RECENT_SUCCESS: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Export {
@@ -33,7 +33,7 @@ pub struct Export {
 }
 
 /// A stored fact, borrowed while its shard is locked.
-enum Held<'a> {
+enum StoredFact<'a> {
     Failure(&'a Entry),
     Name(&'a NameFacts),
     Account(&'a AccountFact),
@@ -41,14 +41,14 @@ enum Held<'a> {
 
 /// The facts that two members compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Compared {
+pub struct ComparedFacts {
     /// Later ones may still be on their way.
     pub cut: Tick,
     /// False if the other member keeps no records of accounts, so that the sums would never agree.
     pub has_records: bool,
 }
 
-impl From<Tick> for Compared {
+impl From<Tick> for ComparedFacts {
     fn from(cut: Tick) -> Self {
         Self { cut, has_records: true }
     }
@@ -76,7 +76,7 @@ impl<W> BindCache<W> {
                 }
                 let removed = self.shards.iter().map(|shard| shard.lock().purge_all(*until)).sum();
                 let (cause, life) = (PurgeCause::Flush, ttls.max_ttl);
-                let effects = vec![Effect::Purged { name: None, except: None, cause, removed, life }];
+                let effects = vec![StoreEffect::Purged { name: None, except: None, cause, removed, life }];
                 Merged { changed: true, effects, newer: None }
             }
         }
@@ -84,15 +84,15 @@ impl<W> BindCache<W> {
 
     /// Returns the fact to send to peers because of this effect.
     #[must_use]
-    pub fn fact_of(&self, effect: &Effect, now: Tick) -> Option<Fact> {
+    pub fn fact_of(&self, effect: &StoreEffect, now: Tick) -> Option<Fact> {
         match *effect {
-            Effect::Learned { name, digest, ref verdict, life, level, stamp, state } => {
+            StoreEffect::Learned { name, digest, ref verdict, life, level, stamp, state } => {
                 let (expires, verdict) = (now.after(life), Arc::clone(verdict));
                 Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }))
             }
-            Effect::Recorded(fact) => Some(Fact::Account(fact)),
-            Effect::Copied(ref fact) => Some(Fact::clone(fact)),
-            Effect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
+            StoreEffect::Recorded(fact) => Some(Fact::Account(fact)),
+            StoreEffect::Copied(ref fact) => Some(Fact::clone(fact)),
+            StoreEffect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
             ref other => other.name_to_tell().and_then(|name| self.name_facts(&name)).map(Fact::Name),
         }
     }
@@ -121,8 +121,8 @@ impl<W> BindCache<W> {
 
     /// Returns the time of the last flush of everything.
     #[must_use]
-    pub fn flushed_all(&self) -> Past {
-        self.shards.first().map_or(Past::NEVER, |shard| shard.lock().names.flushed_all())
+    pub fn flushed_all(&self) -> EventTime {
+        self.shards.first().map_or(EventTime::NEVER, |shard| shard.lock().names.flushed_all())
     }
 
     /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
@@ -148,7 +148,7 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn was_right_a_moment_ago(&self, credential: &Credential, now: Tick) -> bool {
         let Credential { name, digest, previous, twins: _ } = *credential;
-        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, A_MOMENT, now);
+        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, RECENT_SUCCESS, now);
         was((name, digest)) || previous.is_some_and(was)
     }
 
@@ -160,10 +160,10 @@ impl<W> BindCache<W> {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
         let flushed = self.flushed_all();
-        if cursor == 0 && flushed != Past::NEVER {
+        if cursor == 0 && flushed != EventTime::NEVER {
             facts.push(Fact::FlushedAll(flushed));
         }
-        let mut place = Place::of_cursor(cursor);
+        let mut place = ExportCursor::of_cursor(cursor);
         while let Some(shard) = self.shards.get(place.shard) {
             if facts.len() >= limit && place.cursor() > cursor {
                 return Export { facts, next: Some(place.cursor()) };
@@ -180,12 +180,12 @@ impl<W> BindCache<W> {
                     facts.extend(entry.map(|entry| Fact::Failure(entry.fact())));
                 }
             }
-            place = if end < slots { Place { slot: end, ..place } } else { place.next_table() };
+            place = if end < slots { ExportCursor { slot: end, ..place } } else { place.next_table() };
         }
         // The records of accounts follow the last shard.
         let records = self.records.read();
         for slot in place.slot..records.slots() {
-            let next = Place { slot, ..place }.cursor();
+            let next = ExportCursor { slot, ..place }.cursor();
             if facts.len() >= limit && next > cursor {
                 return Export { facts, next: Some(next) };
             }
@@ -196,7 +196,7 @@ impl<W> BindCache<W> {
 
     /// Returns the sums over the compared facts, except those that expire soon.
     #[must_use]
-    pub fn tree(&self, compared: impl Into<Compared>, now: Tick) -> Tree {
+    pub fn tree(&self, compared: impl Into<ComparedFacts>, now: Tick) -> Tree {
         let (mut tree, compared) = (Tree::new(), compared.into());
         self.each_selected(compared, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
         if let Some(flushed) = self.flushed_until(compared.cut) {
@@ -207,7 +207,7 @@ impl<W> BindCache<W> {
 
     /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
     #[must_use]
-    pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<Compared>, now: Tick) -> Vec<(u16, u64, Fact)> {
+    pub fn on_leaves(&self, leaves: &[u16], compared: impl Into<ComparedFacts>, now: Tick) -> Vec<(u16, u64, Fact)> {
         let compared = compared.into();
         let mut wanted = vec![false; 1 << 16];
         leaves.iter().for_each(|&leaf| wanted[usize::from(leaf)] = true);
@@ -218,9 +218,9 @@ impl<W> BindCache<W> {
         self.each_selected(compared, now, |leaf, fingerprint, held| {
             if wanted[usize::from(leaf)] {
                 let fact = match held {
-                    Held::Failure(entry) => Fact::Failure(entry.fact()),
-                    Held::Name(facts) => Fact::Name(*facts),
-                    Held::Account(fact) => Fact::Account(*fact),
+                    StoredFact::Failure(entry) => Fact::Failure(entry.fact()),
+                    StoredFact::Name(facts) => Fact::Name(*facts),
+                    StoredFact::Account(fact) => Fact::Account(*fact),
                 };
                 found.push((leaf, fingerprint, fact));
             }
@@ -236,15 +236,15 @@ impl<W> BindCache<W> {
         self.shards.iter().map(|shard| shard.lock().leap(now)).sum()
     }
 
-    fn flushed_until(&self, cut: Tick) -> Option<Past> {
+    fn flushed_until(&self, cut: Tick) -> Option<EventTime> {
         Some(self.flushed_all()).filter(|flushed| flushed.tick().is_some_and(|tick| tick <= cut))
     }
 
     fn each_selected(
         &self,
-        Compared { cut, has_records }: Compared,
+        ComparedFacts { cut, has_records }: ComparedFacts,
         now: Tick,
-        mut each: impl FnMut(u16, u64, Held<'_>),
+        mut each: impl FnMut(u16, u64, StoredFact<'_>),
     ) {
         let selection = Selection { cut, now, max_ttl: self.policy.load().max_ttl };
         let slots = if has_records { self.records.read().slots() } else { 0 };
@@ -252,10 +252,10 @@ impl<W> BindCache<W> {
             let records = self.records.read();
             let facts = (first..first.saturating_add(SLICE)).flat_map(|slot| records.at(slot));
             for fact in facts.filter(|fact| selection.has_event(&fact.event)) {
-                each(tree::leaf_of_record(fact.holder), tree::of_event(&fact), Held::Account(&fact));
+                each(tree::leaf_of_record(fact.holder), tree::of_event(&fact), StoredFact::Account(&fact));
             }
         }
-        let mut place = Place::of_cursor(0);
+        let mut place = ExportCursor::of_cursor(0);
         while let Some(shard) = self.shards.get(place.shard) {
             let shard = shard.lock();
             let end = place.slot.saturating_add(SLICE);
@@ -264,29 +264,29 @@ impl<W> BindCache<W> {
                 if place.names {
                     if let Some(known) = shard.names.at(slot).filter(|known| selection.has_name(&known.facts)) {
                         let facts = &known.facts;
-                        each(tree::leaf_of(&facts.name), tree::of_name(facts), Held::Name(facts));
+                        each(tree::leaf_of(&facts.name), tree::of_name(facts), StoredFact::Name(facts));
                     }
                 } else if let Some(entry) = shard.entries.slab.get(slot)
                     && selection.has_failure(entry.stamp(), entry.expires)
                 {
                     let fingerprint = tree::of_failure(entry.name(), entry.digest(), entry.stamp());
-                    each(tree::leaf_of(entry.name()), fingerprint, Held::Failure(entry));
+                    each(tree::leaf_of(entry.name()), fingerprint, StoredFact::Failure(entry));
                 }
             }
-            place = if end < slots { Place { slot: end, ..place } } else { place.next_table() };
+            place = if end < slots { ExportCursor { slot: end, ..place } } else { place.next_table() };
         }
     }
 }
 
 /// A slot in one of a shard's two tables. The failures come first, then the names.
 #[derive(Clone, Copy)]
-struct Place {
+struct ExportCursor {
     shard: usize,
     names: bool,
     slot: u32,
 }
 
-impl Place {
+impl ExportCursor {
     fn of_cursor(cursor: u64) -> Self {
         Self { shard: (cursor >> 33) as usize, names: cursor >> 32 & 1 == 1, slot: cursor as u32 }
     }

@@ -10,7 +10,7 @@ use super::verdict::{PolicyError, Verdict};
 
 /// The meaning of an answer for the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
+pub enum VerdictClass {
     /// The password is valid. Remove its failure and remember it as the last good one.
     Success,
     /// The password is wrong. Record the failure.
@@ -25,7 +25,7 @@ pub enum Class {
 
 /// The feature by which a row of the table recognises an answer with result code 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sign {
+enum AnswerPattern {
     /// A passwordPolicyResponse with an error, or the Netscape "password expired" control.
     AccountState,
     /// Active Directory's `data XXX` in the diagnosticMessage, with this hexadecimal value.
@@ -35,7 +35,7 @@ enum Sign {
 
 /// The directories that use a sign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Writers {
+enum Vendors {
     All,
     /// Active Directory and Samba.
     ActiveDirectory,
@@ -49,19 +49,19 @@ enum Writers {
 /// 773 only after it has found the password right. This is not reliable for a disabled account (533), so that changes
 /// nothing.
 #[rustfmt::skip]
-const TABLE: &[(Sign, Writers, Class)] = &[
-    (Sign::AccountState,     Writers::All,             Class::NotAboutPassword),
-    (Sign::AdData(b"52e"),   Writers::ActiveDirectory, Class::WrongPassword),
-    (Sign::AdData(b"525"),   Writers::ActiveDirectory, Class::WrongPasswordShort), // no such user
-    (Sign::AdData(b"57"),    Writers::ActiveDirectory, Class::WrongPasswordShort), // name not mapped
-    (Sign::AdData(b"530"),   Writers::ActiveDirectory, Class::PasswordWasRight),   // not at this time
-    (Sign::AdData(b"531"),   Writers::ActiveDirectory, Class::PasswordWasRight),   // not at this workstation
-    (Sign::AdData(b"532"),   Writers::ActiveDirectory, Class::PasswordWasRight),   // password expired
-    (Sign::AdData(b"773"),   Writers::ActiveDirectory, Class::PasswordWasRight),   // must change password
-    (Sign::AdData(b"533"),   Writers::ActiveDirectory, Class::NotAboutPassword),   // account disabled
-    (Sign::AdData(b"701"),   Writers::ActiveDirectory, Class::NotAboutPassword),   // account expired
-    (Sign::AdData(b"775"),   Writers::ActiveDirectory, Class::NotAboutPassword),   // account locked
-    (Sign::Empty,            Writers::Others,          Class::WrongPassword),
+const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
+    (AnswerPattern::AccountState,     Vendors::All,             VerdictClass::NotAboutPassword),
+    (AnswerPattern::AdData(b"52e"),   Vendors::ActiveDirectory, VerdictClass::WrongPassword),
+    (AnswerPattern::AdData(b"525"),   Vendors::ActiveDirectory, VerdictClass::WrongPasswordShort), // no such user
+    (AnswerPattern::AdData(b"57"),    Vendors::ActiveDirectory, VerdictClass::WrongPasswordShort), // name not mapped
+    (AnswerPattern::AdData(b"530"),   Vendors::ActiveDirectory, VerdictClass::PasswordWasRight),   // not at this time
+    (AnswerPattern::AdData(b"531"),   Vendors::ActiveDirectory, VerdictClass::PasswordWasRight),   // not at this workstation
+    (AnswerPattern::AdData(b"532"),   Vendors::ActiveDirectory, VerdictClass::PasswordWasRight),   // password expired
+    (AnswerPattern::AdData(b"773"),   Vendors::ActiveDirectory, VerdictClass::PasswordWasRight),   // must change password
+    (AnswerPattern::AdData(b"533"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account disabled
+    (AnswerPattern::AdData(b"701"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account expired
+    (AnswerPattern::AdData(b"775"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account locked
+    (AnswerPattern::Empty,            Vendors::Others,          VerdictClass::WrongPassword),
 ];
 
 /// The configured rules, followed by those of the preset.
@@ -80,42 +80,42 @@ impl VerdictRules {
 
     /// Returns the meaning of an answer. Configured rules cannot change the meaning of a success.
     #[must_use]
-    pub fn classify(&self, verdict: &Verdict) -> Class {
+    pub fn classify(&self, verdict: &Verdict) -> VerdictClass {
         if verdict.code() == code::SUCCESS {
-            return Class::Success;
+            return VerdictClass::Success;
         }
         if let Some(rule) = self.rules.iter().find(|rule| rule_matches(rule, verdict)) {
             return match rule.action {
-                VerdictAction::Cache => Class::WrongPassword,
-                VerdictAction::CacheShort => Class::WrongPasswordShort,
-                VerdictAction::Ignore => Class::NotAboutPassword,
-                VerdictAction::PasswordWasRight => Class::PasswordWasRight,
+                VerdictAction::Cache => VerdictClass::WrongPassword,
+                VerdictAction::CacheShort => VerdictClass::WrongPasswordShort,
+                VerdictAction::Ignore => VerdictClass::NotAboutPassword,
+                VerdictAction::PasswordWasRight => VerdictClass::PasswordWasRight,
             };
         }
         if verdict.code() != code::INVALID_CREDENTIALS {
-            return Class::NotAboutPassword;
+            return VerdictClass::NotAboutPassword;
         }
         TABLE
             .iter()
             .find(|(sign, writers, _)| self.includes(*writers) && has_sign(verdict, *sign))
-            .map_or(Class::NotAboutPassword, |(_, _, class)| *class)
+            .map_or(VerdictClass::NotAboutPassword, |(_, _, class)| *class)
     }
 
     /// The preset `auto` includes all rows, because the sign in an answer shows which directory wrote it.
-    fn includes(&self, writers: Writers) -> bool {
+    fn includes(&self, writers: Vendors) -> bool {
         match (self.preset, writers) {
-            (_, Writers::All) | (VerdictPreset::Auto, _) => true,
-            (VerdictPreset::ActiveDirectory, writers) => writers == Writers::ActiveDirectory,
+            (_, Vendors::All) | (VerdictPreset::Auto, _) => true,
+            (VerdictPreset::ActiveDirectory, writers) => writers == Vendors::ActiveDirectory,
             (VerdictPreset::OpenLdap | VerdictPreset::DirectoryServer389 | VerdictPreset::FreeIpa, writers) => {
-                writers == Writers::Others
+                writers == Vendors::Others
             }
         }
     }
 }
 
-fn has_sign(verdict: &Verdict, sign: Sign) -> bool {
+fn has_sign(verdict: &Verdict, sign: AnswerPattern) -> bool {
     match sign {
-        Sign::AccountState => {
+        AnswerPattern::AccountState => {
             verdict.has_password_expired_control()
                 || match verdict.password_policy_error() {
                     Some(
@@ -128,8 +128,10 @@ fn has_sign(verdict: &Verdict, sign: Sign) -> bool {
                     None => false,
                 }
         }
-        Sign::AdData(data) => ad_data(verdict.diagnostic()).is_some_and(|found| found.eq_ignore_ascii_case(data)),
-        Sign::Empty => verdict.diagnostic().is_empty(),
+        AnswerPattern::AdData(data) => {
+            ad_data(verdict.diagnostic()).is_some_and(|found| found.eq_ignore_ascii_case(data))
+        }
+        AnswerPattern::Empty => verdict.diagnostic().is_empty(),
     }
 }
 
@@ -175,19 +177,19 @@ mod tests {
     #[test]
     fn active_directory_sub_codes() {
         let cases = [
-            ("52e", Class::WrongPassword),
-            ("525", Class::WrongPasswordShort),
-            ("57", Class::WrongPasswordShort),
-            ("530", Class::PasswordWasRight),
-            ("531", Class::PasswordWasRight),
-            ("532", Class::PasswordWasRight),
-            ("773", Class::PasswordWasRight),
-            ("533", Class::NotAboutPassword),
-            ("701", Class::NotAboutPassword),
-            ("775", Class::NotAboutPassword),
-            ("52", Class::NotAboutPassword),
-            ("52ee", Class::NotAboutPassword),
-            ("", Class::NotAboutPassword),
+            ("52e", VerdictClass::WrongPassword),
+            ("525", VerdictClass::WrongPasswordShort),
+            ("57", VerdictClass::WrongPasswordShort),
+            ("530", VerdictClass::PasswordWasRight),
+            ("531", VerdictClass::PasswordWasRight),
+            ("532", VerdictClass::PasswordWasRight),
+            ("773", VerdictClass::PasswordWasRight),
+            ("533", VerdictClass::NotAboutPassword),
+            ("701", VerdictClass::NotAboutPassword),
+            ("775", VerdictClass::NotAboutPassword),
+            ("52", VerdictClass::NotAboutPassword),
+            ("52ee", VerdictClass::NotAboutPassword),
+            ("", VerdictClass::NotAboutPassword),
         ];
         for preset in [VerdictPreset::Auto, VerdictPreset::ActiveDirectory] {
             for (data, class) in cases {
@@ -196,7 +198,7 @@ mod tests {
         }
         // NTLM binds get another prefix.
         let ntlm = b"8009030C: LdapErr: DSID-0C0904DC, comment: AcceptSecurityContext error, data 52e, v1db1";
-        assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(49, ntlm)), Class::WrongPassword);
+        assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(49, ntlm)), VerdictClass::WrongPassword);
     }
 
     #[test]
@@ -204,30 +206,30 @@ mod tests {
         for preset in
             [VerdictPreset::Auto, VerdictPreset::OpenLdap, VerdictPreset::DirectoryServer389, VerdictPreset::FreeIpa]
         {
-            assert_eq!(rules(preset).classify(&verdict(49, b"")), Class::WrongPassword, "{preset:?}");
+            assert_eq!(rules(preset).classify(&verdict(49, b"")), VerdictClass::WrongPassword, "{preset:?}");
         }
         // Active Directory always sends a text, so an empty one does not mean "wrong password" there.
-        assert_eq!(rules(VerdictPreset::ActiveDirectory).classify(&verdict(49, b"")), Class::NotAboutPassword);
+        assert_eq!(rules(VerdictPreset::ActiveDirectory).classify(&verdict(49, b"")), VerdictClass::NotAboutPassword);
         // OpenLDAP does not send Active Directory's text.
-        assert_eq!(rules(VerdictPreset::OpenLdap).classify(&ad("52e")), Class::NotAboutPassword);
+        assert_eq!(rules(VerdictPreset::OpenLdap).classify(&ad("52e")), VerdictClass::NotAboutPassword);
     }
 
     #[test]
     fn account_states_in_controls() {
-        let cases: [(&[u8], Class); 6] = [
-            (&[0x30, 0], Class::WrongPassword),
-            (&[0x30, 3, 0x81, 1, 0], Class::NotAboutPassword),
-            (&[0x30, 3, 0x81, 1, 1], Class::NotAboutPassword),
-            (&[0x30, 0x84, 0, 0, 0, 3, 0x81, 1, 1], Class::NotAboutPassword),
-            (&[0x30, 3, 0x81, 1, 2], Class::NotAboutPassword),
-            (&[0xFF], Class::NotAboutPassword),
+        let cases: [(&[u8], VerdictClass); 6] = [
+            (&[0x30, 0], VerdictClass::WrongPassword),
+            (&[0x30, 3, 0x81, 1, 0], VerdictClass::NotAboutPassword),
+            (&[0x30, 3, 0x81, 1, 1], VerdictClass::NotAboutPassword),
+            (&[0x30, 0x84, 0, 0, 0, 3, 0x81, 1, 1], VerdictClass::NotAboutPassword),
+            (&[0x30, 3, 0x81, 1, 2], VerdictClass::NotAboutPassword),
+            (&[0xFF], VerdictClass::NotAboutPassword),
         ];
         for (value, class) in cases {
             let verdict = verdict_with(49, b"", &[control(oid::PASSWORD_POLICY, value)]);
             assert_eq!(rules(VerdictPreset::Auto).classify(&verdict), class, "{value:?}");
         }
         let netscape = verdict_with(49, b"", &[control(b"2.16.840.1.113730.3.4.4", b"0")]);
-        assert_eq!(rules(VerdictPreset::OpenLdap).classify(&netscape), Class::NotAboutPassword);
+        assert_eq!(rules(VerdictPreset::OpenLdap).classify(&netscape), VerdictClass::NotAboutPassword);
     }
 
     #[test]
@@ -248,12 +250,20 @@ mod tests {
             (52, b""),
         ];
         for (code, text) in cases {
-            assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(code, text)), Class::NotAboutPassword, "{code}");
+            assert_eq!(
+                rules(VerdictPreset::Auto).classify(&verdict(code, text)),
+                VerdictClass::NotAboutPassword,
+                "{code}"
+            );
         }
         for code in [1, 2, 3, 7, 8, 10, 11, 12, 13, 14, 19, 34, 48, 50, 51, 52, 53, 80] {
-            assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(code, b"")), Class::NotAboutPassword, "{code}");
+            assert_eq!(
+                rules(VerdictPreset::Auto).classify(&verdict(code, b"")),
+                VerdictClass::NotAboutPassword,
+                "{code}"
+            );
         }
-        assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(0, b"")), Class::Success);
+        assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(0, b"")), VerdictClass::Success);
     }
 
     #[test]
@@ -274,12 +284,12 @@ mod tests {
                 rule(0, None, None, VerdictAction::Cache),
             ],
         });
-        assert_eq!(rules.classify(&verdict(49, b"password expired!")), Class::PasswordWasRight);
-        assert_eq!(rules.classify(&verdict(49, b"Invalid Credentials")), Class::WrongPassword);
-        assert_eq!(rules.classify(&verdict(49, b"Invalid Credentials.")), Class::NotAboutPassword);
-        assert_eq!(rules.classify(&verdict(49, b"")), Class::NotAboutPassword);
-        assert_eq!(rules.classify(&verdict(53, b"anything")), Class::WrongPasswordShort);
-        assert_eq!(rules.classify(&ad("52e")), Class::WrongPassword);
-        assert_eq!(rules.classify(&verdict(0, b"")), Class::Success);
+        assert_eq!(rules.classify(&verdict(49, b"password expired!")), VerdictClass::PasswordWasRight);
+        assert_eq!(rules.classify(&verdict(49, b"Invalid Credentials")), VerdictClass::WrongPassword);
+        assert_eq!(rules.classify(&verdict(49, b"Invalid Credentials.")), VerdictClass::NotAboutPassword);
+        assert_eq!(rules.classify(&verdict(49, b"")), VerdictClass::NotAboutPassword);
+        assert_eq!(rules.classify(&verdict(53, b"anything")), VerdictClass::WrongPasswordShort);
+        assert_eq!(rules.classify(&ad("52e")), VerdictClass::WrongPassword);
+        assert_eq!(rules.classify(&verdict(0, b"")), VerdictClass::Success);
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::cache::BindCache;
-use super::effect::{Effect, PurgeCause};
+use super::effect::{PurgeCause, StoreEffect};
 use super::fact::Stamp;
 use super::flight::{Conclusion, Lease, Release};
 use super::key::{Credential, NameKey};
-use super::rules::Class;
-use super::shard::{Inherited, Right, Wrong};
-use super::trust::Turn;
+use super::rules::VerdictClass;
+use super::shard::{Inherited, NewFailure, RecordedSuccess};
+use super::trust::TrustChange;
 use super::ttl::Ttls;
 use super::verdict::Verdict;
 use crate::account::decide::Retention;
@@ -31,12 +31,12 @@ pub enum Outcome {
 #[must_use = "waiters stay parked until they are told"]
 pub struct Settled<W> {
     /// The meaning of the directory's answer. `None` after a fault.
-    pub class: Option<Class>,
+    pub class: Option<VerdictClass>,
     /// The outcome to send to peers where binds wait for this attempt.
     pub conclusion: Conclusion,
     /// The waiting binds that can continue.
     pub released: Vec<(W, Release)>,
-    pub effects: Vec<Effect>,
+    pub effects: Vec<StoreEffect>,
 }
 
 impl<W> BindCache<W> {
@@ -54,16 +54,20 @@ impl<W> BindCache<W> {
         let policy = self.policy.load();
         let ttls = policy.ttls();
         let class = match (policy.rules.classify(&verdict), retention) {
-            (Class::WrongPassword | Class::WrongPasswordShort, Retention::Nothing) => Class::NotAboutPassword,
-            (Class::WrongPassword, Retention::Briefly) => Class::WrongPasswordShort,
+            (VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort, Retention::Nothing) => {
+                VerdictClass::NotAboutPassword
+            }
+            (VerdictClass::WrongPassword, Retention::Briefly) => VerdictClass::WrongPasswordShort,
             (class, _) => class,
         };
         let mut effects = match class {
-            Class::WrongPassword | Class::WrongPasswordShort => {
+            VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 self.learn_wrong(&lease, (class, retention), &verdict, &upstream, &ttls, now)
             }
-            Class::Success | Class::PasswordWasRight => self.learn_right(&lease, class, &upstream, &ttls, now),
-            Class::NotAboutPassword => Vec::new(),
+            VerdictClass::Success | VerdictClass::PasswordWasRight => {
+                self.learn_right(&lease, class, &upstream, &ttls, now)
+            }
+            VerdictClass::NotAboutPassword => Vec::new(),
         };
         effects.extend(self.align_twins(&lease.credential, now));
         let conclusion = Conclusion::of(class, verdict);
@@ -80,11 +84,18 @@ impl<W> BindCache<W> {
         }
     }
 
-    fn learn_right(&self, lease: &Lease, class: Class, upstream: &Arc<str>, ttls: &Ttls, now: Tick) -> Vec<Effect> {
+    fn learn_right(
+        &self,
+        lease: &Lease,
+        class: VerdictClass,
+        upstream: &Arc<str>,
+        ttls: &Ttls,
+        now: Tick,
+    ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous, twins: _ } = lease.credential;
-        let effect = |name, digest, Right { removed, told }| match class {
-            Class::Success => Effect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
-            _ => Effect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
+        let effect = |name, digest, RecordedSuccess { removed, told }| match class {
+            VerdictClass::Success => StoreEffect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
+            _ => StoreEffect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
         };
         let mut effects = Vec::new();
         if let Some((name, digest)) = previous {
@@ -95,8 +106,8 @@ impl<W> BindCache<W> {
         }
         let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
         effects.push(effect(name, digest, right));
-        if let Some(Turn::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
-            effects.push(Effect::UpstreamTrusted { upstream: Arc::clone(upstream) });
+        if let Some(TrustChange::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
+            effects.push(StoreEffect::UpstreamTrusted { upstream: Arc::clone(upstream) });
         }
         effects
     }
@@ -104,29 +115,30 @@ impl<W> BindCache<W> {
     fn learn_wrong(
         &self,
         lease: &Lease,
-        (class, retention): (Class, Retention),
+        (class, retention): (VerdictClass, Retention),
         verdict: &Arc<Verdict>,
         upstream: &Arc<str>,
         ttls: &Ttls,
         now: Tick,
-    ) -> Vec<Effect> {
+    ) -> Vec<StoreEffect> {
         let Credential { name, digest: _, previous, twins: _ } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
-        let short = class == Class::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
-        let wrong = Wrong { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
+        let short =
+            class == VerdictClass::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
+        let wrong = NewFailure { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
         let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
             self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
         });
         let interned = self.verdicts.lock().intern(verdict);
         let mut effects = match &interned {
-            Err(reason) => vec![Effect::NotRecorded { name, reason: *reason }],
-            Ok(verdict) => self.shard(&name).learn(lease, &Wrong { verdict, ..wrong }, inherited, now),
+            Err(reason) => vec![StoreEffect::NotRecorded { name, reason: *reason }],
+            Ok(verdict) => self.shard(&name).learn(lease, &NewFailure { verdict, ..wrong }, inherited, now),
         };
         if let Some((name, digest)) = previous {
-            if effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })) {
+            if effects.iter().any(|effect| matches!(effect, StoreEffect::Purged { .. })) {
                 effects.push(self.shard(&name).purge_others(&name, &digest, lease.sent_at, ttls));
             } else if inherited.last_good {
-                effects.push(Effect::LastGoodEnded { name });
+                effects.push(StoreEffect::LastGoodEnded { name });
             }
         }
         // A former password and a used one-time code are refused for a good reason.
@@ -151,15 +163,15 @@ impl<W> BindCache<W> {
         &self,
         upstream: &Arc<str>,
         (name, is_explained): (NameKey, bool),
-        effects: &mut Vec<Effect>,
+        effects: &mut Vec<StoreEffect>,
         ttls: &Ttls,
         now: Tick,
     ) {
         let (mut believed, mut was_good) = (false, false);
         for effect in effects.iter() {
             match effect {
-                Effect::Learned { life, .. } => believed = *life > ttls.first_ttl,
-                Effect::LastGoodEnded { .. } | Effect::Purged { .. } => was_good = !is_explained,
+                StoreEffect::Learned { life, .. } => believed = *life > ttls.first_ttl,
+                StoreEffect::LastGoodEnded { .. } | StoreEffect::Purged { .. } => was_good = !is_explained,
                 _ => {}
             }
         }
@@ -167,11 +179,11 @@ impl<W> BindCache<W> {
             if believed {
                 trust.believed(name, now);
             }
-            let blows = was_good && trust.refused_a_good_one(name, now) == Some(Turn::Distrusted);
+            let blows = was_good && trust.refused_a_good_one(name, now) == Some(TrustChange::Distrusted);
             blows.then(|| trust.take_believed_within(ttls.ttl, now))
         });
         if let Some(names) = distrusted {
-            effects.push(Effect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
+            effects.push(StoreEffect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
             effects.extend(self.purge(names, PurgeCause::UpstreamDistrusted, now).effects);
         }
     }

@@ -4,17 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::effect::{Effect, NotRecorded, PurgeCause};
-use super::entries::{Entries, Failure, Forgiven, PEERS, SOURCE_BUCKETS};
+use super::effect::{NotRecorded, PurgeCause, StoreEffect};
+use super::entries::{Entries, Failure, PEERS, SOURCE_BUCKETS, VoidedFailures};
 use super::fact::{Fact, FailureFact, NameFacts, Stamp};
 use super::flight::{Decision, Flights, Lease, Release};
 use super::key::{Credential, Digest, NameKey, PasswordDigest};
-use super::merge::Cover;
-use super::name_table::{Joined, NameTable};
+use super::merge::FailureStatus;
+use super::name_table::{MergedNameFacts, NameTable};
 use super::source::Source;
-use super::ttl::{Past, Servers, Ttls};
+use super::ttl::{EventTime, Servers, Ttls};
 use super::verdict::Verdict;
-use crate::account::StateMark;
+use crate::account::PasswordVersion;
 use crate::time::Tick;
 
 /// Slots visited while a shard is locked once.
@@ -26,7 +26,7 @@ pub struct Merged {
     /// Whether the fact was new to this node.
     pub changed: bool,
     /// Failures added or removed, for metrics and logs.
-    pub effects: Vec<Effect>,
+    pub effects: Vec<StoreEffect>,
     /// A newer local fact that overrides the merged one. Send it back, because the peer does not know it.
     pub newer: Option<Fact>,
 }
@@ -51,19 +51,19 @@ pub(super) struct Inherited {
 
 /// A wrong password.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Wrong<'a> {
+pub(super) struct NewFailure<'a> {
     pub(super) verdict: &'a Arc<Verdict>,
     /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
     pub(super) short: bool,
     /// The state of the account, if the failure is valid for as long as that does not change.
-    pub(super) state: Option<StateMark>,
+    pub(super) state: Option<PasswordVersion>,
     pub(super) stamp: Stamp,
     pub(super) ttls: &'a Ttls,
 }
 
 /// The result of recording a valid password.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Right {
+pub(super) struct RecordedSuccess {
     /// Whether a live failure was removed.
     pub(super) removed: bool,
     /// Whether to tell peers.
@@ -81,7 +81,7 @@ impl<W> Shard<W> {
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        is_same: impl FnOnce(StateMark) -> Option<bool>,
+        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
         source: Source,
         now: Tick,
         waiter: &mut Option<impl FnOnce() -> W>,
@@ -125,11 +125,17 @@ impl<W> Shard<W> {
     }
 
     /// Records that the password of `lease` is wrong.
-    pub(super) fn learn(&mut self, lease: &Lease, wrong: &Wrong<'_>, inherited: Inherited, now: Tick) -> Vec<Effect> {
+    pub(super) fn learn(
+        &mut self,
+        lease: &Lease,
+        wrong: &NewFailure<'_>,
+        inherited: Inherited,
+        now: Tick,
+    ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous: _, twins: _ } = lease.credential;
-        let &Wrong { verdict, short, state, stamp, ttls } = wrong;
+        let &NewFailure { verdict, short, state, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
-            return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
+            return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
         let stored = self.entries.stored(&name, &digest, ttls.max_ttl, now);
         if stored.is_some_and(|stored| stored.live) {
@@ -137,7 +143,7 @@ impl<W> Shard<W> {
             return Vec::new();
         }
         if stored.is_some_and(|stored| stored.stamp >= stamp) {
-            return vec![Effect::NotRecorded { name, reason: NotRecorded::Late }];
+            return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
         let last_good = inherited.last_good || self.names.is_last_good(&name, &digest);
         // The user may have changed the password on another server, and this one does not know the new password yet.
@@ -155,16 +161,16 @@ impl<W> Shard<W> {
         let expires = now.after(life);
         let failure = Failure { name, digest, verdict, stamp, since: now, expires, level, state, source };
         if !self.entries.record(&failure, now) {
-            return vec![Effect::NotRecorded { name, reason: NotRecorded::NoCapacity }];
+            return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::NoCapacity }];
         }
         let verdict = Arc::clone(verdict);
-        let mut effects = vec![Effect::Learned { name, digest, stamp, verdict, life, level, state }];
+        let mut effects = vec![StoreEffect::Learned { name, digest, stamp, verdict, life, level, state }];
         if last_good {
             self.names.last_good_failed(&name, lease.sent_at);
             effects.push(if !inherited.has_purged_others && self.names.may_purge_others(&name, ttls.ttl, now) {
                 self.purge_others(&name, &digest, lease.sent_at, ttls)
             } else {
-                Effect::LastGoodEnded { name }
+                StoreEffect::LastGoodEnded { name }
             });
         }
         effects
@@ -172,10 +178,10 @@ impl<W> Shard<W> {
 
     /// Gives the name's other passwords a new chance, because the last good one failed in an attempt sent at `sent`.
     /// Failures of later attempts stay, because those reached the directory after the password change.
-    pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls) -> Effect {
-        self.names.others_purged(name, digest.password(), Past::at(sent));
+    pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls) -> StoreEffect {
+        self.names.others_purged(name, digest.password(), EventTime::at(sent));
         let forgiven = self.forgive(name);
-        Effect::Purged {
+        StoreEffect::Purged {
             name: Some(*name),
             except: Some(digest.password()),
             cause: PurgeCause::LastGoodFailed,
@@ -191,16 +197,16 @@ impl<W> Shard<W> {
         digest: &Digest,
         ttls: &Ttls,
         now: Tick,
-    ) -> Option<Effect> {
+    ) -> Option<StoreEffect> {
         let stored = self.entries.stored(name, digest, ttls.max_ttl, now)?;
         Some(self.end_failures(name, stored.stamp.at(), ttls))
     }
 
     /// Ends the failures of attempts up to `until`. They keep their levels.
-    pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> Effect {
-        self.names.others_purged(name, PasswordDigest::NONE, Past::at(until));
+    pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> StoreEffect {
+        self.names.others_purged(name, PasswordDigest::NONE, EventTime::at(until));
         let forgiven = self.forgive(name);
-        Effect::Purged {
+        StoreEffect::Purged {
             name: Some(*name),
             except: None,
             cause: PurgeCause::AccountChanged,
@@ -210,7 +216,7 @@ impl<W> Shard<W> {
     }
 
     /// Applies the facts about a name to its failures and attempts in flight.
-    pub(super) fn forgive(&mut self, name: &NameKey) -> Forgiven {
+    pub(super) fn forgive(&mut self, name: &NameKey) -> VoidedFailures {
         let Self { entries, names, flights } = self;
         // A success of its password alone does not keep other binds from joining an attempt.
         flights.close(Some(name), |digest, sent| names.is_closed(name, digest, sent));
@@ -218,11 +224,18 @@ impl<W> Shard<W> {
     }
 
     /// Records that a password was valid in an attempt sent at `sent`.
-    pub(super) fn right(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls, now: Tick) -> Right {
+    pub(super) fn right(
+        &mut self,
+        name: &NameKey,
+        digest: &Digest,
+        sent: Tick,
+        ttls: &Ttls,
+        now: Tick,
+    ) -> RecordedSuccess {
         if self.names.is_purged(name, digest, sent) {
             // The password was changed after the attempt was sent. The success is that of the old password, which fails
             // now.
-            return Right { removed: false, told: false };
+            return RecordedSuccess { removed: false, told: false };
         }
         let password = digest.password();
         let (mut removed, mut forgives, mut at) = (false, false, now);
@@ -240,7 +253,7 @@ impl<W> Shard<W> {
             // Recording a third password may have turned an earlier success into a purge.
             self.entries.forgive(name, |digest, sent| self.names.cover(name, digest, sent));
         }
-        Right { removed, told }
+        RecordedSuccess { removed, told }
     }
 
     /// Removes what is stored about a digest under the previous hashing key, and returns it for the entry under the
@@ -250,7 +263,7 @@ impl<W> Shard<W> {
         name: &NameKey,
         digest: &Digest,
         sent_at: Tick,
-        wrong: &Wrong<'_>,
+        wrong: &NewFailure<'_>,
         now: Tick,
     ) -> Inherited {
         let stored = self.entries.stored(name, digest, wrong.ttls.max_ttl, now);
@@ -279,13 +292,13 @@ impl<W> Shard<W> {
     /// those attempts.
     pub(super) fn purge(&mut self, name: &NameKey, password_changed: bool, until: Tick) -> usize {
         let (removed, latest) = self.entries.remove_name(name);
-        self.names.purged(name, Past::at(until.max(latest.at())), password_changed);
+        self.names.purged(name, EventTime::at(until.max(latest.at())), password_changed);
         self.forgive(name);
         removed
     }
 
     /// Does the same for all names.
-    pub(super) fn purge_all(&mut self, until: Past) -> usize {
+    pub(super) fn purge_all(&mut self, until: EventTime) -> usize {
         self.names.purged_all(until);
         self.flights.close(None, |_, sent| until.covers(sent));
         self.entries.remove_until(until)
@@ -299,15 +312,15 @@ impl<W> Shard<W> {
             return known(Some(Fact::FlushedAll(self.names.flushed_all())));
         }
         let cover = self.names.cover(name, digest, sent);
-        if matches!(cover, Cover::Purged | Cover::Right) {
+        if matches!(cover, FailureStatus::Purged | FailureStatus::Right) {
             return known(self.names.tell(name).map(Fact::Name));
         }
         if self.names.is_beyond(sent) {
             return known(None);
         }
         let ended = match cover {
-            Cover::Ended(tick) => Some(tick),
-            Cover::Open | Cover::Purged | Cover::Right => None,
+            FailureStatus::Ended(tick) => Some(tick),
+            FailureStatus::Open | FailureStatus::Purged | FailureStatus::Right => None,
         };
         let newer = ended.and_then(|_| self.names.tell(name)).map(Fact::Name);
         let stored = self.entries.stored(name, digest, ttls.max_ttl, now).map(|stored| stored.stamp);
@@ -330,7 +343,7 @@ impl<W> Shard<W> {
         if expires.after(ttls.max_ttl) <= now || !self.entries.record(&failure, now) {
             return known(newer);
         }
-        let learned = Effect::Learned {
+        let learned = StoreEffect::Learned {
             name: *name,
             digest: *digest,
             stamp: *stamp,
@@ -344,25 +357,25 @@ impl<W> Shard<W> {
 
     pub(super) fn merge_name(&mut self, facts: &NameFacts, ttls: &Ttls) -> Merged {
         let name = facts.name;
-        let Some(Joined { before, after }) = self.names.join(facts) else { return Merged::default() };
+        let Some(MergedNameFacts { before, after }) = self.names.join(facts) else { return Merged::default() };
         let newer = (after != *facts).then_some(Fact::Name(after));
         if after == before {
             return Merged { newer, ..Merged::default() };
         }
         let life = ttls.max_ttl;
-        let Forgiven { purged, ended, right } = self.forgive(&name);
-        let mut effects: Vec<Effect> = right
+        let VoidedFailures { purged, ended, right } = self.forgive(&name);
+        let mut effects: Vec<StoreEffect> = right
             .into_iter()
-            .map(|digest| Effect::Succeeded { name, digest, removed: true, told: false, life })
+            .map(|digest| StoreEffect::Succeeded { name, digest, removed: true, told: false, life })
             .collect();
         if purged > 0 {
             let changed = after.last_good_ended > before.last_good_ended;
             let cause = if changed { PurgeCause::PasswordChanged } else { PurgeCause::Flush };
-            effects.push(Effect::Purged { name: Some(name), except: None, cause, removed: purged, life });
+            effects.push(StoreEffect::Purged { name: Some(name), except: None, cause, removed: purged, life });
         }
         if ended > 0 {
             let (except, cause) = (Some(after.others_except), PurgeCause::LastGoodFailed);
-            effects.push(Effect::Purged { name: Some(name), except, cause, removed: ended, life });
+            effects.push(StoreEffect::Purged { name: Some(name), except, cause, removed: ended, life });
         }
         Merged { changed: true, effects, newer }
     }

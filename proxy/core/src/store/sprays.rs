@@ -18,12 +18,12 @@ use crate::time::Tick;
 /// The passwords that are being counted. The hash selects a set, and a password displaces one of its own set.
 const SETS: usize = 1024;
 const PASSWORDS_PER_SET: usize = 16;
-const MOST_SPRAYED: usize = 1024;
-const MOST_HITS: usize = 1024;
+const MAX_SPRAYED: usize = 1024;
+const MAX_HITS: usize = 1024;
 /// At least the latest so many refused names are known.
 const REFUSED_NAMES: usize = 7_000;
-/// News that waits for the audit output. Sprayed passwords take at most [`MOST_SPRAYED`] places of it.
-const MOST_NEWS: usize = 8_192;
+/// News that waits for the audit output. Sprayed passwords take at most [`MAX_SPRAYED`] places of it.
+const MAX_NEWS: usize = 8_192;
 const NAME_OCTETS: usize = 512;
 
 /// The keyed hash of a password without a name. One guess tests it against all entries, so it must not leave the process.
@@ -50,7 +50,7 @@ impl Login<'_> {
 
 /// What a bind has shown about its password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tried {
+pub enum SprayEvidence {
     /// It is no password of this account, or of this name if the account is not known.
     Guess(Option<AccountId>),
     Right,
@@ -87,13 +87,13 @@ pub struct Hit {
 
 /// Something for the audit output.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum SprayEvent {
     Sprayed(Spray),
     Hit(Hit),
 }
 
 /// A password that has failed for too few accounts.
-struct Counted {
+struct CountedPassword {
     hash: PasswordHash,
     last: Tick,
     /// The bits of each account, and the second of its latest failure.
@@ -121,7 +121,7 @@ impl Sprayed {
 
 /// The effect of a failure on the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Room {
+pub enum Insertion {
     Enough,
     /// Another password was forgotten before its time.
     Evicted,
@@ -131,7 +131,7 @@ pub struct Sprays {
     rules: Spraying,
     /// The time after which a hit is news again. `None` if no news is wanted.
     interval: Option<Duration>,
-    counted: Vec<Vec<Counted>>,
+    counted: Vec<Vec<CountedPassword>>,
     sprayed: HashMap<PasswordHash, Sprayed>,
     latest_number: u64,
     /// The latest bind with any sprayed password.
@@ -139,7 +139,7 @@ pub struct Sprays {
     hits: HashMap<(NameKey, Source), Hit>,
     /// The second of the latest refusal by the short hash of the name: the newer names, then the older ones.
     refused: [HashMap<u32, u32>; 2],
-    news: Vec<News>,
+    news: Vec<SprayEvent>,
     lost_news: u64,
 }
 
@@ -180,14 +180,14 @@ impl Sprays {
     }
 
     /// Counts a password that was wrong.
-    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Room {
+    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Insertion {
         if self.seen(hash, login, now).is_some() {
-            return Room::Enough;
+            return Insertion::Enough;
         }
         let (window, account) = (self.window(), login.account_bits());
         let set = &mut self.counted[(hash.0 % SETS as u64) as usize];
         let (place, room) = place_in(set, hash, window, now);
-        let Counted { hash: _, last, accounts } = &mut set[place];
+        let CountedPassword { hash: _, last, accounts } = &mut set[place];
         *last = now;
         accounts.retain(|&(other, at)| other != account && now.since(tick(at)) < window);
         if accounts.len() + 1 < self.rules.names as usize {
@@ -202,12 +202,12 @@ impl Sprays {
         let spray = Spray { number: self.latest_number, names, refused: 0, source: login.source, first, last: now };
         let mut sprayed = Sprayed { spray, accounts: Box::new([0; _]) };
         earlier.iter().map(|&(other, _)| other).chain([account]).for_each(|account| sprayed.add(account));
-        self.tell(News::Sprayed(spray), MOST_SPRAYED);
+        self.tell(SprayEvent::Sprayed(spray), MAX_SPRAYED);
         self.latest = self.latest.max(Some(now));
         self.sprayed.insert(hash, sprayed);
-        match remove_oldest(&mut self.sprayed, MOST_SPRAYED, |sprayed| sprayed.spray.last) {
-            Some(last) if now.since(last) < window => Room::Evicted,
-            Some(_) | None => Room::Enough,
+        match remove_oldest(&mut self.sprayed, MAX_SPRAYED, |sprayed| sprayed.spray.last) {
+            Some(last) if now.since(last) < window => Insertion::Evicted,
+            Some(_) | None => Insertion::Enough,
         }
     }
 
@@ -242,10 +242,10 @@ impl Sprays {
         (hit.password, hit.count, hit.last) = (password, hit.count + 1, now);
         if self.interval.is_some_and(|interval| hit.count == 1 || now.since(hit.told) >= interval) {
             hit.told = now;
-            let news = News::Hit(hit.clone());
-            self.tell(news, MOST_NEWS);
+            let news = SprayEvent::Hit(hit.clone());
+            self.tell(news, MAX_NEWS);
         }
-        remove_oldest(&mut self.hits, MOST_HITS, |hit| hit.last);
+        remove_oldest(&mut self.hits, MAX_HITS, |hit| hit.last);
         true
     }
 
@@ -272,7 +272,7 @@ impl Sprays {
     }
 
     /// Returns the news since the last call, and how much more there was than could be kept.
-    pub fn take_news(&mut self) -> (Vec<News>, u64) {
+    pub fn take_news(&mut self) -> (Vec<SprayEvent>, u64) {
         (mem::take(&mut self.news), mem::take(&mut self.lost_news))
     }
 
@@ -290,7 +290,7 @@ impl Sprays {
         Some(&mut sprayed.spray)
     }
 
-    fn tell(&mut self, news: News, most: usize) {
+    fn tell(&mut self, news: SprayEvent, most: usize) {
         match self.interval {
             Some(_) if self.news.len() < most => self.news.push(news),
             Some(_) => self.lost_news += 1,
@@ -300,20 +300,21 @@ impl Sprays {
 }
 
 /// Returns the place of a password in its set. In a full set, it displaces the oldest of those with the fewest accounts.
-fn place_in(set: &mut Vec<Counted>, hash: PasswordHash, window: Duration, now: Tick) -> (usize, Room) {
+fn place_in(set: &mut Vec<CountedPassword>, hash: PasswordHash, window: Duration, now: Tick) -> (usize, Insertion) {
     if let Some(place) = set.iter().position(|counted| counted.hash == hash) {
-        return (place, Room::Enough);
+        return (place, Insertion::Enough);
     }
-    let new = Counted { hash, last: now, accounts: Vec::new() };
+    let new = CountedPassword { hash, last: now, accounts: Vec::new() };
     if set.len() < PASSWORDS_PER_SET {
         set.push(new);
-        return (set.len() - 1, Room::Enough);
+        return (set.len() - 1, Insertion::Enough);
     }
-    let accounts = |counted: &Counted| if now.since(counted.last) < window { counted.accounts.len() } else { 0 };
+    let accounts =
+        |counted: &CountedPassword| if now.since(counted.last) < window { counted.accounts.len() } else { 0 };
     let weights = set.iter().enumerate().map(|(place, counted)| (accounts(counted), counted.last, place));
     let (lost, _, place) = weights.min().unwrap_or_default();
     set[place] = new;
-    (place, if lost == 0 { Room::Enough } else { Room::Evicted })
+    (place, if lost == 0 { Insertion::Enough } else { Insertion::Evicted })
 }
 
 /// Removes the oldest entry if there are more than `most`, and returns its time.

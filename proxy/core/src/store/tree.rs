@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::fact::{NameFacts, Stamp};
 use super::key::{Digest, NameKey};
-use super::name_table::REMEMBERED_LONGER;
-use super::record::{AccountFact, Event, Holder, KEPT, What};
-use super::ttl::Past;
+use super::name_table::EXTRA_RETENTION;
+use super::record::{AccountEvent, AccountFact, EVENT_RETENTION, EventKind, RecordKey};
+use super::ttl::EventTime;
 use crate::time::Tick;
 
 const BRANCHES: usize = 256;
@@ -70,7 +70,7 @@ pub(super) fn leaf_of(name: &NameKey) -> u16 {
     u16::from_be_bytes([name.0[4], name.0[5]])
 }
 
-pub(super) fn leaf_of_record(holder: Holder) -> u16 {
+pub(super) fn leaf_of_record(holder: RecordKey) -> u16 {
     leaf_of(&NameKey(holder.octets()))
 }
 
@@ -89,15 +89,15 @@ impl Selection {
     }
 
     /// Passwords that were held back are many, and matter for a moment only.
-    pub(super) fn has_event(&self, Event { at, what }: &Event) -> bool {
-        let stays = what.lasts() || self.now.after(FORGOTTEN_SOON) < at.after(KEPT);
+    pub(super) fn has_event(&self, AccountEvent { at, what }: &AccountEvent) -> bool {
+        let stays = what.lasts() || self.now.after(FORGOTTEN_SOON) < at.after(EVENT_RETENTION);
         *at <= self.cut && stays && !what.is_held_back()
     }
 
     pub(super) fn has_name(&self, facts: &NameFacts) -> bool {
         let touched = facts.touched();
         touched.tick().is_some_and(|tick| tick <= self.cut)
-            && touched.within((self.max_ttl + REMEMBERED_LONGER).saturating_sub(FORGOTTEN_SOON), self.now)
+            && touched.within((self.max_ttl + EXTRA_RETENTION).saturating_sub(FORGOTTEN_SOON), self.now)
     }
 }
 
@@ -123,23 +123,23 @@ pub(super) fn of_name(facts: &NameFacts) -> u64 {
 /// Returns the fingerprint of an event. Its kind, subject and time identify it; only who has shown it is added later.
 pub(super) fn of_event(AccountFact { holder, event }: &AccountFact) -> u64 {
     let (kind, subject) = match event.what {
-        What::LoggedInAs(name) => (1, name.table_hash()),
-        What::Named(name) => (2, name.table_hash()),
-        What::Right { password, mark: _ } => (3, password.0),
-        What::Wrong(wrong) => {
+        EventKind::LoggedInAs(name) => (1, name.table_hash()),
+        EventKind::Named(name) => (2, name.table_hash()),
+        EventKind::Right { password, mark: _ } => (3, password.0),
+        EventKind::Wrong(wrong) => {
             (4 | u64::from(wrong.shown_by.map_or(0, |server| server.0)) << 8, wrong.presented.password.0)
         }
-        What::HeldBack(presented) => (5, presented.password.0),
-        What::HoldBegan { spent } => (6, spent.into()),
-        What::ChangedUnseen(mark) => (7, mark.bits()),
-        What::Pardoned => (8, 0),
-        What::Changed(mark) => (9, mark.bits()),
+        EventKind::HeldBack(presented) => (5, presented.password.0),
+        EventKind::HoldBegan { spent } => (6, spent.into()),
+        EventKind::ChangedUnseen(mark) => (7, mark.bits()),
+        EventKind::Pardoned => (8, 0),
+        EventKind::Changed(mark) => (9, mark.bits()),
     };
     let mix = absorb(EVENTS ^ kind, &holder.octets());
     fold(fold(mix ^ subject, NEXT) ^ event.at.0, LAST)
 }
 
-pub(super) fn of_flush(flushed: Past) -> u64 {
+pub(super) fn of_flush(flushed: EventTime) -> u64 {
     fold(FLUSHES ^ flushed.bits(), LAST)
 }
 
@@ -201,9 +201,9 @@ mod tests {
     fn every_part_of_what_is_known_of_a_name_counts() {
         let facts = NameFacts::nothing(NameKey(octets(1)));
         let mut seen = HashSet::from([of_name(&facts)]);
-        let past = Past::at(Tick(5));
+        let past = EventTime::at(Tick(5));
         for change in [
-            (|facts, past| facts.purged = past) as fn(&mut NameFacts, Past),
+            (|facts, past| facts.purged = past) as fn(&mut NameFacts, EventTime),
             |facts, past| facts.last_good_ended = past,
             |facts, past| facts.others_purged = past,
             |facts, _| facts.others_except = Digest(octets(7)).password(),

@@ -14,17 +14,17 @@ use super::key::NameKey;
 use crate::time::Tick;
 
 /// This many rejected names are no coincidence.
-const MANY: usize = 3;
+const OUTAGE_NAMES: usize = 3;
 /// Time within which the names must be rejected.
-const TOGETHER: Duration = Duration::from_secs(60);
+const OUTAGE_WINDOW: Duration = Duration::from_secs(60);
 /// Number of names per upstream whose latest result is kept.
-const MAX_HEARD: usize = 64;
+const MAX_RECENT_RESULTS: usize = 64;
 /// Number of names per upstream for which a long-lived failure is kept. A large site notices an outage within a second,
 /// and a small site has fewer names.
-const MAX_BELIEVED: usize = 256;
+const MAX_LONG_LIVED: usize = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum TrustChange {
     /// From now on, the upstream's failures are remembered for a short time only.
     Distrusted,
     /// The upstream accepts passwords again.
@@ -32,7 +32,7 @@ pub(super) enum Turn {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct RecentResult {
     name: NameKey,
     at: Tick,
     refused: bool,
@@ -59,7 +59,7 @@ struct Heard {
 pub(super) struct Trust {
     distrusted: bool,
     /// The latest result for each name. A name moves to the end when its result changes.
-    heard: VecDeque<Heard>,
+    heard: VecDeque<RecentResult>,
     believed: VecDeque<(NameKey, Tick)>,
 }
 
@@ -69,31 +69,31 @@ impl Trust {
     }
 
     /// Records that the upstream accepted a password of the name.
-    pub(super) fn accepted(&mut self, name: NameKey, now: Tick) -> Option<Turn> {
-        self.hear(Heard { name, at: now, refused: false });
+    pub(super) fn accepted(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
+        self.hear(RecentResult { name, at: now, refused: false });
         if !self.distrusted || self.refuses_many() {
             return None;
         }
         self.distrusted = false;
         // The old rejections are no evidence for the next outage.
         self.heard.clear();
-        Some(Turn::Trusted)
+        Some(TrustChange::Trusted)
     }
 
     /// Records that the upstream rejected a password of the name that was known to be good.
-    pub(super) fn refused_a_good_one(&mut self, name: NameKey, now: Tick) -> Option<Turn> {
-        self.hear(Heard { name, at: now, refused: true });
+    pub(super) fn refused_a_good_one(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
+        self.hear(RecentResult { name, at: now, refused: true });
         if self.distrusted || !self.refuses_many() {
             return None;
         }
         self.distrusted = true;
-        Some(Turn::Distrusted)
+        Some(TrustChange::Distrusted)
     }
 
     /// Records that a failure of the name is remembered for longer than `firstTTLSeconds`.
     pub(super) fn believed(&mut self, name: NameKey, now: Tick) {
         self.believed.retain(|(other, _)| *other != name);
-        if self.believed.len() >= MAX_BELIEVED {
+        if self.believed.len() >= MAX_LONG_LIVED {
             self.believed.pop_front();
         }
         self.believed.push_back((name, now));
@@ -104,9 +104,9 @@ impl Trust {
         self.believed.drain(..).filter(|(_, at)| now < at.after(time)).map(|(name, _)| name).collect()
     }
 
-    fn hear(&mut self, new: Heard) {
+    fn hear(&mut self, new: RecentResult) {
         if !self.distrusted {
-            self.heard.retain(|heard| new.at < heard.at.after(TOGETHER));
+            self.heard.retain(|heard| new.at < heard.at.after(OUTAGE_WINDOW));
         }
         if let Some(known) = self.heard.iter_mut().find(|heard| heard.name == new.name) {
             if known.refused == new.refused {
@@ -115,7 +115,7 @@ impl Trust {
             }
             self.heard.retain(|heard| heard.name != new.name);
         }
-        if self.heard.len() >= MAX_HEARD {
+        if self.heard.len() >= MAX_RECENT_RESULTS {
             self.heard.pop_front();
         }
         self.heard.push_back(new);
@@ -123,7 +123,7 @@ impl Trust {
 
     fn refuses_many(&self) -> bool {
         let refused = self.heard.iter().filter(|heard| heard.refused).count();
-        refused >= MANY && 2 * refused >= self.heard.len()
+        refused >= OUTAGE_NAMES && 2 * refused >= self.heard.len()
     }
 }
 
@@ -137,9 +137,9 @@ pub(super) fn ends_with_code(password: &[u8]) -> bool {
 
 /// All directory servers by their names.
 #[derive(Debug, Default)]
-pub(super) struct Upstreams(Mutex<BTreeMap<Arc<str>, Trust>>);
+pub(super) struct TrustByServer(Mutex<BTreeMap<Arc<str>, Trust>>);
 
-impl Upstreams {
+impl TrustByServer {
     /// Calls `then` with the state of an upstream. `then` must not take another lock.
     pub(super) fn with<R>(&self, upstream: &Arc<str>, then: impl FnOnce(&mut Trust) -> R) -> R {
         then(self.0.lock().entry(Arc::clone(upstream)).or_default())
@@ -177,7 +177,7 @@ mod tests {
             } else {
                 trust.accepted(name(who), seconds(at))
             };
-            blows = blows.or((turn == Some(Turn::Distrusted)).then_some(at));
+            blows = blows.or((turn == Some(TrustChange::Distrusted)).then_some(at));
         }
         blows
     }
@@ -244,7 +244,7 @@ mod tests {
         assert_eq!(trust.refused_a_good_one(name(1), seconds(morning)), None);
         assert_eq!(trust.accepted(name(0), seconds(morning + 1)), None);
         assert_eq!(trust.accepted(name(1), seconds(morning + 2)), None);
-        assert_eq!(trust.accepted(name(2), seconds(morning + 3)), Some(Turn::Trusted));
+        assert_eq!(trust.accepted(name(2), seconds(morning + 3)), Some(TrustChange::Trusted));
         assert!(!trust.is_distrusted());
         assert_eq!(trust.refused_a_good_one(name(1), seconds(morning + 4)), None, "it starts anew");
     }
@@ -252,7 +252,7 @@ mod tests {
     #[test]
     fn what_was_believed_just_before_is_told_once() {
         let mut trust = Trust::default();
-        (0..MAX_BELIEVED as u32 + 10).for_each(|who| trust.believed(name(who % 300), seconds(u64::from(who))));
+        (0..MAX_LONG_LIVED as u32 + 10).for_each(|who| trust.believed(name(who % 300), seconds(u64::from(who))));
         trust.believed(name(20), seconds(400));
         let ttl = Duration::from_secs(300);
         let names = trust.take_believed_within(ttl, seconds(400));

@@ -60,9 +60,9 @@ impl Ttls {
 /// Stored as the tick plus one, with zero for "never". This is half the size of an `Option`, and the store holds
 /// millions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Past(u64);
+pub struct EventTime(u64);
 
-impl Past {
+impl EventTime {
     pub const NEVER: Self = Self(0);
 
     #[must_use]
@@ -128,12 +128,12 @@ mod tests {
 
     #[test]
     fn the_past_covers_what_was_sent_before_it() {
-        assert!(!Past::NEVER.covers(Tick(0)));
-        assert!(Past::at(Tick(0)).covers(Tick(0)));
-        assert!(Past::at(Tick(5)).covers(Tick(5)) && !Past::at(Tick(5)).covers(Tick(6)));
-        assert!(Past::at(Tick(5)) > Past::NEVER);
-        assert_eq!((Past::at(Tick(5)).tick(), Past::NEVER.tick()), (Some(Tick(5)), None));
+        assert!(!EventTime::NEVER.covers(Tick(0)));
+        assert!(EventTime::at(Tick(0)).covers(Tick(0)));
+        assert!(EventTime::at(Tick(5)).covers(Tick(5)) && !EventTime::at(Tick(5)).covers(Tick(6)));
+        assert!(EventTime::at(Tick(5)) > EventTime::NEVER);
+        assert_eq!((EventTime::at(Tick(5)).tick(), EventTime::NEVER.tick()), (Some(Tick(5)), None));
         let life = Duration::from_millis(10);
-        assert!(Past::at(Tick(5)).within(life, Tick(14)) && !Past::at(Tick(5)).within(life, Tick(15)));
+        assert!(EventTime::at(Tick(5)).within(life, Tick(14)) && !EventTime::at(Tick(5)).within(life, Tick(15)));
     }
 }

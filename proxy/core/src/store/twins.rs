@@ -7,10 +7,10 @@
 use std::sync::atomic::Ordering;
 
 use super::cache::BindCache;
-use super::effect::Effect;
+use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact, NameFacts, Success};
 use super::key::{Credential, Digest, NameKey, PasswordDigest};
-use super::merge::Cover;
+use super::merge::FailureStatus;
 use crate::time::Tick;
 
 /// A name and a password under one folding.
@@ -26,7 +26,7 @@ impl<W> BindCache<W> {
     /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
     /// again. Returns what the other members must know.
     #[inline]
-    pub fn align_twins(&self, credential: &Credential, now: Tick) -> Vec<Effect> {
+    pub fn align_twins(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let mut effects = Vec::new();
         let Credential { name, digest, previous, twins: [twin, previous_twin] } = *credential;
         if let Some(twin) = twin {
@@ -38,7 +38,7 @@ impl<W> BindCache<W> {
         effects
     }
 
-    fn align(&self, one: Hashes, other: Hashes, now: Tick, effects: &mut Vec<Effect>) {
+    fn align(&self, one: Hashes, other: Hashes, now: Tick, effects: &mut Vec<StoreEffect>) {
         // What forgives comes first, so that no forgiven failure is copied.
         for (from, to) in [(one, other), (other, one)] {
             effects.extend(self.copy_name_facts(from, to, now));
@@ -49,7 +49,7 @@ impl<W> BindCache<W> {
         }
     }
 
-    fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Effect> {
+    fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         let facts = self.shard(&from.0).names.told(&from.0)?;
         let copy = translated(&facts, from.1.password(), to);
         if copy == NameFacts::nothing(to.0) {
@@ -59,13 +59,14 @@ impl<W> BindCache<W> {
     }
 
     /// Ends a failure that is forgiven by a fact about another password, which [`translated`] has to leave out.
-    fn end_forgiven_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Effect> {
+    fn end_forgiven_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
-        let counts = |(name, digest): Hashes| self.shard(&name).names.cover(&name, &digest, sent) == Cover::Open;
+        let counts =
+            |(name, digest): Hashes| self.shard(&name).names.cover(&name, &digest, sent) == FailureStatus::Open;
         (!counts(from) && counts(to)).then(|| self.end_failures(&to.0, sent))
     }
 
-    fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<Effect> {
+    fn copy_failure(&self, from: Hashes, (name, digest): Hashes, now: Tick) -> Option<StoreEffect> {
         let failure = self.failure(&from.0, &from.1, now)?;
         if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
             return None;
@@ -73,8 +74,8 @@ impl<W> BindCache<W> {
         self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now)
     }
 
-    fn merge_copy(&self, fact: Fact, now: Tick) -> Option<Effect> {
-        self.merge(&fact, now).changed.then(|| Effect::Copied(Box::new(fact)))
+    fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
+        self.merge(&fact, now).changed.then(|| StoreEffect::Copied(Box::new(fact)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::store::{Decision, Effect, NameQuery, NotRecorded, SWEEP_SLOTS, Source};
+use bindproxy_core::store::{Decision, NameQuery, NotRecorded, SWEEP_SLOTS, Source, StoreEffect};
 
 use super::world::{MAX_TTL, Seen, TTL, WRONG, World, host};
 
@@ -89,7 +89,7 @@ fn what_is_remembered_of_names_is_bounded_too_and_what_it_forbade_stays_forbidde
     }
     assert_eq!(world.cache.stats().names, 64);
     let effects = world.answer(late, 49, WRONG).effects;
-    assert!(matches!(effects[..], [Effect::NotRecorded { reason: NotRecorded::Late, .. }]), "{effects:?}");
+    assert!(matches!(effects[..], [StoreEffect::NotRecorded { reason: NotRecorded::Late, .. }]), "{effects:?}");
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
     let lease = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     let settled = world.answer(lease, 49, WRONG);
-    assert!(matches!(settled.effects[..], [Effect::NotRecorded { reason: NotRecorded::NoCapacity, .. }]));
+    assert!(matches!(settled.effects[..], [StoreEffect::NotRecorded { reason: NotRecorded::NoCapacity, .. }]));
     assert_eq!(settled.released.len(), 1);
     assert_eq!(world.fail("cn=a", "p"), Seen::Upstream);
     world.succeed("cn=a", "p");
@@ -163,7 +163,7 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
 
 #[test]
 fn too_many_different_answers_and_too_long_ones_are_not_kept() {
-    let policy = bindproxy_core::store::Policy {
+    let policy = bindproxy_core::store::StorePolicy {
         rules: bindproxy_core::store::VerdictRules::new(&bindproxy_config::Verdicts {
             preset: bindproxy_config::VerdictPreset::Auto,
             rules: vec![bindproxy_config::VerdictRule {
@@ -181,7 +181,7 @@ fn too_many_different_answers_and_too_long_ones_are_not_kept() {
         let lease = world.lead(name, "p");
         let settled = world.answer(lease, 49, text);
         settled.effects.iter().find_map(|effect| match effect {
-            Effect::NotRecorded { reason, .. } => Some(*reason),
+            StoreEffect::NotRecorded { reason, .. } => Some(*reason),
             _ => None,
         })
     };

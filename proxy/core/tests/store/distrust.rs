@@ -1,12 +1,12 @@
 //! What is believed of directories that may be behind, or have nobody to ask about passwords.
 
-use bindproxy_core::store::{Decision, Effect, Outcome, Policy, PurgeCause, Servers};
+use bindproxy_core::store::{Decision, Outcome, PurgeCause, Servers, StoreEffect, StorePolicy};
 
 use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, policy, verdict};
 
 fn two_servers() -> World {
     let world = World::new();
-    world.cache.set_policy(Policy { servers: Servers::Several, ..policy() });
+    world.cache.set_policy(StorePolicy { servers: Servers::Several, ..policy() });
     world
 }
 
@@ -45,7 +45,7 @@ fn one_server_is_believed_at_once() {
 }
 
 /// One bind that `upstream` answers; what was learned.
-fn asks(world: &mut World, upstream: &str, name: &str, password: &str, code: u32) -> Vec<Effect> {
+fn asks(world: &mut World, upstream: &str, name: &str, password: &str, code: u32) -> Vec<StoreEffect> {
     world.tick();
     let lease = world.lead(name, password);
     world.tick();
@@ -53,9 +53,9 @@ fn asks(world: &mut World, upstream: &str, name: &str, password: &str, code: u32
     world.cache.settle(lease, outcome, world.now).effects
 }
 
-fn life(effects: &[Effect]) -> Option<u64> {
+fn life(effects: &[StoreEffect]) -> Option<u64> {
     effects.iter().find_map(|effect| match effect {
-        Effect::Learned { life, .. } => Some(life.as_secs()),
+        StoreEffect::Learned { life, .. } => Some(life.as_secs()),
         _ => None,
     })
 }
@@ -75,11 +75,11 @@ fn an_upstream_that_refuses_everybody_is_not_believed() {
     let mut turns = Vec::new();
     for name in &NAMES[..3] {
         let effects = asks(&mut world, "dc1", name, "right", 49);
-        turns.push(effects.contains(&Effect::UpstreamDistrusted { upstream: "dc1".into() }));
+        turns.push(effects.contains(&StoreEffect::UpstreamDistrusted { upstream: "dc1".into() }));
         let forgiven: Vec<_> = effects
             .iter()
             .filter_map(|effect| match effect {
-                Effect::Purged { name, cause: PurgeCause::UpstreamDistrusted, .. } => *name,
+                StoreEffect::Purged { name, cause: PurgeCause::UpstreamDistrusted, .. } => *name,
                 _ => None,
             })
             .collect();
@@ -93,7 +93,7 @@ fn an_upstream_that_refuses_everybody_is_not_believed() {
     }
     assert_eq!(life(&asks(&mut world, "dc2", "cn=e", "stale", 49)), Some(TTL));
 
-    let back = Effect::UpstreamTrusted { upstream: "dc1".into() };
+    let back = StoreEffect::UpstreamTrusted { upstream: "dc1".into() };
     assert!(asks(&mut world, "dc1", "cn=a", "right", 0).contains(&back));
     assert_eq!(life(&asks(&mut world, "dc1", "cn=f", "stale", 49)), Some(TTL));
     assert_eq!(life(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(TTL), "as if it had never failed");
@@ -109,11 +109,11 @@ fn old_devices_alone_make_nobody_distrusted() {
         }
         for name in NAMES {
             let effects = asks(&mut world, "dc1", name, &format!("password {}", round + 1), 0);
-            assert!(matches!(effects[..], [Effect::Succeeded { .. }]));
+            assert!(matches!(effects[..], [StoreEffect::Succeeded { .. }]));
             if let Decision::Lead(lease) = world.decide(name, &format!("password {round}")) {
                 world.tick();
                 let effects = world.answer(lease, 49, WRONG).effects;
-                assert!(!effects.iter().any(|effect| matches!(effect, Effect::UpstreamDistrusted { .. })));
+                assert!(!effects.iter().any(|effect| matches!(effect, StoreEffect::UpstreamDistrusted { .. })));
             }
         }
         world.pass(TTL);

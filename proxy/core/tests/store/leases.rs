@@ -1,16 +1,16 @@
 //! Identical attempts in flight, and the one that speaks for them.
 
-use bindproxy_core::store::{Class, Conclusion, Decision, LdapVersion, Lease, NameQuery, Settled};
+use bindproxy_core::store::{Conclusion, Decision, LdapVersion, Lease, NameQuery, Settled, VerdictClass};
 
 use super::world::{LOCKED, MUST_CHANGE, Seen, WRONG, World, host, released};
 
 #[test]
 fn an_answer_about_the_password_or_the_account_is_everybodys() {
     for (code, text, class) in [
-        (49, WRONG, Class::WrongPassword),
-        (49, MUST_CHANGE, Class::PasswordWasRight),
-        (49, LOCKED, Class::NotAboutPassword),
-        (49, "intruder lockout", Class::NotAboutPassword),
+        (49, WRONG, VerdictClass::WrongPassword),
+        (49, MUST_CHANGE, VerdictClass::PasswordWasRight),
+        (49, LOCKED, VerdictClass::NotAboutPassword),
+        (49, "intruder lockout", VerdictClass::NotAboutPassword),
     ] {
         let mut world = World::new();
         let lease = world.lead("cn=a", "p");
@@ -42,7 +42,10 @@ fn after_any_other_answer_one_at_a_time_goes_on() {
         }
         for waiter in 1..=3 {
             let settled = world.answer(lease, code, text);
-            assert_eq!((settled.class, &settled.conclusion), (Some(Class::NotAboutPassword), &Conclusion::Fault));
+            assert_eq!(
+                (settled.class, &settled.conclusion),
+                (Some(VerdictClass::NotAboutPassword), &Conclusion::Fault)
+            );
             let (answered, mut forwarded) = released(settled);
             assert_eq!((answered.len(), forwarded.len(), forwarded[0].0), (0, 1, waiter));
             lease = forwarded.remove(0).1;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::store::{
-    BindCache, Credential, Decision, Digest, Fact, FailureFact, LdapVersion, Lease, NameFacts, NameKey, Origin,
-    Outcome, Past, Release, Stamp, Success,
+    BindCache, Credential, Decision, Digest, EventTime, Fact, FailureFact, LdapVersion, Lease, NameFacts, NameKey,
+    Origin, Outcome, Release, Stamp, Success,
 };
 use bindproxy_core::time::Tick;
 use proptest::prelude::{Just, Strategy, TestCaseError, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
@@ -25,8 +25,8 @@ pub(super) fn digest(number: u8) -> Digest {
     Digest([number; 16])
 }
 
-fn past(at: Option<u64>) -> Past {
-    at.map_or(Past::NEVER, |at| Past::at(Tick(NOW.0 - SPAN + at)))
+fn past(at: Option<u64>) -> EventTime {
+    at.map_or(EventTime::NEVER, |at| EventTime::at(Tick(NOW.0 - SPAN + at)))
 }
 
 /// What a stamp says about an attempt is the same wherever it is told.
@@ -134,7 +134,7 @@ fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
 
 /// Whether `fact` makes a failure worthless, written down a second time.
 fn forgives(fact: &Fact, name: &NameKey, password: &Digest, sent: Tick) -> bool {
-    let reaches = |past: Past| past.tick().is_some_and(|tick| sent <= tick);
+    let reaches = |past: EventTime| past.tick().is_some_and(|tick| sent <= tick);
     match fact {
         Fact::Failure(_) | Fact::Account(_) => false,
         Fact::FlushedAll(until) => reaches(*until),
@@ -344,10 +344,10 @@ impl Pair {
     }
 
     /// As the node does.
-    fn tell(&mut self, at: usize, effects: &[bindproxy_core::store::Effect]) {
+    fn tell(&mut self, at: usize, effects: &[bindproxy_core::store::StoreEffect]) {
         for effect in effects {
             let fact = match effect {
-                bindproxy_core::store::Effect::Learned { name, digest, .. } => {
+                bindproxy_core::store::StoreEffect::Learned { name, digest, .. } => {
                     self.caches[at].failure(name, digest, self.now).map(Fact::Failure)
                 }
                 effect => effect.name_to_tell().and_then(|name| self.caches[at].name_facts(&name)).map(Fact::Name),

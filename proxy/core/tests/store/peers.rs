@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::store::{
-    BindCache, Conclusion, Credential, Decision, Digest, Effect, Fact, FailureFact, FlushScope, LdapVersion, NameFacts,
-    NameKey, NameQuery, Origin, PasswordDigest, Past, Policy, Release, Stamp, Success,
+    BindCache, Conclusion, Credential, Decision, Digest, EventTime, Fact, FailureFact, FlushScope, LdapVersion,
+    NameFacts, NameKey, NameQuery, Origin, PasswordDigest, Release, Stamp, StoreEffect, StorePolicy, Success,
 };
 use bindproxy_core::time::Tick;
 
@@ -37,13 +37,13 @@ fn told(number: u64, now: Tick) -> FailureFact {
 }
 
 fn known(name: NameKey) -> NameFacts {
-    let never = Success { digest: PasswordDigest::NONE, at: Past::NEVER };
+    let never = Success { digest: PasswordDigest::NONE, at: EventTime::NEVER };
     NameFacts {
         name,
         successes: [never; 2],
-        purged: Past::NEVER,
-        last_good_ended: Past::NEVER,
-        others_purged: Past::NEVER,
+        purged: EventTime::NEVER,
+        last_good_ended: EventTime::NEVER,
+        others_purged: EventTime::NEVER,
         others_except: PasswordDigest::NONE,
     }
 }
@@ -140,7 +140,7 @@ fn no_life_is_longer_than_the_own_ceiling_and_a_past_one_is_only_a_level() {
     let (cache, now) = (empty(), Tick(500_000_000));
     let fact = FailureFact { expires: now.after(Duration::from_secs(10 * MAX_TTL)), ..told(1, now) };
     let merged = cache.merge(&Fact::Failure(fact.clone()), now);
-    assert!(matches!(merged.effects[..], [Effect::Learned { life, .. }] if life == Duration::from_secs(MAX_TTL)));
+    assert!(matches!(merged.effects[..], [StoreEffect::Learned { life, .. }] if life == Duration::from_secs(MAX_TTL)));
     assert!(answered(&cache, &fact, Tick(now.0 + MAX_TTL * 1000 - 1)));
     assert!(!answered(&cache, &fact, Tick(now.0 + MAX_TTL * 1000)));
 
@@ -172,7 +172,7 @@ fn an_attempt_that_began_before_the_one_that_is_known_is_not_recorded() {
     let _ = world.cache.merge(&Fact::Failure(newer.clone()), world.now);
     world.pass(2);
     let settled = world.answer(lease, 49, WRONG);
-    assert!(matches!(settled.effects[..], [Effect::NotRecorded { .. }]), "{:?}", settled.effects);
+    assert!(matches!(settled.effects[..], [StoreEffect::NotRecorded { .. }]), "{:?}", settled.effects);
     assert_eq!(world.cache.failure(&newer.name, &newer.digest, world.now).map(|fact| fact.stamp), Some(newer.stamp));
 }
 
@@ -182,7 +182,7 @@ fn whoever_waits_goes_on_waiting_and_gets_the_verdict_of_the_attempt() {
     let lease = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     world.tick();
-    let purge = NameFacts { purged: Past::at(world.now), ..known(lease.name()) };
+    let purge = NameFacts { purged: EventTime::at(world.now), ..known(lease.name()) };
     assert!(world.cache.merge(&Fact::Name(purge), world.now).changed);
     assert_eq!(world.cache.stats().waiting, 1);
     world.tick();
@@ -229,7 +229,7 @@ fn hears(world: &mut World, name: &str, password: &str, code: u32, words: &str) 
     let lease = world.lead(name, password);
     world.tick();
     let settled = world.answer(lease, code, words);
-    settled.effects.iter().filter_map(Effect::name_to_tell).collect()
+    settled.effects.iter().filter_map(StoreEffect::name_to_tell).collect()
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn what_was_kept_back_is_not_lost_when_another_password_comes() {
     let (between, credential) = (world.now, world.cache.credential(LdapVersion::V3, b"cn=a", b"p"));
     world.pass(5);
     world.succeed("cn=a", "p");
-    let other = Success { digest: digest(7).password(), at: Past::at(between) };
+    let other = Success { digest: digest(7).password(), at: EventTime::at(between) };
     let facts = NameFacts { successes: [other, known(name(0)).successes[0]], ..known(credential.name) };
     let merged = world.cache.merge(&Fact::Name(facts), world.now);
     assert!(merged.changed && merged.newer.is_some());
@@ -315,7 +315,7 @@ fn a_last_good_password_is_known_until_it_fails_or_changes() {
     world.succeed("cn=a", "p");
     assert!(world.cache.was_right_a_moment_ago(&credential, world.now));
     world.tick();
-    let changed = NameFacts { last_good_ended: Past::at(world.now), ..known(credential.name) };
+    let changed = NameFacts { last_good_ended: EventTime::at(world.now), ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(changed), world.now).changed);
     assert!(!world.cache.was_right_a_moment_ago(&credential, world.now));
 }
@@ -323,7 +323,7 @@ fn a_last_good_password_is_known_until_it_fails_or_changes() {
 #[test]
 fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
     let mut world = World::new();
-    world.cache.set_policy(Policy { forgiveness: Duration::from_millis(10), ..policy() });
+    world.cache.set_policy(StorePolicy { forgiveness: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
     let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
     let ahead =
@@ -349,7 +349,7 @@ fn after_a_leap_of_the_clock_there_are_no_failures_and_purges_are_of_now() {
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
     let purged = world.cache.name_facts(&world.cache.name_key(b"cn=c")).unwrap().purged;
-    assert_eq!(purged, Past::at(world.now));
+    assert_eq!(purged, EventTime::at(world.now));
     let other = world.lead("cn=a", "q");
     assert!(other.is_shared(), "nobody joins an attempt from before the leap");
     let _ = (world.fault(lease), world.fault(other));
@@ -362,18 +362,18 @@ fn while_a_key_rolls_failures_have_one_key_and_names_two() {
     let mut world = World::new();
     let old = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
     world.succeed("cn=a", "p");
-    world.cache.set_policy(Policy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() });
+    world.cache.set_policy(StorePolicy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() });
     world.tick();
     let lease = world.lead("cn=a", "p");
     let new = *lease.credential();
     assert!(world.cache.was_right_a_moment_ago(&new, world.now));
     let settled = world.answer(lease, 49, WRONG);
     let learned = settled.effects.iter().find_map(|effect| match effect {
-        Effect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
+        StoreEffect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
         _ => None,
     });
     assert_eq!(learned, Some((new.name, new.digest, world.now)));
-    let mut hear: Vec<NameKey> = settled.effects.iter().filter_map(Effect::name_to_tell).collect();
+    let mut hear: Vec<NameKey> = settled.effects.iter().filter_map(StoreEffect::name_to_tell).collect();
     let mut both = vec![old.name, new.name];
     hear.sort_unstable();
     both.sort_unstable();
@@ -399,14 +399,14 @@ fn a_flush_of_everything_reaches_what_began_before_it_and_nothing_else() {
     for number in 0..100 {
         let _ = cache.merge(&Fact::Failure(told(number, Tick(now.0 + number))), now);
     }
-    let merged = cache.merge(&Fact::FlushedAll(Past::at(Tick(now.0 + 49))), now);
-    assert!(merged.changed && matches!(merged.effects[..], [Effect::Purged { name: None, removed: 50, .. }]));
+    let merged = cache.merge(&Fact::FlushedAll(EventTime::at(Tick(now.0 + 49))), now);
+    assert!(merged.changed && matches!(merged.effects[..], [StoreEffect::Purged { name: None, removed: 50, .. }]));
     assert_eq!(cache.stats().live, 50);
     let late = cache.merge(&Fact::Failure(told(3, Tick(now.0 + 3))), now);
     assert_eq!((late.changed, late.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
     let flushed = cache.flush(FlushScope::All, Tick(now.0 + 200));
-    assert_eq!((flushed.removed, cache.flushed_all()), (50, Past::at(Tick(now.0 + 200))));
-    let older = cache.merge(&Fact::FlushedAll(Past::at(now)), now);
+    assert_eq!((flushed.removed, cache.flushed_all()), (50, EventTime::at(Tick(now.0 + 200))));
+    let older = cache.merge(&Fact::FlushedAll(EventTime::at(now)), now);
     assert_eq!((older.changed, older.newer), (false, Some(Fact::FlushedAll(cache.flushed_all()))));
 }
 
@@ -415,13 +415,13 @@ fn an_export_is_complete_whatever_the_size_of_its_parts() {
     let (cache, now) = (empty(), Tick(50_000_000));
     for number in 0..3000 {
         let _ = cache.merge(&Fact::Failure(told(number, now)), now);
-        let facts = NameFacts { purged: Past::at(Tick(now.0 - 1)), ..known(NameKey(wide(number, 1))) };
+        let facts = NameFacts { purged: EventTime::at(Tick(now.0 - 1)), ..known(NameKey(wide(number, 1))) };
         let _ = cache.merge(&Fact::Name(facts), now);
     }
-    let _ = cache.merge(&Fact::FlushedAll(Past::at(Tick(5))), now);
+    let _ = cache.merge(&Fact::FlushedAll(EventTime::at(Tick(5))), now);
     let whole = everything(&cache, usize::MAX, now);
     assert_eq!(whole.len(), 6001);
-    assert_eq!(whole[0], Fact::FlushedAll(Past::at(Tick(5))));
+    assert_eq!(whole[0], Fact::FlushedAll(EventTime::at(Tick(5))));
     for limit in [1, 10, 1000] {
         assert_eq!(everything(&cache, limit, now), whole, "{limit}");
     }
@@ -433,12 +433,12 @@ fn a_release_after_a_merged_success_of_the_same_password_is_that_of_its_own_atte
     let lease = world.lead("cn=a", "p");
     let credential = *lease.credential();
     world.tick();
-    let right = Success { digest: credential.digest.password(), at: Past::at(world.now) };
+    let right = Success { digest: credential.digest.password(), at: EventTime::at(world.now) };
     let facts = NameFacts { successes: [right, known(name(0)).successes[0]], ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(facts), world.now).changed);
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     let settled = world.answer(lease, 49, WRONG);
-    assert!(matches!(settled.effects[..], [Effect::NotRecorded { .. }]));
+    assert!(matches!(settled.effects[..], [StoreEffect::NotRecorded { .. }]));
     assert!(matches!(settled.released[..], [(1, Release::Answer(_))]));
     assert_eq!(world.succeed("cn=a", "p"), Seen::Upstream);
 }

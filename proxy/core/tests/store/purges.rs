@@ -1,11 +1,11 @@
 //! Purges and successes are facts: what was asked before them says nothing about what comes after.
 
-use bindproxy_core::store::{Decision, Effect, FlushScope, NotRecorded, PurgeCause};
+use bindproxy_core::store::{Decision, FlushScope, NotRecorded, PurgeCause, StoreEffect};
 
 use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, released};
 
-fn late(effects: &[Effect]) -> bool {
-    matches!(effects, [Effect::NotRecorded { reason: NotRecorded::Late, .. }])
+fn late(effects: &[StoreEffect]) -> bool {
+    matches!(effects, [StoreEffect::NotRecorded { reason: NotRecorded::Late, .. }])
 }
 
 #[test]
@@ -18,7 +18,7 @@ fn a_password_change_lets_everything_through_and_forgets_levels() {
     world.fail("cn=b", "p");
     let effects = world.cache.password_changed(b"CN=a", world.now);
     assert!(
-        matches!(effects[..], [Effect::Purged { cause: PurgeCause::PasswordChanged, removed: 2, .. }]),
+        matches!(effects[..], [StoreEffect::Purged { cause: PurgeCause::PasswordChanged, removed: 2, .. }]),
         "{effects:?}"
     );
     assert_eq!(world.succeed("cn=a", "q"), Seen::Upstream);
@@ -130,7 +130,7 @@ fn when_the_last_good_digest_fails_the_others_get_another_chance_with_their_leve
     assert!(
         settled.effects.iter().any(|effect| matches!(
             effect,
-            Effect::Purged { cause: PurgeCause::LastGoodFailed, removed: 2, except: Some(_), .. }
+            StoreEffect::Purged { cause: PurgeCause::LastGoodFailed, removed: 2, except: Some(_), .. }
         )),
         "{:?}",
         settled.effects

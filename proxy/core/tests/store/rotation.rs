@@ -1,12 +1,12 @@
 //! A new hashing key while entries made with the old one are alive.
 
-use bindproxy_core::store::{Credential, Decision, HashKey, Keys, LdapVersion, NameQuery, Policy};
+use bindproxy_core::store::{Credential, Decision, HashKey, Keys, LdapVersion, NameQuery, StorePolicy};
 
 use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, policy, released};
 
-fn rotated() -> Policy {
+fn rotated() -> StorePolicy {
     let key = |octet| HashKey::from_bytes([octet; 32]);
-    Policy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() }
+    StorePolicy { keys: Keys::new(&key(2), Some(&key(1)), true), ..policy() }
 }
 
 #[test]

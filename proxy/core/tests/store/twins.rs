@@ -1,6 +1,6 @@
 //! Names that the release a7f345f hashes in another way than all later ones.
 
-use bindproxy_core::store::{FlushScope, HashKey, Keys, LdapVersion, NameQuery, Policy};
+use bindproxy_core::store::{FlushScope, HashKey, Keys, LdapVersion, NameQuery, StorePolicy};
 
 use super::world::{Seen, World, policy};
 
@@ -11,7 +11,7 @@ fn with_keys(current: u8, previous: Option<u8>, fold_names: bool) -> World {
     let (world, key) = (World::new(), |octet| HashKey::from_bytes([octet; 32]));
     world
         .cache
-        .set_policy(Policy { keys: Keys::new(&key(current), previous.map(key).as_ref(), fold_names), ..policy() });
+        .set_policy(StorePolicy { keys: Keys::new(&key(current), previous.map(key).as_ref(), fold_names), ..policy() });
     world
 }
 

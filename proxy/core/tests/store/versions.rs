@@ -1,11 +1,11 @@
 //! One password in LDAPv2 and LDAPv3: two failures when it is wrong, one password when it is right.
 
-use bindproxy_core::store::{Decision, Effect, LdapVersion};
+use bindproxy_core::store::{Decision, LdapVersion, StoreEffect};
 
 use super::world::{FIRST_TTL, Seen, TTL, WRONG, World, host};
 
 /// One bind from beginning to end.
-fn present(world: &mut World, version: LdapVersion, password: &str, code: u32) -> (Seen, Vec<Effect>) {
+fn present(world: &mut World, version: LdapVersion, password: &str, code: u32) -> (Seen, Vec<StoreEffect>) {
     world.tick();
     match world.decide_in(version, "cn=a", password, host(1)) {
         Decision::Answer(_) => (Seen::Cached, Vec::new()),
@@ -62,15 +62,15 @@ fn the_same_right_password_in_both_purges_nothing() {
 fn the_last_good_password_fails_in_the_other_version() {
     let mut world = World::new();
     present(&mut world, LdapVersion::V2, "p", 0);
-    let lives = |effects: &[Effect]| {
+    let lives = |effects: &[StoreEffect]| {
         effects.iter().find_map(|effect| match effect {
-            Effect::Learned { life, .. } => Some(life.as_secs()),
+            StoreEffect::Learned { life, .. } => Some(life.as_secs()),
             _ => None,
         })
     };
     let (_, effects) = present(&mut world, LdapVersion::V3, "p", 49);
     assert_eq!(lives(&effects), Some(FIRST_TTL));
-    assert!(effects.iter().any(|effect| matches!(effect, Effect::Purged { .. })), "{effects:?}");
+    assert!(effects.iter().any(|effect| matches!(effect, StoreEffect::Purged { .. })), "{effects:?}");
     present(&mut world, LdapVersion::V2, "p", 49);
     assert_eq!(BOTH.map(|version| present(&mut world, version, "p", 49).0), [Seen::Cached, Seen::Cached]);
 }

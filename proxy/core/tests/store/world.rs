@@ -5,8 +5,8 @@ use std::time::Duration;
 use bindproxy_codec::{build, frame};
 use bindproxy_config::Verdicts;
 use bindproxy_core::store::{
-    BindCache, Class, Decision, Effect, HashKey, Keys, LdapVersion, Lease, Outcome, Policy, Release, Servers, Settled,
-    Source, Verdict, VerdictRules,
+    BindCache, Decision, HashKey, Keys, LdapVersion, Lease, Outcome, Release, Servers, Settled, Source, StoreEffect,
+    StorePolicy, Verdict, VerdictClass, VerdictRules,
 };
 use bindproxy_core::time::Tick;
 
@@ -28,8 +28,8 @@ pub(crate) fn verdict(code: u32, diagnostic: &str) -> Verdict {
     Verdict::from_response(&bytes, &peek).unwrap()
 }
 
-pub(crate) fn policy() -> Policy {
-    Policy {
+pub(crate) fn policy() -> StorePolicy {
+    StorePolicy {
         ttl: Duration::from_secs(TTL),
         max_ttl: Duration::from_secs(MAX_TTL),
         first_ttl: Duration::from_secs(FIRST_TTL),
@@ -146,7 +146,7 @@ impl World {
     /// The life in seconds and the level of the entry that the answer made.
     pub(crate) fn learned(settled: &Settled<u64>) -> Option<(u64, u8)> {
         settled.effects.iter().find_map(|effect| match effect {
-            Effect::Learned { life, level, .. } => Some((life.as_secs(), *level)),
+            StoreEffect::Learned { life, level, .. } => Some((life.as_secs(), *level)),
             _ => None,
         })
     }
@@ -157,7 +157,7 @@ impl World {
         let lease = self.lead(name, password);
         self.tick();
         let settled = self.answer(lease, 49, WRONG);
-        assert_eq!(settled.class, Some(Class::WrongPassword));
+        assert_eq!(settled.class, Some(VerdictClass::WrongPassword));
         Self::learned(&settled).expect("the failure is recorded").0
     }
 }

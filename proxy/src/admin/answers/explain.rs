@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use bindproxy_core::account::{AccountId, AccountState};
 use bindproxy_core::store as bind;
-use bindproxy_core::store::record::Holder;
+use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
 
 use super::accounts::{self, Locked, LockedEntry};
@@ -132,7 +132,7 @@ impl Api {
         let enforces = config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce));
         let reserve = config.soft_lockout.as_ref().filter(|_| enforces).map(|soft_lockout| soft_lockout.reserve);
         let gate = &self.shared.gate;
-        let record = gate.cache.record(Holder::Account(state.account));
+        let record = gate.cache.record(RecordKey::Account(state.account));
         reserve.map(|reserve| Protection::of(state, server, &record, reserve, gate.time.now())).unwrap_or_default()
     }
 
@@ -141,16 +141,16 @@ impl Api {
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
         let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache.name_keys(name.as_bytes())).collect();
-        let record = id.map(|id| gate.cache.record(Holder::Account(id))).unwrap_or_default();
+        let record = id.map(|id| gate.cache.record(RecordKey::Account(id))).unwrap_or_default();
         let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
         let mut known = HashSet::new();
         let all = keys.iter().map(|keys| keys.current).chain(keys.iter().flat_map(|keys| keys.all())).chain(aliases);
-        Sought { keys: all.filter(|key| known.insert(*key)).take(MOST_KEYS).collect(), id }
+        Sought { keys: all.filter(|key| known.insert(*key)).take(MAX_KEYS).collect(), id }
     }
 }
 
 /// The most keys of one account that are looked up.
-const MOST_KEYS: usize = 32;
+const MAX_KEYS: usize = 32;
 
 fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
     let entries = explanation.entries.iter();

@@ -20,7 +20,7 @@ use crate::worker::settings::CLOCKS_APART;
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// The most flushes that wait for [`Api::take_flushes`].
-const MOST_KEPT: usize = 1000;
+const MAX_KEPT: usize = 1000;
 
 /// A flush that was requested here.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Api {
 
     fn note_flush(&self, name: Option<String>, by: Option<String>) {
         let mut flushes = self.flushes.lock();
-        if flushes.len() < MOST_KEPT {
+        if flushes.len() < MAX_KEPT {
             flushes.push_back(Flush { name, by });
         }
     }

@@ -13,9 +13,9 @@ use crate::admin::api::{Offender, Person};
 /// People change their names rarely.
 const KEPT: Duration = Duration::from_secs(600);
 /// The most names that one request asks the directory about. The next requests ask about the others.
-const MOST_ASKED: usize = 100;
+const MAX_ASKED: usize = 100;
 /// The most names whose owners are kept.
-const MOST_KEPT: usize = 10_000;
+const MAX_KEPT: usize = 10_000;
 
 /// The owners that were found lately. `None`: the directory knows none.
 #[derive(Default)]
@@ -48,10 +48,10 @@ impl Owners {
     fn unknown(&self, devices: &[Offender], key_of: impl Fn(&[u8]) -> NameKey, now: Tick) -> Vec<String> {
         let mut known = self.0.lock();
         known.retain(|_, (at, _)| now.since(*at) < KEPT);
-        if known.len() > MOST_KEPT {
+        if known.len() > MAX_KEPT {
             known.clear();
         }
         let names = devices.iter().map(|device| &device.name);
-        names.filter(|name| !known.contains_key(&key_of(name.as_bytes()))).take(MOST_ASKED).cloned().collect()
+        names.filter(|name| !known.contains_key(&key_of(name.as_bytes()))).take(MAX_ASKED).cloned().collect()
     }
 }

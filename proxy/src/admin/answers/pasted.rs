@@ -3,7 +3,7 @@
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
 /// The most words of a name that are searched for.
-const MOST_WORDS: usize = 8;
+const MAX_WORDS: usize = 8;
 const QUOTES: [(char, char); 6] = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’'), ('`', '`')];
 const APOSTROPHES: [char; 5] = ['\'', '’', '‘', 'ʼ', '´'];
 
@@ -57,7 +57,7 @@ impl Pasted {
         if self.is_bind_name() {
             return vec![self.spellings()];
         }
-        self.name.split([' ', ',']).filter(|word| !word.is_empty()).take(MOST_WORDS).map(spellings).collect()
+        self.name.split([' ', ',']).filter(|word| !word.is_empty()).take(MAX_WORDS).map(spellings).collect()
     }
 }
 

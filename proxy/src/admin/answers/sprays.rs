@@ -13,7 +13,7 @@ use crate::config::Source;
 use crate::worker::Shared;
 
 /// The most passwords that are listed for one member.
-const MOST_PASSWORDS: usize = 100;
+const MAX_PASSWORDS: usize = 100;
 
 impl Api {
     pub(super) async fn sprays_of_all(&self) -> SprayReport {
@@ -91,10 +91,10 @@ pub(super) fn view(shared: &Shared) -> SprayReport {
         sprayed: sprayed.len() as u64,
         passwords: sprayed.iter().map(password).collect(),
         hits: hits.iter().map(hit).collect(),
-        truncated: sprayed.len() > MOST_PASSWORDS,
+        truncated: sprayed.len() > MAX_PASSWORDS,
         ..SprayReport::default()
     });
-    view.passwords.truncate(MOST_PASSWORDS);
+    view.passwords.truncate(MAX_PASSWORDS);
     view
 }
 

@@ -12,7 +12,7 @@ use super::query::Wanted;
 use crate::admin::api::{People, Person, Unresolved};
 
 /// The most people that are offered to choose from.
-const MOST_CHOICES: usize = 20;
+const MAX_CHOICES: usize = 20;
 
 /// The account that a question is about.
 pub(super) struct Subject {
@@ -139,7 +139,7 @@ async fn exactly(lookup: &DirectoryLookup, who: &Pasted) -> Result<Matches, Stri
 
 fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {
     people.sort_by(|one, other| one.name().cmp(other.name()));
-    let truncated = truncated || people.len() > MOST_CHOICES;
-    people.truncate(MOST_CHOICES);
+    let truncated = truncated || people.len() > MAX_CHOICES;
+    people.truncate(MAX_CHOICES);
     Unresolved::Several(People { people, truncated })
 }

@@ -1,7 +1,7 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
-use bindproxy_core::account::{AccountState, Change, DirectoryTime, Lock, Standing};
-use bindproxy_core::decision::budget::{Budget, Left};
+use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
+use bindproxy_core::decision::budget::{AttemptsLeft, Budget};
 use bindproxy_core::store::record::{Record, ServerTag};
 use bindproxy_core::time::Tick;
 
@@ -115,9 +115,9 @@ impl Protection {
         let is_known =
             record.last_success().is_some_and(|at| record.held_back().all(|(held, it)| held < at || it.is_old));
         let held_back = match budget.left() {
-            Left::Free => None,
-            Left::Kept => (has_guesses && !is_known).then_some(HeldBack::Repeated),
-            Left::Nothing => Some(HeldBack::Unproven),
+            AttemptsLeft::Free => None,
+            AttemptsLeft::Kept => (has_guesses && !is_known).then_some(HeldBack::Repeated),
+            AttemptsLeft::Nothing => Some(HeldBack::Unproven),
         };
         Self { held_back_from: Some(budget.limit()), held_back }
     }
@@ -129,9 +129,9 @@ impl AccountReport {
         let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
         let age = |time: DirectoryTime| state.read_at.since(time).as_secs();
         let (password_changed, entry_changed) = match state.changed {
-            Change::Never | Change::Hidden => (None, None),
-            Change::Password(time) => (Some(text(time)), None),
-            Change::Entry(time) => (None, Some(text(time))),
+            PasswordChange::Never | PasswordChange::Hidden => (None, None),
+            PasswordChange::Password(time) => (Some(text(time)), None),
+            PasswordChange::Entry(time) => (None, Some(text(time))),
         };
         let until = match state.lock {
             Lock::Until(time) => Some(time),
@@ -155,13 +155,13 @@ impl AccountReport {
             ..Self::default()
         };
         match state.standing {
-            Standing::Usable => usable,
-            Standing::MustChangePassword => Self { must_change_password: true, ..usable },
-            Standing::PasswordExpired => Self { must_change_password: true, password_expired: true, ..usable },
-            Standing::Disabled => Self { disabled: true, ..usable },
-            Standing::Expired => Self { account_expired: true, ..usable },
-            Standing::NotNow => Self { not_now: true, ..usable },
-            Standing::Unsure(why) => Self { unsure: Some(why.to_string()), ..usable },
+            AccountStatus::Usable => usable,
+            AccountStatus::MustChangePassword => Self { must_change_password: true, ..usable },
+            AccountStatus::PasswordExpired => Self { must_change_password: true, password_expired: true, ..usable },
+            AccountStatus::Disabled => Self { disabled: true, ..usable },
+            AccountStatus::Expired => Self { account_expired: true, ..usable },
+            AccountStatus::NotNow => Self { not_now: true, ..usable },
+            AccountStatus::Unsure(why) => Self { unsure: Some(why.to_string()), ..usable },
         }
     }
 }

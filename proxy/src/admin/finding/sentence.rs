@@ -7,7 +7,7 @@ use crate::admin::api::{AccountReport, HeldBack, Offender};
 use crate::admin::words::{capitalised, counted, length, shortened};
 
 /// The most devices that get a step of their own.
-const MOST_STEPS: usize = 5;
+const MAX_STEPS: usize = 5;
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
@@ -217,10 +217,10 @@ fn find(devices: &[&Offender]) -> Vec<String> {
             Offender { source, .. } => format!("{find}. It comes from {source}."),
         }
     };
-    let mut steps: Vec<String> = (1..).zip(devices).take(MOST_STEPS).map(step).collect();
+    let mut steps: Vec<String> = (1..).zip(devices).take(MAX_STEPS).map(step).collect();
     if devices.is_empty() {
         steps.push("Find the device. bindproxy shows its address when it tries again.".to_owned());
-    } else if devices.len() > MOST_STEPS {
+    } else if devices.len() > MAX_STEPS {
         steps.push("Find the other devices in the list.".to_owned());
     }
     steps

@@ -13,9 +13,9 @@ use tokio::sync::oneshot;
 pub(super) type Place = oneshot::Sender<Infallible>;
 
 /// The most greetings under way at the same time.
-const MOST: usize = 256;
+const MAX_GREETINGS: usize = 256;
 /// The most of them from one address.
-const MOST_OF_ONE_ADDRESS: usize = 8;
+const MAX_OF_ONE_ADDRESS: usize = 8;
 
 /// Identifies a greeting; later ones are greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,8 +46,8 @@ impl<T> Greetings<T> {
     pub fn begin(&mut self, from: IpAddr, connection: T) -> (GreetingId, Option<T>) {
         let from = from.to_canonical();
         let of_this_address = self.under_way.values().filter(|greeting| greeting.from == from).count();
-        let too_many_of_it = of_this_address >= MOST_OF_ONE_ADDRESS;
-        let closed = if too_many_of_it || self.under_way.len() >= MOST {
+        let too_many_of_it = of_this_address >= MAX_OF_ONE_ADDRESS;
+        let closed = if too_many_of_it || self.under_way.len() >= MAX_GREETINGS {
             let candidates = self.under_way.iter().filter(|(_, greeting)| !too_many_of_it || greeting.from == from);
             candidates.min_by_key(|(id, greeting)| (!greeting.silent, **id)).map(|(id, _)| *id)
         } else {
@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn the_oldest_silent_one_makes_room_for_a_new_one() {
         let mut greetings = Greetings::default();
-        let first: Vec<GreetingId> = (0..MOST)
+        let first: Vec<GreetingId> = (0..MAX_GREETINGS)
             .map(|number| {
                 let (id, closed) = greetings.begin(address(number), number);
                 assert_eq!(closed, None);
@@ -93,29 +93,29 @@ mod tests {
             .collect();
         greetings.heard(first[0]);
         greetings.end(first[1]);
-        assert_eq!(greetings.begin(address(MOST), MOST).1, None, "there is room again");
-        assert_eq!(greetings.begin(address(MOST + 1), MOST + 1).1, Some(2));
-        assert_eq!(greetings.begin(address(MOST + 2), MOST + 2).1, Some(3));
+        assert_eq!(greetings.begin(address(MAX_GREETINGS), MAX_GREETINGS).1, None, "there is room again");
+        assert_eq!(greetings.begin(address(MAX_GREETINGS + 1), MAX_GREETINGS + 1).1, Some(2));
+        assert_eq!(greetings.begin(address(MAX_GREETINGS + 2), MAX_GREETINGS + 2).1, Some(3));
     }
 
     #[test]
     fn one_address_takes_no_room_from_others() {
         let mut greetings = Greetings::default();
         greetings.begin(address(1), 0);
-        for number in 1..=MOST_OF_ONE_ADDRESS {
+        for number in 1..=MAX_OF_ONE_ADDRESS {
             assert_eq!(greetings.begin(address(2), number).1, None);
         }
         for number in 1..1_000 {
             // The same address, as a dual-stack socket reports it.
             let mapped = IpAddr::V6("::ffff:10.0.0.2".parse().unwrap());
-            assert_eq!(greetings.begin(mapped, number + MOST_OF_ONE_ADDRESS).1, Some(number));
+            assert_eq!(greetings.begin(mapped, number + MAX_OF_ONE_ADDRESS).1, Some(number));
         }
     }
 
     #[test]
     fn those_who_speak_make_room_when_nobody_is_silent() {
         let mut greetings = Greetings::default();
-        for number in 0..MOST_OF_ONE_ADDRESS {
+        for number in 0..MAX_OF_ONE_ADDRESS {
             let (id, _) = greetings.begin(address(1), number);
             greetings.heard(id);
         }

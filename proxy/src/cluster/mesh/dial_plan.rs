@@ -12,9 +12,9 @@ use bindproxy_core::time::Tick;
 use rand::{Rng, RngExt as _};
 
 /// The most addresses that are used of one result of discovery.
-pub const MOST_ADDRESSES: usize = 256;
+pub const MAX_ADDRESSES: usize = 256;
 /// The most addresses that are remembered, including those of members that dialled this process.
-const MOST_PLACES: usize = 2 * MOST_ADDRESSES;
+const MAX_PLACES: usize = 2 * MAX_ADDRESSES;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(5);
@@ -88,7 +88,7 @@ impl DialPlan {
     pub fn learn(&mut self, found: &BTreeSet<SocketAddr>, now: Tick) -> Learned {
         // Known addresses come first, so that a result in another order does not displace members.
         let (known, new): (Vec<_>, Vec<_>) = found.iter().partition(|address| self.places.contains_key(address));
-        let kept: BTreeSet<SocketAddr> = known.into_iter().chain(new).copied().take(MOST_ADDRESSES).collect();
+        let kept: BTreeSet<SocketAddr> = known.into_iter().chain(new).copied().take(MAX_ADDRESSES).collect();
         let before = self.places.len();
         for (address, place) in &mut self.places {
             place.listed = kept.contains(address);
@@ -112,7 +112,7 @@ impl DialPlan {
     /// elsewhere, or if there are too many.
     #[must_use]
     pub fn called(&mut self, address: SocketAddr, reached: bool, now: Tick) -> bool {
-        let room = !reached && self.places.len() < MOST_PLACES;
+        let room = !reached && self.places.len() < MAX_PLACES;
         let place = match self.places.entry(address) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) if room => new.insert(Place::new(now)),
@@ -384,8 +384,8 @@ mod tests {
     fn calls_beyond_the_bound_are_dialled_only_when_they_are_listed() {
         let mut plan = DialPlan::default();
         let remembered = (0..5_000).filter(|&last| plan.called(address(last), false, Tick(0))).count();
-        assert_eq!(remembered, MOST_PLACES);
-        assert_eq!(plan.due(Tick(0)).len(), MOST_PLACES);
+        assert_eq!(remembered, MAX_PLACES);
+        assert_eq!(plan.due(Tick(0)).len(), MAX_PLACES);
         plan.learn(&found([5_000]), Tick(1));
         assert_eq!(plan.due(Tick(1)), [address(5_000)]);
     }
@@ -397,8 +397,8 @@ mod tests {
         plan.due(Tick(0));
         plan.linked(address(4_000));
         let learned = plan.learn(&found(1..=5_000), Tick(1));
-        assert_eq!(learned, Learned { ignored: 5_000 - MOST_ADDRESSES, changed: true });
-        assert_eq!(plan.others(), MOST_ADDRESSES);
-        assert_eq!(plan.due(Tick(1)).len(), MOST_ADDRESSES - 1);
+        assert_eq!(learned, Learned { ignored: 5_000 - MAX_ADDRESSES, changed: true });
+        assert_eq!(plan.others(), MAX_ADDRESSES);
+        assert_eq!(plan.due(Tick(1)).len(), MAX_ADDRESSES - 1);
     }
 }

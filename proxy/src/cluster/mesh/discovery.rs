@@ -9,7 +9,7 @@ use bindproxy_core::cluster::event::Direction;
 use bindproxy_core::time::Tick;
 use rand::RngExt as _;
 
-use super::dial_plan::{Failure, MOST_ADDRESSES};
+use super::dial_plan::{Failure, MAX_ADDRESSES};
 use super::greeting::{self, GreetingError};
 use super::{Mesh, serve};
 use crate::metrics::cluster::ClusterRejection;
@@ -142,7 +142,7 @@ async fn addresses(resolver: &Resolver, place: &Place) -> Result<BTreeSet<Socket
     let mut found = BTreeSet::new();
     let mut failed = None;
     // Each target of an SRV record needs a lookup of its own.
-    for (host, port) in hosts.into_iter().take(MOST_ADDRESSES) {
+    for (host, port) in hosts.into_iter().take(MAX_ADDRESSES) {
         match resolver.addresses(&host).await {
             Ok(addresses) => found.extend(addresses.into_iter().map(|address| SocketAddr::new(address, port))),
             Err(error) => failed = Some(error),

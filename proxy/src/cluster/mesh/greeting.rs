@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bindproxy_core::cluster::event::Direction;
-use bindproxy_core::cluster::message::{Hello, Message, Refusal};
+use bindproxy_core::cluster::message::{Hello, HelloRefusal, Message};
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
@@ -52,7 +52,7 @@ pub(super) enum GreetingError {
     #[error("cannot encode our greeting: {0}")]
     Unwritable(#[from] EncodeError),
     #[error("refused: {0:?}")]
-    Refused(Refusal),
+    Refused(HelloRefusal),
     #[error("the member is already connected")]
     Alias,
 }
@@ -61,10 +61,10 @@ impl GreetingError {
     /// Returns what the error says about the address that was dialled.
     pub(super) fn failure(&self) -> Failure {
         match self {
-            Self::Tls(_) | Self::Malformed(_) | Self::NoGreeting | Self::Refused(Refusal::OtherCluster) => {
+            Self::Tls(_) | Self::Malformed(_) | Self::NoGreeting | Self::Refused(HelloRefusal::OtherCluster) => {
                 Failure::Stranger
             }
-            Self::Refused(Refusal::Protocol) => Failure::Incompatible,
+            Self::Refused(HelloRefusal::Protocol) => Failure::Incompatible,
             Self::Connect(_)
             | Self::Timeout
             | Self::Silent
@@ -72,8 +72,8 @@ impl GreetingError {
             | Self::Lost(_)
             | Self::Closed
             | Self::Unwritable(_)
-            | Self::Refused(Refusal::TooMany | Refusal::Other(_)) => Failure::Unreachable,
-            Self::Refused(Refusal::Myself) => Failure::Myself,
+            | Self::Refused(HelloRefusal::TooMany | HelloRefusal::Other(_)) => Failure::Unreachable,
+            Self::Refused(HelloRefusal::Myself) => Failure::Myself,
             Self::Alias => Failure::Alias,
         }
     }
@@ -84,15 +84,15 @@ impl GreetingError {
             Self::Tls(PeerError::OtherIdentity) => Some(ClusterRejection::Identity),
             Self::Tls(_) => Some(ClusterRejection::Auth),
             Self::Malformed(_) | Self::NoGreeting => Some(ClusterRejection::Malformed),
-            Self::Refused(Refusal::OtherCluster) => Some(ClusterRejection::Cluster),
-            Self::Refused(Refusal::Protocol) => Some(ClusterRejection::Version),
-            Self::Displaced | Self::Refused(Refusal::TooMany) => Some(ClusterRejection::Limit),
+            Self::Refused(HelloRefusal::OtherCluster) => Some(ClusterRejection::Cluster),
+            Self::Refused(HelloRefusal::Protocol) => Some(ClusterRejection::Version),
+            Self::Displaced | Self::Refused(HelloRefusal::TooMany) => Some(ClusterRejection::Limit),
             Self::Timeout | Self::Silent => Some(ClusterRejection::Timeout),
             Self::Connect(_)
             | Self::Lost(_)
             | Self::Closed
             | Self::Unwritable(_)
-            | Self::Refused(Refusal::Myself | Refusal::Other(_))
+            | Self::Refused(HelloRefusal::Myself | HelloRefusal::Other(_))
             | Self::Alias => None,
         }
     }
@@ -143,7 +143,7 @@ pub(super) async fn answer(
     let (greeting, unread) = hear(mesh, &mut stream).await?;
     let Message::Hello(hello) = greeting else { return Err(GreetingError::NoGreeting) };
     let mine = mesh.hello();
-    let refusal = agree(mesh, &mine, &hello).err().or_else(|| mesh.has_no_room().then_some(Refusal::TooMany));
+    let refusal = agree(mesh, &mine, &hello).err().or_else(|| mesh.has_no_room().then_some(HelloRefusal::TooMany));
     match refusal {
         None => {
             say(mesh, &mut stream, &Message::Hello(mine)).await?;
@@ -158,13 +158,13 @@ pub(super) async fn answer(
     }
 }
 
-fn agree(mesh: &Mesh, mine: &Hello, theirs: &Hello) -> Result<(), Refusal> {
+fn agree(mesh: &Mesh, mine: &Hello, theirs: &Hello) -> Result<(), HelloRefusal> {
     match negotiate(mine, theirs) {
-        Ok(_) if mesh.is_incompatible(theirs.node) => Err(Refusal::Protocol),
+        Ok(_) if mesh.is_incompatible(theirs.node) => Err(HelloRefusal::Protocol),
         Ok(_) => Ok(()),
-        Err(Refusal::Protocol) => {
+        Err(HelloRefusal::Protocol) => {
             mesh.cannot_read(theirs, &"no protocol version in common");
-            Err(Refusal::Protocol)
+            Err(HelloRefusal::Protocol)
         }
         Err(refusal) => Err(refusal),
     }

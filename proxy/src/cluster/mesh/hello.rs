@@ -1,6 +1,6 @@
 //! Negotiates the protocol between two members. Pure.
 
-use bindproxy_core::cluster::message::{Hello, Refusal};
+use bindproxy_core::cluster::message::{Hello, HelloRefusal};
 
 /// The protocol that both sides of a connection use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,23 +14,23 @@ pub struct Agreed {
 /// Returns what two members agree on. Both sides come to the same result.
 ///
 /// The error is the reason why they cannot talk; it is sent to the other side.
-pub fn negotiate(mine: &Hello, theirs: &Hello) -> Result<Agreed, Refusal> {
+pub fn negotiate(mine: &Hello, theirs: &Hello) -> Result<Agreed, HelloRefusal> {
     if mine.cluster != theirs.cluster {
-        return Err(Refusal::OtherCluster);
+        return Err(HelloRefusal::OtherCluster);
     }
     if mine.node == theirs.node {
-        return Err(Refusal::Myself);
+        return Err(HelloRefusal::Myself);
     }
     let protocol = mine.newest.min(theirs.newest);
     if protocol < mine.oldest.max(theirs.oldest) {
-        return Err(Refusal::Protocol);
+        return Err(HelloRefusal::Protocol);
     }
     Ok(Agreed { protocol, features: mine.features & theirs.features })
 }
 
 #[cfg(test)]
 mod tests {
-    use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId, Standing};
+    use bindproxy_core::cluster::message::{KeyId, KeyIds, MemberPhase, NodeId};
     use bindproxy_core::time::Tick;
 
     use super::*;
@@ -45,7 +45,7 @@ mod tests {
             name: format!("corp-{node}"),
             keys: KeyIds { current: KeyId(1), previous: None },
             now: Tick(0),
-            standing: Standing::Joined,
+            standing: MemberPhase::Joined,
             entries: 0,
             port: 7946,
         }
@@ -62,21 +62,21 @@ mod tests {
     #[test]
     fn without_a_common_protocol_both_sides_refuse() {
         let (older, newer) = (hello(1, 1, 2, 0), hello(2, 3, 5, 0));
-        assert_eq!(negotiate(&older, &newer), Err(Refusal::Protocol));
-        assert_eq!(negotiate(&newer, &older), Err(Refusal::Protocol));
+        assert_eq!(negotiate(&older, &newer), Err(HelloRefusal::Protocol));
+        assert_eq!(negotiate(&newer, &older), Err(HelloRefusal::Protocol));
     }
 
     #[test]
     fn members_of_other_clusters_are_refused_before_anything_else() {
         let mine = hello(1, 1, 1, 0);
         let other = Hello { cluster: "mail/other".to_owned(), ..hello(1, 9, 9, 0) };
-        assert_eq!(negotiate(&mine, &other), Err(Refusal::OtherCluster));
+        assert_eq!(negotiate(&mine, &other), Err(HelloRefusal::OtherCluster));
     }
 
     #[test]
     fn a_node_knows_itself_by_its_run_and_not_by_its_name() {
         let mine = hello(1, 1, 1, 0);
-        assert_eq!(negotiate(&mine, &mine), Err(Refusal::Myself));
+        assert_eq!(negotiate(&mine, &mine), Err(HelloRefusal::Myself));
         let restarted = Hello { node: NodeId(9), ..mine.clone() };
         assert!(negotiate(&mine, &restarted).is_ok());
     }

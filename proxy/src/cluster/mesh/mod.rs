@@ -24,12 +24,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::cluster::event::{Direction, Event, LinkId, Permission};
+use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent, Permission};
 use bindproxy_core::cluster::members::State;
 use bindproxy_core::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PROTOCOL};
 use bindproxy_core::cluster::node::{Node, NodeSettings};
 use bindproxy_core::search_cache::update::SearchUpdate;
-use bindproxy_core::store::{BindCache, Effect as BindEffect, Release};
+use bindproxy_core::store::{BindCache, Release, StoreEffect};
 use bindproxy_core::time::Tick;
 use tokio::sync::{Notify, mpsc};
 
@@ -45,7 +45,7 @@ use crate::metrics::{ClusterMetrics, Metrics};
 use crate::tls::PeerTls;
 
 /// The most connections with other members. Further incoming ones are refused.
-const MOST_LINKS: usize = 1_024;
+const MAX_LINKS: usize = 1_024;
 
 /// The parts of the process that the cluster's thread uses.
 pub struct Process {
@@ -62,7 +62,7 @@ pub trait Host: Send {
     fn release(&self, released: Vec<(Waiter, Release)>);
 
     /// Counts and logs what other members learned.
-    fn learned(&self, effects: &[BindEffect]);
+    fn learned(&self, effects: &[StoreEffect]);
     /// Passes another member's update on to the search cache.
     fn searches(&self, update: &SearchUpdate);
 
@@ -76,7 +76,7 @@ pub(super) struct Mesh {
     pub(super) node: RefCell<Node>,
     links: RefCell<BTreeMap<LinkId, Rc<Link>>>,
     next_link: Cell<u64>,
-    events: mpsc::Sender<Event>,
+    events: mpsc::Sender<NodeEvent>,
     /// Sessions that wait for the owner of a name.
     pub(super) asks: RefCell<BTreeMap<AskId, mpsc::UnboundedSender<Permission>>>,
     pub(super) gathers: RefCell<BTreeMap<u64, mpsc::UnboundedSender<GatherReply>>>,
@@ -100,7 +100,7 @@ impl Mesh {
         handle: Arc<ClusterHandle>,
         node: NodeSettings,
         greeting_timeout: Duration,
-        events: mpsc::Sender<Event>,
+        events: mpsc::Sender<NodeEvent>,
     ) -> Rc<Self> {
         Rc::new(Self {
             process,
@@ -186,11 +186,11 @@ impl Mesh {
 
     /// Returns whether there are too many connections to accept another one.
     pub(super) fn has_no_room(&self) -> bool {
-        self.links.borrow().len() >= MOST_LINKS
+        self.links.borrow().len() >= MAX_LINKS
     }
 
     /// Queues an event for the node. Waits while the queue is full.
-    pub(super) async fn report(&self, event: Event) -> Result<(), mpsc::error::SendError<Event>> {
+    pub(super) async fn report(&self, event: NodeEvent) -> Result<(), mpsc::error::SendError<NodeEvent>> {
         self.events.send(event).await
     }
 
@@ -222,7 +222,7 @@ impl Mesh {
         let others = self.plan.borrow().others();
         if self.others.replace(Some(others)) != Some(others) {
             self.metrics().discovered.set(i64::try_from(others).unwrap_or(i64::MAX));
-            self.handle(Event::Discovered { others });
+            self.handle(NodeEvent::Discovered { others });
             self.flush();
         }
     }
@@ -232,22 +232,22 @@ impl Mesh {
         match input {
             Input::Learned(effects) => {
                 self.handle.taken();
-                self.handle(Event::Learned(effects));
+                self.handle(NodeEvent::Learned(effects));
             }
             Input::Searches => {
                 for update in self.handle.take_searches() {
-                    self.handle(Event::Searches(update));
+                    self.handle(NodeEvent::Searches(update));
                 }
             }
             Input::Ask { ask, credential, replies } => {
                 self.asks.borrow_mut().insert(ask, replies);
-                self.handle(Event::Ask { ask, credential });
+                self.handle(NodeEvent::Ask { ask, credential });
             }
             Input::Event(event) => {
-                if let Event::Withdrawn { ask, timed_out: _ } = &event {
+                if let NodeEvent::Withdrawn { ask, timed_out: _ } = &event {
                     self.asks.borrow_mut().remove(ask);
                 }
-                if matches!(event, Event::Rotated(_)) {
+                if matches!(event, NodeEvent::Rotated(_)) {
                     self.plan.borrow_mut().hurry(self.process_now());
                     self.plan_changed.notify_one();
                 }
@@ -275,7 +275,7 @@ impl Mesh {
         let _ = replies.send(GatherReply::Expected { asked, cut_off });
         let number = self.next_gather.replace(self.next_gather.get() + 1);
         self.gathers.borrow_mut().insert(number, replies);
-        self.handle(Event::Gather { number, query });
+        self.handle(NodeEvent::Gather { number, query });
     }
 
     pub(super) fn look_at_links(&self) {
@@ -288,7 +288,7 @@ impl Mesh {
     }
 
     /// Feeds the node one event, performs its effects, and handles the events that result.
-    pub(super) fn handle(&self, event: Event) {
+    pub(super) fn handle(&self, event: NodeEvent) {
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
             let now = self.process.time.now();

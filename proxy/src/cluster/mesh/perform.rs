@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use bindproxy_core::cluster::event::{Count, Effect, Event, LinkId, Permission};
+use bindproxy_core::cluster::event::{LinkId, MetricEvent, NodeEffect, NodeEvent, Permission};
 use bindproxy_core::cluster::members::State;
 use bindproxy_core::cluster::message::{AskId, Message};
 use bindproxy_core::cluster::wire;
@@ -27,33 +27,33 @@ impl Mesh {
     }
 
     /// Performs all effects. Events that result are appended to `events`.
-    pub(in crate::cluster) fn perform(&self, effects: Vec<Effect<Session>>, events: &mut VecDeque<Event>) {
+    pub(in crate::cluster) fn perform(&self, effects: Vec<NodeEffect<Session>>, events: &mut VecDeque<NodeEvent>) {
         for effect in effects {
             match effect {
-                Effect::Send { links, message, repairable } => self.send(&links, &message, repairable),
-                Effect::Close { link, why } => {
+                NodeEffect::Send { links, message, repairable } => self.send(&links, &message, repairable),
+                NodeEffect::Close { link, why } => {
                     if let Some(link) = self.links.borrow().get(&link) {
                         link.close(why, self.process_now());
                     }
                 }
-                Effect::Permit { ask, permission } => self.permit(ask, permission),
-                Effect::Release(released) => self.process.host.release(released),
-                Effect::Merged(learned) => self.process.host.learned(&learned),
-                Effect::Searches(update) => self.process.host.searches(&update),
-                Effect::Answer { link, number, query } => {
-                    events.push_back(Event::Answered { link, number, body: self.process.host.answer(&query) });
+                NodeEffect::Permit { ask, permission } => self.permit(ask, permission),
+                NodeEffect::Release(released) => self.process.host.release(released),
+                NodeEffect::Merged(learned) => self.process.host.learned(&learned),
+                NodeEffect::Searches(update) => self.process.host.searches(&update),
+                NodeEffect::Answer { link, number, query } => {
+                    events.push_back(NodeEvent::Answered { link, number, body: self.process.host.answer(&query) });
                 }
-                Effect::Gathered { number, from, body } => {
+                NodeEffect::Gathered { number, from, body } => {
                     if let Some(replies) = self.gathers.borrow().get(&number) {
                         let _ = replies.send(GatherReply::From(from, body));
                     }
                 }
-                Effect::SetClock(now) => self.set_clock(now),
-                Effect::Joined { complete } => self.joined(complete),
-                Effect::OwnersChanged => self.handle.set_owners(self.node.borrow().owners().clone()),
-                Effect::MembersChanged => self.show_members(),
-                Effect::Left => self.handle.set_left(),
-                Effect::Count(count) => self.count(count),
+                NodeEffect::SetClock(now) => self.set_clock(now),
+                NodeEffect::Joined { complete } => self.joined(complete),
+                NodeEffect::OwnersChanged => self.handle.set_owners(self.node.borrow().owners().clone()),
+                NodeEffect::MembersChanged => self.show_members(),
+                NodeEffect::Left => self.handle.set_left(),
+                NodeEffect::Count(count) => self.count(count),
             }
         }
     }
@@ -134,15 +134,15 @@ impl Mesh {
         }
     }
 
-    fn count(&self, count: Count) {
+    fn count(&self, count: MetricEvent) {
         let metrics = self.metrics();
         match count {
-            Count::Propagated { milliseconds } => metrics.propagated(Duration::from_millis(milliseconds)),
-            Count::RefusedFuture => metrics.rejected(ClusterRejection::Future),
-            Count::RefusedKey => metrics.rejected(ClusterRejection::Key),
-            Count::SyncDiffered => metrics.synced(SyncResult::Differed),
-            Count::SyncSame => metrics.synced(SyncResult::Same),
-            Count::ClockJumped => {
+            MetricEvent::Propagated { milliseconds } => metrics.propagated(Duration::from_millis(milliseconds)),
+            MetricEvent::RefusedFuture => metrics.rejected(ClusterRejection::Future),
+            MetricEvent::RefusedKey => metrics.rejected(ClusterRejection::Key),
+            MetricEvent::SyncDiffered => metrics.synced(SyncResult::Differed),
+            MetricEvent::SyncSame => metrics.synced(SyncResult::Same),
+            MetricEvent::ClockJumped => {
                 metrics.clock_jumps.inc();
                 tracing::warn!(
                     "the cluster's time was far ahead of this member's, so its failed binds were dropped; the others \

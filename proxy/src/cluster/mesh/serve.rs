@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-use bindproxy_core::cluster::event::{Direction, Event};
+use bindproxy_core::cluster::event::{Direction, NodeEvent};
 use bindproxy_core::cluster::message::Hello;
 use tokio::io::{AsyncWriteExt as _, ReadHalf, WriteHalf};
 
@@ -29,7 +29,7 @@ pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, addres
     gauge.inc();
     tracing::debug!(member = %link.name, %address, ?direction, "a connection with a member is up");
     // The node hears of the connection before its first message, because both take the same channel.
-    let end = match mesh.report(Event::Linked { link: id, direction, hello: hello.clone() }).await {
+    let end = match mesh.report(NodeEvent::Linked { link: id, direction, hello: hello.clone() }).await {
         Ok(()) => serve(mesh, &link, stream, unread).await,
         Err(_) => LinkEnd::Ended("the process ends"),
     };
@@ -43,7 +43,7 @@ pub(super) async fn run<S: Stream>(mesh: &Rc<Mesh>, direction: Direction, addres
     }
     tracing::debug!(member = %link.name, %address, ?direction, why = %end, "a connection with a member ended");
     // If the node is gone, the process is ending.
-    let _ = mesh.report(Event::Unlinked { link: id }).await;
+    let _ = mesh.report(NodeEvent::Unlinked { link: id }).await;
 }
 
 /// Dials back the member that opened a connection, because facts and questions go only over connections that this node
@@ -81,7 +81,7 @@ async fn read(mesh: &Rc<Mesh>, link: &Link, mut stream: ReadHalf<impl Stream>, u
                     let metrics = mesh.metrics();
                     metrics.message(MessageDirection::In, kind(&message), octets);
                     // This waits while the node is behind, so that the queue of the other side fills and not this one.
-                    if mesh.report(Event::Received { link: link.id, message }).await.is_err() {
+                    if mesh.report(NodeEvent::Received { link: link.id, message }).await.is_err() {
                         return LinkEnd::Ended("the process ends");
                     }
                 }
@@ -116,7 +116,7 @@ async fn write(mesh: &Rc<Mesh>, link: &Link, mut stream: WriteHalf<impl Stream>)
         let drained = link.outbox.written(octets.len());
         octets.clear();
         octets.shrink_to(KEPT_BUFFER);
-        if drained && mesh.report(Event::Drained { link: link.id }).await.is_err() {
+        if drained && mesh.report(NodeEvent::Drained { link: link.id }).await.is_err() {
             break;
         }
     }

@@ -33,11 +33,11 @@ pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
 const OWN_MESSAGE_ID: u32 = 1;
 const READ_CHUNK_BYTES: usize = 4096;
 /// After this long without an answer, a balancer or a firewall may have forgotten the connection without a word.
-pub const REST: Duration = Duration::from_secs(2);
+pub const PROBE_AFTER_IDLE: Duration = Duration::from_secs(2);
 
 /// What the directory may remember of clients' requests on a connection, apart from the login. A bind does not end it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Traces {
+pub enum ServerState {
     None,
     /// Requests were sent, and their session has not said that they left nothing.
     Unchecked,
@@ -70,7 +70,7 @@ pub struct UpstreamConnection {
     bound_as: BoundAs,
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
-    pub(super) traces: Traces,
+    pub(super) traces: ServerState,
     clock: Clock,
     last_answer: Tick,
     state: PoolState,
@@ -95,7 +95,7 @@ impl UpstreamConnection {
             unread: Vec::new(),
             slot: None,
             bound_as,
-            traces: Traces::None,
+            traces: ServerState::None,
             clock,
             last_answer: clock.now(),
             state: PoolState::Busy,
@@ -108,7 +108,7 @@ impl UpstreamConnection {
     /// Returns whether another session may use the connection.
     #[must_use]
     pub fn is_reusable(&self) -> bool {
-        self.traces == Traces::None && self.is_in_step()
+        self.traces == ServerState::None && self.is_in_step()
     }
 
     /// Returns whether the identity is known, the next answer will be that to the next request, and the connection does

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_core::time::Tick;
 
 use super::rank::Rank;
-use super::source::{MOST_ENDPOINTS, Source};
+use super::source::{MAX_ENDPOINTS, Source};
 use crate::net::records::{Records, Service};
 
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(5);
@@ -14,8 +14,8 @@ pub const LONGEST_INTERVAL: Duration = Duration::from_secs(300);
 /// A zone that is being loaded, or a Service whose pods all fail one probe, must not end all logins.
 const KEPT_WHILE_EMPTY: Duration = Duration::from_secs(300);
 /// The most addresses of one SRV target that are tried.
-const MOST_ADDRESSES: usize = 8;
-const MOST_PROBLEMS: usize = 8;
+const MAX_ADDRESSES: usize = 8;
+const MAX_PROBLEMS: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Server {
@@ -45,7 +45,7 @@ pub enum Answer {
 pub struct Listing {
     pub source: Source,
     pub servers: Vec<Server>,
-    /// The number of servers beyond [`MOST_ENDPOINTS`].
+    /// The number of servers beyond [`MAX_ENDPOINTS`].
     pub left_out: usize,
     /// What was wrong with the last answer.
     pub problems: Vec<String>,
@@ -81,7 +81,7 @@ impl Listing {
             (if now.since(since) < KEPT_WHILE_EMPTY { self.servers.clone() } else { servers }, 0, Some(since))
         };
         problems.dedup();
-        problems.truncate(MOST_PROBLEMS);
+        problems.truncate(MAX_PROBLEMS);
         Self { source: self.source.clone(), servers, left_out, problems, due: Some(now.after(interval)), empty_since }
     }
 
@@ -89,7 +89,7 @@ impl Listing {
     #[must_use]
     pub fn remarks(&self) -> Vec<String> {
         let left_out = (self.left_out > 0)
-            .then(|| format!("only {MOST_ENDPOINTS} of {} servers are used", MOST_ENDPOINTS + self.left_out));
+            .then(|| format!("only {MAX_ENDPOINTS} of {} servers are used", MAX_ENDPOINTS + self.left_out));
         self.problems.iter().cloned().chain(left_out).collect()
     }
 }
@@ -114,14 +114,14 @@ impl Reading<'_> {
             Answer::Addresses { addresses, port } => {
                 let host = self.before.source.name();
                 let addresses = self.addresses(host, addresses);
-                let servers = addresses.iter().take(MOST_ENDPOINTS).map(|&address| Server {
+                let servers = addresses.iter().take(MAX_ENDPOINTS).map(|&address| Server {
                     host: host.to_owned(),
                     place: SocketAddr::new(address, port).to_string(),
                     addresses: vec![address],
                     port,
                     rank: Rank::default(),
                 });
-                (servers.collect(), addresses.len().saturating_sub(MOST_ENDPOINTS))
+                (servers.collect(), addresses.len().saturating_sub(MAX_ENDPOINTS))
             }
         }
     }
@@ -131,7 +131,7 @@ impl Reading<'_> {
             self.problems.push(format!("the SRV target {host} has no address; add one, or remove the record"));
         }
         let mut addresses = self.addresses(&host, addresses);
-        addresses.truncate(MOST_ADDRESSES);
+        addresses.truncate(MAX_ADDRESSES);
         let (place, rank) = (format!("{host}:{port}"), Rank { priority, weight });
         (!addresses.is_empty()).then_some(Server { host, place, addresses, port, rank })
     }

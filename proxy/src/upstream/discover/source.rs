@@ -10,7 +10,7 @@ use crate::config::Upstream;
 use crate::net::records::Service;
 
 /// The most servers of one upstream that are used.
-pub const MOST_ENDPOINTS: usize = 64;
+pub const MAX_ENDPOINTS: usize = 64;
 
 /// Everything in the configuration that decides which servers are found.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct Choice {
     pub accepted: Vec<Service>,
     /// One sentence for each refused record.
     pub refusals: Vec<String>,
-    /// The number of acceptable records beyond [`MOST_ENDPOINTS`].
+    /// The number of acceptable records beyond [`MAX_ENDPOINTS`].
     pub left_out: usize,
 }
 
@@ -77,7 +77,7 @@ impl Filter {
             }
             match self.refusal(&record.host) {
                 Some(refusal) => choice.refusals.push(refusal),
-                None if choice.accepted.len() < MOST_ENDPOINTS => choice.accepted.push(record),
+                None if choice.accepted.len() < MAX_ENDPOINTS => choice.accepted.push(record),
                 None => choice.left_out += 1,
             }
         }

@@ -9,7 +9,7 @@ use bindproxy_core::time::Tick;
 use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
-use crate::upstream::connection::{REST, UpstreamConnection};
+use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::{Grant, Handover};
 
@@ -56,7 +56,7 @@ impl Pool {
             return;
         }
         let now = self.now();
-        if !connection.target.state.is_up() && connection.idle_for(now) < REST {
+        if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE {
             // The server has just answered on it.
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::exclusive::ExclusiveConnection;
-use super::{Failure, Need, Plea, Pool, Waiting};
+use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::connection::{ExchangeError, REST, UpstreamConnection};
+use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::{Grant, Permit};
 use crate::upstream::target::session_slots::SessionSlot;
@@ -77,7 +77,7 @@ impl Pool {
     /// If it is silent, all idle ones that have rested as long are closed, and their times are added to `silent`.
     async fn answers(&self, connection: &mut UpstreamConnection, left: Duration, silent: &mut Vec<Duration>) -> bool {
         let rested = connection.idle_for(self.now());
-        if rested < REST {
+        if rested < PROBE_AFTER_IDLE {
             return true;
         }
         let began = self.now();
@@ -129,7 +129,7 @@ impl Pool {
         }
         let place = target.state.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
         let _waiting = Waiting::for_connection(self, target);
-        (self.plead)(Plea::ShedIdle(target.name.clone()));
+        (self.plead)(ReclaimRequest::ShedIdle(target.name.clone()));
         match tokio::time::timeout(limit, place.granted).await {
             Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
             Ok(Ok(Grant::SetAside)) => {

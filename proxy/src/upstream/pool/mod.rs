@@ -70,7 +70,7 @@ impl Need {
 /// How long idle anonymous sessions may take to give their connections back.
 const RETURN_GRACE: Duration = Duration::from_millis(20);
 /// The time to connect is divided among at most this many servers. A 64th of it would be too short for any of them.
-const MOST_SHARES: u32 = 4;
+const MAX_SHARES: u32 = 4;
 
 /// Why no connection was lent. No client request was sent to a directory.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -88,7 +88,7 @@ pub enum CheckoutError {
 
 /// A request from a pool that has no connection left.
 #[derive(Clone, Debug)]
-pub enum Plea {
+pub enum ReclaimRequest {
     /// Asks the other workers to close one idle connection to this upstream.
     ShedIdle(Arc<str>),
     /// Asks the idle sessions of every worker to give their connections back, if they are anonymous or can share one.
@@ -101,7 +101,7 @@ pub struct Pool {
     dialer: Arc<Dialer>,
     pub(super) metrics: Arc<Metrics>,
     targets: RefCell<Arc<Targets>>,
-    plead: Box<dyn Fn(Plea)>,
+    plead: Box<dyn Fn(ReclaimRequest)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
@@ -118,7 +118,7 @@ impl Pool {
         dialer: Arc<Dialer>,
         metrics: Arc<Metrics>,
         targets: Arc<Targets>,
-        plead: Box<dyn Fn(Plea)>,
+        plead: Box<dyn Fn(ReclaimRequest)>,
     ) -> Self {
         Self {
             worker,
@@ -217,7 +217,7 @@ impl Pool {
             if let Some(failed) = failed.take().filter(|failed| failed.upstream != target.upstream) {
                 self.metrics.failover(&failed.upstream, &target.upstream);
             }
-            let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MOST_SHARES);
+            let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MAX_SHARES);
             let patience = if targets.len() > 1 { RETURN_GRACE } else { left() };
             let lent = match self.slot_soon(target, need.slot_kind()).await {
                 None if !waits_if_full || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
@@ -290,7 +290,7 @@ impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
         // The plea visits every session. Those that become idle later see for themselves that others wait.
         if target.state.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
-            (pool.plead)(Plea::ReturnIdle);
+            (pool.plead)(ReclaimRequest::ReturnIdle);
         }
         pool.metrics.pool_queue().waiting.inc();
         pool.shortage.notify_one();

@@ -1,7 +1,7 @@
 //! Tells administrators if the state of accounts can be read, and what to do if not.
 
 use bindproxy_core::account::{Directory, Kind, Unreadable, grant};
-use bindproxy_status::{Access, AccessReason, Gap};
+use bindproxy_status::{Access, AccessReason, UnprotectedReason};
 
 use crate::config::{SoftLockout, UnresolvedNames};
 
@@ -19,11 +19,11 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
         },
         (Err(cause), _) => no_rights(format!("{cause}; {}", grant::advice(kind, reader))),
         // Without the soft lockout, no decision depends on the policy.
-        (Ok(()), Some(gap @ Gap::HiddenPolicy)) if soft_lockout.is_some() => {
+        (Ok(()), Some(gap @ UnprotectedReason::HiddenPolicy)) if soft_lockout.is_some() => {
             let advice = grant::policy_advice(kind, reader, !directory.policies.covers_usual());
             no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
         }
-        (Ok(()), None | Some(Gap::HiddenPolicy | Gap::OtherDomains)) => {
+        (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::OtherDomains)) => {
             let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
             let untracked = "no entry shows when its password was changed, so any change counts as one; set \
                                  passwordTrackUpdateTime to on in cn=config";
@@ -39,12 +39,17 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
 }
 
 /// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
-pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<Gap> {
-    let rank = |gap: &Gap| match gap {
-        Gap::HiddenCounter | Gap::HiddenLock | Gap::HiddenChange | Gap::Unreadable => Some(0),
-        Gap::HiddenPolicy => Some(1),
+pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<UnprotectedReason> {
+    let rank = |gap: &UnprotectedReason| match gap {
+        UnprotectedReason::HiddenCounter
+        | UnprotectedReason::HiddenLock
+        | UnprotectedReason::HiddenChange
+        | UnprotectedReason::Unreadable => Some(0),
+        UnprotectedReason::HiddenPolicy => Some(1),
         // Only the soft lockout needs to know the account of a name.
-        Gap::OtherDomains => soft_lockout.filter(|it| it.unresolved_names == UnresolvedNames::Limit).map(|_| 2),
+        UnprotectedReason::OtherDomains => {
+            soft_lockout.filter(|it| it.unresolved_names == UnresolvedNames::Limit).map(|_| 2)
+        }
     };
     directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
 }
@@ -52,10 +57,10 @@ pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> 
 fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
     let mut remarks = Vec::new();
     match gap(directory, soft_lockout) {
-        Some(gap @ Gap::HiddenPolicy) if directory.policies.covers_usual() => {
+        Some(gap @ UnprotectedReason::HiddenPolicy) if directory.policies.covers_usual() => {
             remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
         }
-        Some(gap @ Gap::OtherDomains) => remarks
+        Some(gap @ UnprotectedReason::OtherDomains) => remarks
             .push(format!("{gap}; give each domain a proxy of its own, and write softLockout.unresolvedNames: Refuse")),
         Some(_) | None => {}
     }

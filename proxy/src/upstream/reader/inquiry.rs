@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bindproxy_core::account::lookup::{self, Lookup};
 use bindproxy_core::account::read::{self, Reading};
-use bindproxy_core::account::sight::{self, Sight};
+use bindproxy_core::account::sight::{self, VisibleEntry};
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
 use bindproxy_core::time::Tick;
 
@@ -115,7 +115,7 @@ impl Inquiry<'_> {
         if let Some(dn) = read::unasked_policy(entry, &self.directory) {
             self.fetch_policy(dn).await?;
         }
-        read::reading(Sight { entry, hidden }, &self.directory, now).map_err(|cause| {
+        read::reading(VisibleEntry { entry, hidden }, &self.directory, now).map_err(|cause| {
             // An account in the server's own configuration has no ID.
             let is_within =
                 |base: &String| Dn::parse(&entry.dn).zip(Dn::parse(base)).is_some_and(|(dn, base)| dn.is_within(&base));

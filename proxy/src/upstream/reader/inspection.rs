@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{DirectoryTime, Kind, read, survey};
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 
 use super::inquiry::{Account, Inquiry};
 use super::witnesses::Finding;
-use super::{LEAST_TIME_LIMIT_SECONDS, ReadError};
+use super::{MIN_TIME_LIMIT_SECONDS, ReadError};
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
 
@@ -21,7 +21,7 @@ pub(super) enum Depth {
 }
 
 /// The most accounts of a sample for which it is worked out what is hidden.
-const MOST_EXAMINED: usize = 2;
+const MAX_EXAMINED: usize = 2;
 /// A search that may look at every entry gets about a second, and is left out if less than this is left.
 const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
 
@@ -72,7 +72,7 @@ impl Inquiry<'_> {
     }
 
     async fn follow_references(&mut self) -> Result<(), ReadError> {
-        let seconds = if self.directory.kind == Kind::ActiveDirectory { LEAST_TIME_LIMIT_SECONDS } else { 1 };
+        let seconds = if self.directory.kind == Kind::ActiveDirectory { MIN_TIME_LIMIT_SECONDS } else { 1 };
         for search in survey::references(&self.directory) {
             if self.reader.left(self.deadline) < TIME_FOR_A_SCAN {
                 break;
@@ -80,7 +80,7 @@ impl Inquiry<'_> {
             let dns = values(&self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries);
             self.fetch_policies(&dns).await?;
             if dns.iter().any(|dn| self.directory.policies.get(dn).is_none()) {
-                Arc::make_mut(&mut self.directory).gaps.insert(Gap::HiddenPolicy);
+                Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::HiddenPolicy);
             }
         }
         Ok(())
@@ -100,7 +100,7 @@ impl Inquiry<'_> {
         let (plain, doubtful): (Vec<_>, Vec<_>) =
             sample.into_iter().partition(|entry| in_sight.iter().any(|other| other.dn == entry.dn));
         let mut accounts: Vec<_> = plain.into_iter().map(|entry| Account { entry, hidden: Vec::new() }).collect();
-        for entry in doubtful.into_iter().take(MOST_EXAMINED) {
+        for entry in doubtful.into_iter().take(MAX_EXAMINED) {
             accounts.push(self.examine(entry).await?);
         }
         for account in accounts {
@@ -129,10 +129,10 @@ impl Inquiry<'_> {
     }
 
     /// Notes what can be read of an account, and returns what cannot.
-    async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<Gap>, ReadError> {
+    async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<UnprotectedReason>, ReadError> {
         let (readable, gap) = match self.reading(account, now).await {
             Ok(reading) => (Ok(()), reading.gap),
-            Err(ReadError::NoRights { cause, advice: _ }) => (Err(cause), Some(Gap::Unreadable)),
+            Err(ReadError::NoRights { cause, advice: _ }) => (Err(cause), Some(UnprotectedReason::Unreadable)),
             Err(ReadError::NotFound) => return Ok(None),
             Err(error) => return Err(error),
         };

@@ -20,7 +20,7 @@ use bindproxy_core::account::people::People;
 use bindproxy_core::account::survey::Configured;
 use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Lockout};
 use bindproxy_core::time::Tick;
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -29,7 +29,7 @@ pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 use self::login::Login;
 use self::surveys::Survey;
-use self::witnesses::{Finding, Witnesses};
+use self::witnesses::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;
 use crate::clock::Clock;
 use crate::codec::search::{Entry, Search};
@@ -41,10 +41,10 @@ use crate::metrics::{AccountRead, AccountReads, Metrics};
 /// clients count from 1.
 const MESSAGE_ID: u32 = 0x7FFF_FFB5;
 /// The most entries of one answer that are kept.
-const MOST_ENTRIES: usize = 200;
+const MAX_ENTRIES: usize = 200;
 const OTHER: u32 = 80;
 /// Samba counts a time limit from the last full second, so it would end a search with the limit 1 at the next one.
-const LEAST_TIME_LIMIT_SECONDS: u32 = 2;
+const MIN_TIME_LIMIT_SECONDS: u32 = 2;
 
 /// Reads accounts as `directory` of the configuration says. All workers share it.
 pub struct Reader {
@@ -63,7 +63,7 @@ pub struct Reader {
     /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     /// A reload keeps them.
-    witnesses: Arc<Witnesses>,
+    witnesses: Arc<AccountsToRecheck>,
     /// One survey at a time.
     surveying: Semaphore,
 }
@@ -157,7 +157,7 @@ impl Reader {
         }
         let gap = match &reading {
             Ok(reading) => reading.gap,
-            Err(error) => matches!(error, ReadError::NoRights { .. }).then_some(Gap::Unreadable),
+            Err(error) => matches!(error, ReadError::NoRights { .. }).then_some(UnprotectedReason::Unreadable),
         };
         if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
             self.witnesses.note(&server, Finding::Gap(gap), &account.entry.dn);
@@ -217,7 +217,7 @@ impl Reader {
         let request = build::search(MESSAGE_ID, search, seconds);
         let mut entries = Vec::new();
         let keep = |entry: &[u8]| {
-            if entries.len() < MOST_ENTRIES {
+            if entries.len() < MAX_ENTRIES {
                 entries.extend(Entry::parse(entry));
             }
         };
@@ -241,7 +241,7 @@ impl Reader {
 
 /// Returns the time limit for the directory. It should give up first, so that the connection stays usable.
 fn time_limit_seconds(left: Duration) -> u32 {
-    u32::try_from(left.as_secs() / 2).unwrap_or(u32::MAX).max(LEAST_TIME_LIMIT_SECONDS)
+    u32::try_from(left.as_secs() / 2).unwrap_or(u32::MAX).max(MIN_TIME_LIMIT_SECONDS)
 }
 
 #[cfg(test)]

@@ -6,26 +6,26 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use bindproxy_status::Gap;
+use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
-    Gap(Gap),
+    Gap(UnprotectedReason),
     /// A policy that locks sooner than any that the survey could list.
     StricterPolicy,
 }
 
 #[derive(Default)]
-pub(super) struct Witnesses {
+pub(super) struct AccountsToRecheck {
     /// By name of the server, the DN of one account for each finding.
     known: Mutex<HashMap<Arc<str>, BTreeMap<Finding, String>>>,
     /// Asks for a survey.
     pub(super) news: Notify,
 }
 
-impl Witnesses {
+impl AccountsToRecheck {
     /// Keeps an account that shows what the last survey did not find.
     pub(super) fn note(&self, server: &Arc<str>, finding: Finding, dn: &str) {
         self.known.lock().entry(server.clone()).or_default().insert(finding, dn.to_owned());

@@ -17,7 +17,7 @@ use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{build, frame, op, paged};
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
-use crate::upstream::connection::{REST, Traces, UpstreamConnection};
+use crate::upstream::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::session_slots::SessionSlot;
 
@@ -169,7 +169,7 @@ impl SharedConnection {
 
     /// Returns whether the connection is unused, and would have to prove that it still works.
     pub fn has_rested(&self, now: Tick) -> bool {
-        !self.is_used() && self.if_open(|open| open.connection.idle_for(now) >= REST) == Some(true)
+        !self.is_used() && self.if_open(|open| open.connection.idle_for(now) >= PROBE_AFTER_IDLE) == Some(true)
     }
 
     /// Prepares the connection for its first paged search, and returns false if that has been done before.
@@ -182,7 +182,7 @@ impl SharedConnection {
                 return false;
             }
             // A client may leave while its first page is on the way.
-            open.connection.traces = Traces::Lasting;
+            open.connection.traces = ServerState::Lasting;
             let search = build::base_search(1, "", &["1.1"], 0);
             let Ok(Some(peek)) = frame::peek(&search, usize::MAX) else { return false };
             open.multiplexer.clean_up(&paged::ending(&search, &peek, b"").unwrap_or_default(), &mut open.requests);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bindproxy_core::time::Tick;
 
 /// A client at the limit is cut off when the others on its connection have received nothing for this long.
-const PATIENCE: Duration = Duration::from_secs(2);
+const BLOCKING_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
@@ -31,7 +31,7 @@ impl Pacer {
                 Pace::Pause
             }
             (true, false) => Pace::Read,
-            (true, true) if now.since(*self.others_blocked_since.get_or_insert(now)) < PATIENCE => Pace::Pause,
+            (true, true) if now.since(*self.others_blocked_since.get_or_insert(now)) < BLOCKING_TIMEOUT => Pace::Pause,
             (true, true) => {
                 self.unblock();
                 Pace::CutOff

@@ -34,7 +34,7 @@ use crate::log_throttle::LogThrottle;
 use crate::metrics::UpstreamMetrics;
 
 /// Bounds the list of addresses, because a host name may get new ones all the time.
-const MOST_ADDRESSES: usize = 64;
+const MAX_ADDRESSES: usize = 64;
 
 /// One server of an upstream, in one generation of the configuration.
 pub struct Target {
@@ -281,7 +281,7 @@ impl TargetState {
     pub fn note_answer_from(&self, peer: Option<SocketAddr>) {
         let mut known = self.answered_from.lock();
         if !known.contains(&peer) {
-            if known.len() >= MOST_ADDRESSES {
+            if known.len() >= MAX_ADDRESSES {
                 known.remove(0);
             }
             known.push(peer);

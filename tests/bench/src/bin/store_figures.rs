@@ -8,8 +8,8 @@ use anyhow::{Context, Result, bail};
 use bindproxy::codec::{build, frame};
 use bindproxy::config::Verdicts;
 use bindproxy_core::store::{
-    BindCache, Credential, Decision, Digest, HashKey, Keys, LdapVersion, NameKey, Outcome, Policy, Servers, Source,
-    Verdict, VerdictRules,
+    BindCache, Credential, Decision, Digest, HashKey, Keys, LdapVersion, NameKey, Outcome, Servers, Source,
+    StorePolicy, Verdict, VerdictRules,
 };
 use bindproxy_core::time::Tick;
 
@@ -22,7 +22,7 @@ fn main() -> Result<()> {
     let keys = Keys::new(&HashKey::from_bytes([7; 32]), None, true);
     hashing(&keys);
 
-    let policy = |keys: Keys| Policy {
+    let policy = |keys: Keys| StorePolicy {
         ttl: Duration::from_secs(900),
         max_ttl: Duration::from_secs(86_400),
         first_ttl: Duration::from_secs(10),
@@ -88,7 +88,7 @@ fn main() -> Result<()> {
 }
 
 /// Measures the store operations that a cluster uses: export, merge and comparison.
-fn exchange(cache: &BindCache<()>, policy: Policy) -> Result<()> {
+fn exchange(cache: &BindCache<()>, policy: StorePolicy) -> Result<()> {
     let now = START.after(Duration::from_secs(1));
     let mut facts = Vec::new();
     let exported = timed(|| {

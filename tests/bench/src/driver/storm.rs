@@ -13,7 +13,7 @@ use crate::load::storm::{Crowd, DEVICE, SEARCHERS, Storm};
 use crate::process;
 
 /// A round has four storms, and takes most of a minute.
-const MOST_ROUNDS: usize = 2;
+const MAX_ROUNDS: usize = 2;
 /// The sizing of the manual, for a connection with TLS.
 const CONNECTION_KB: f64 = 10.0;
 const WORKS: [&str; 2] = ["storm", "storm resumed"];
@@ -36,7 +36,7 @@ impl Bench {
         // The default of `maxConnections` has no room for the searchers beside 10,000 clients.
         let limits = format!("limits: {{maxConnections: {}}}", clients + 2 * SEARCHERS);
         let (mut full, mut resumed) = (Vec::new(), Vec::new());
-        for _ in 0..self.rounds.min(MOST_ROUNDS) {
+        for _ in 0..self.rounds.min(MAX_ROUNDS) {
             let [ours, ours_again] = two_storms(&yard, clients, |behind| {
                 systems::members(&yard, ["bindproxy", "second member"], true, behind, &limits)
             })?;

@@ -12,16 +12,14 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
+pub use self::attempt::{LDAP_PORT, LDAPS_PORT, Outcome, login};
+use self::attempt::{bind, connect};
+pub use self::log::{Attempt, Log};
 use crate::ldap::Connection;
 use crate::wait::Stopwatch;
 
-use self::attempt::{bind, connect};
-
-pub use self::attempt::{LDAP_PORT, LDAPS_PORT, Outcome, login};
-pub use self::log::{Attempt, Log};
-
 /// How often one attempt is made at most when the connection ends under it: at once, or by a client with patience.
-const MOST_TRIES: [u32; 2] = [5, 12];
+const MAX_TRIES: [u32; 2] = [5, 12];
 /// Of a client with patience, from its first try to its second; the next pause is twice as long, up to the longest.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 
@@ -192,7 +190,7 @@ fn client(number: usize, plan: &Clients, shared: &Shared) {
                 connection = None;
             }
             let (target, outcome) = attempt(&mut connection, &mut turn, shared, name, password);
-            let tries = MOST_TRIES[usize::from(plan.patience)];
+            let tries = MAX_TRIES[usize::from(plan.patience)];
             if matches!(outcome, Outcome::Code(_)) || !plan.retry || before.len() as u32 + 1 >= tries {
                 break (target, outcome);
             }

@@ -7,7 +7,7 @@ use bindproxy::config::SoftLockout;
 use bindproxy::gate::until_slice;
 use bindproxy_core::account::decide::Retention;
 use bindproxy_core::decision::Read;
-use bindproxy_core::decision::admit::{self, AccountLock, Admit, Next, Protection, Refusal};
+use bindproxy_core::decision::admit::{self, AccountLock, Admit, AdmitStep, Protection, RefusalReason};
 use bindproxy_core::decision::forwarded::{Answered, Forwarded};
 use bindproxy_core::store::{Conclusion, Decision, Lease, Outcome, Release, Verdict};
 use tokio::sync::oneshot;
@@ -83,7 +83,7 @@ impl World {
                 server = name.account % self.plan.lags.len();
             }
             next = match next {
-                Next::Lock(lock) => {
+                AdmitStep::Lock(lock) => {
                     _lock = None;
                     let is_budget = matches!(lock, AccountLock::Budget(_));
                     if self.fault != Some(Fault::NoTurns) {
@@ -95,27 +95,27 @@ impl World {
                     server = self.server_of(name);
                     admit.locked(self.now())
                 }
-                Next::Read => {
+                AdmitStep::Read => {
                     let read = self.read(server, name).await;
                     is_blind = read.state().is_none();
                     let next = admit.read(read, self.now());
                     let is_asked = self.report.borrow().held_back.is_multiple_of(ASKED_EVERY);
-                    if is_asked && matches!(next, Next::Refuse(_, Refusal::HeldBack { .. })) {
+                    if is_asked && matches!(next, AdmitStep::Refuse(_, RefusalReason::HeldBack { .. })) {
                         self.must_not_be_called_open(login, server);
                     }
                     next
                 }
-                Next::ReadAfter(pause) => {
+                AdmitStep::ReadAfter(pause) => {
                     self.time.sleep(pause).await;
-                    Next::Read
+                    AdmitStep::Read
                 }
-                Next::Send(forwarded) => return self.forward(login, lease, &forwarded, (server, is_blind)).await,
-                Next::Refuse(verdict, refusal) => {
-                    let is_held_back = matches!(refusal, Refusal::HeldBack { .. });
+                AdmitStep::Send(forwarded) => return self.forward(login, lease, &forwarded, (server, is_blind)).await,
+                AdmitStep::Refuse(verdict, refusal) => {
+                    let is_held_back = matches!(refusal, RefusalReason::HeldBack { .. });
                     self.conclude(member, lease, verdict);
                     return if is_held_back { Told::HeldBack } else { Told::Remembered };
                 }
-                Next::Busy => {
+                AdmitStep::Busy => {
                     self.release(member, vec![], Some(lease));
                     return Told::Unread;
                 }

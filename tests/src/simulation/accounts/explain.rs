@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy::admin::api::{AccountReport, Offender};
 use bindproxy::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
 use bindproxy_core::store::NameQuery;
-use bindproxy_core::store::record::Holder;
+use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
@@ -92,7 +92,7 @@ impl World {
             Knows::NoState => Account::Hidden,
             Knows::All | Knows::NoFailures => {
                 let state = self.servers.borrow()[server].read(account, now);
-                let record = self.members[member].cache.record(Holder::Account(state.account));
+                let record = self.members[member].cache.record(RecordKey::Account(state.account));
                 let reserve = self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked));
                 let protection = |reserve| Protection::of(&state, &Self::server_name(server), &record, reserve, now);
                 let report = AccountReport::of(&state, reserve.map(protection).unwrap_or_default());

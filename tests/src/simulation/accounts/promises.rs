@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::decide::Retention;
 use bindproxy_core::decision::forwarded::Forwarded;
-use bindproxy_core::store::Effect;
+use bindproxy_core::store::StoreEffect;
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
@@ -74,11 +74,11 @@ impl World {
         server: usize,
         is_right: bool,
         retention: Retention,
-        effects: &[Effect],
+        effects: &[StoreEffect],
     ) {
         let (account, now) = (login.name.account, self.now());
-        let has = |is: fn(&Effect) -> bool| effects.iter().any(is);
-        if has(|effect| matches!(effect, Effect::UpstreamDistrusted { .. })) {
+        let has = |is: fn(&StoreEffect) -> bool| effects.iter().any(is);
+        if has(|effect| matches!(effect, StoreEffect::UpstreamDistrusted { .. })) {
             self.distrusted.set(now);
         }
         let mut tried = self.tried.borrow_mut();
@@ -94,9 +94,9 @@ impl World {
         self.let_in.borrow_mut().retain(|&of, &mut (password, _)| (of, password) != (account, login.password));
         let retention = match retention {
             // Another member purged the name meanwhile, or had the same failure.
-            _ if !has(|effect| matches!(effect, Effect::Learned { .. })) => Retention::Nothing,
+            _ if !has(|effect| matches!(effect, StoreEffect::Learned { .. })) => Retention::Nothing,
             // What a server says that is not believed is remembered for a short time only.
-            Retention::UntilChange(_) if has(|effect| matches!(effect, Effect::Learned { state: None, .. })) => {
+            Retention::UntilChange(_) if has(|effect| matches!(effect, StoreEffect::Learned { state: None, .. })) => {
                 Retention::Briefly
             }
             retention => retention,

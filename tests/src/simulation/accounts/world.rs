@@ -11,7 +11,7 @@ use bindproxy_core::account::decide::Retention;
 use bindproxy_core::decision::admit::AccountLock;
 use bindproxy_core::decision::{Accounts, Found, Read};
 use bindproxy_core::store::record::ServerTag;
-use bindproxy_core::store::{BindCache, Credential, Effect, Fact, FlushScope, LdapVersion, Release, Servers};
+use bindproxy_core::store::{BindCache, Credential, Fact, FlushScope, LdapVersion, Release, Servers, StoreEffect};
 use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -270,7 +270,7 @@ impl World {
     }
 
     /// Tells the other members what one learned.
-    pub(super) async fn publish(&self, from: usize, effects: Vec<Effect>) {
+    pub(super) async fn publish(&self, from: usize, effects: Vec<StoreEffect>) {
         let now = self.now();
         let facts: Vec<_> = effects.iter().filter_map(|effect| self.members[from].cache.fact_of(effect, now)).collect();
         if facts.is_empty() || self.is_parted() {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bindproxy_core::store::Class;
+use bindproxy_core::store::VerdictClass;
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
@@ -267,7 +267,7 @@ impl Model {
     pub(super) fn ended(
         &mut self,
         id: u64,
-        class: Option<Class>,
+        class: Option<VerdictClass>,
         noticed: Noticed,
         now: Micros,
         tick: Tick,
@@ -278,8 +278,8 @@ impl Model {
         let attempt = attempt.clone();
         let Attempt { pair, run, .. } = attempt;
         match class {
-            None | Some(Class::NotAboutPassword | Class::PasswordWasRight) => Ok(None),
-            Some(Class::Success) if !told => {
+            None | Some(VerdictClass::NotAboutPassword | VerdictClass::PasswordWasRight) => Ok(None),
+            Some(VerdictClass::Success) if !told => {
                 // It is the last good one still, or a change overtook it: nobody need know, but its own node may
                 // have forgotten a failure.
                 let (name, only) = (Some(pair.0), Some(password(pair)));
@@ -287,7 +287,7 @@ impl Model {
                 self.pardon(Pardon { name, only, except: None, at: now, tick, known, what: "a success" });
                 Ok(None)
             }
-            Some(Class::Success) => {
+            Some(VerdictClass::Success) => {
                 let successes = self.successes.entry(pair.0).or_default();
                 successes.retain(|&right| right != password(pair));
                 successes.push(password(pair));
@@ -311,7 +311,7 @@ impl Model {
                     what: "a success",
                 })))
             }
-            Some(Class::WrongPassword | Class::WrongPasswordShort) => {
+            Some(VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort) => {
                 let Some((life, level)) = learned else {
                     return self.must_not_be_recorded(&attempt, late).map(|()| None);
                 };

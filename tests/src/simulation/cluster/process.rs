@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bindproxy::config::Verdicts;
 use bindproxy::worker::settings::CLOCKS_APART;
-use bindproxy_core::cluster::event::{Direction, Event as NodeEvent, LinkId};
+use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent};
 use bindproxy_core::cluster::message::{AskId, Hello, KeyId, KeyIds, Message, NodeId};
 use bindproxy_core::cluster::node::{Node, NodeSettings};
 use bindproxy_core::decision::ask_owner::AskOwner;
-use bindproxy_core::store::{BindCache, HashKey, Keys, Lease, Origin, Policy, VerdictRules};
+use bindproxy_core::store::{BindCache, HashKey, Keys, Lease, Origin, StorePolicy, VerdictRules};
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
@@ -262,13 +262,13 @@ pub(super) fn key_ids(stage: u8) -> KeyIds {
     }
 }
 
-pub(super) fn policy(ttls: Ttls, stage: u8) -> Policy {
+pub(super) fn policy(ttls: Ttls, stage: u8) -> StorePolicy {
     let key = |octet| HashKey::from_bytes([octet; 32]);
     let keys = match stage {
         0 => Keys::new(&key(1), None, true),
         _ => Keys::new(&key(2), Some(&key(1)), true),
     };
-    Policy {
+    StorePolicy {
         ttl: ttls.ttl,
         max_ttl: ttls.max_ttl,
         first_ttl: ttls.first_ttl,

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bindproxy_core::cluster::event::{Count, Effect, Event as NodeEvent, Permission};
+use bindproxy_core::cluster::event::{MetricEvent, NodeEffect, NodeEvent, Permission};
 use bindproxy_core::cluster::message::AskId;
 use bindproxy_core::cluster::owners::Owner;
-use bindproxy_core::decision::ask_owner::{AskOwner, LeaseResult, Next, Permit};
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, LeaseResult, Permit};
 use bindproxy_core::store::{
-    Class, Conclusion, Credential, Decision, Effect as BindEffect, FlushScope, Lease, NotRecorded, Outcome, PurgeCause,
-    Release, Settled, Source,
+    Conclusion, Credential, Decision, FlushScope, Lease, NotRecorded, Outcome, PurgeCause, Release, Settled, Source,
+    StoreEffect, VerdictClass,
 };
 use bindproxy_core::time::Tick;
 use rand::RngExt;
@@ -131,7 +131,7 @@ impl World {
         }
         let strict = self.plan.coordination == Coordination::Strict;
         let rules = AskOwner::new(strict, self.process_time(), Duration::from_micros(REQUEST_TIMEOUT));
-        self.go_by(slot, AskId(0), Asking { session, lease, rules, told_to_wait: false }, Next::Ask)
+        self.go_by(slot, AskId(0), Asking { session, lease, rules, told_to_wait: false }, AskOwnerStep::Ask)
     }
 
     fn process_time(&self) -> Tick {
@@ -139,24 +139,24 @@ impl World {
     }
 
     /// Does what the product's rules say about an attempt that the owner was asked about as `ask`.
-    fn go_by(&mut self, slot: usize, mut ask: AskId, mut asking: Asking, next: Next) -> Result<(), String> {
+    fn go_by(&mut self, slot: usize, mut ask: AskId, mut asking: Asking, next: AskOwnerStep) -> Result<(), String> {
         let due = asking.rules.due().0 * MILLISECOND;
         let wait = match next {
-            Next::Ask => {
+            AskOwnerStep::Ask => {
                 ask = AskId(self.number());
                 asking.told_to_wait = false;
                 let credential = *asking.lease.credential();
                 self.tell_node(slot, NodeEvent::Ask { ask, credential });
                 due.saturating_sub(self.now)
             }
-            Next::Await => due.saturating_sub(self.now),
-            Next::AskAfter(pause) => {
+            AskOwnerStep::Await => due.saturating_sub(self.now),
+            AskOwnerStep::AskAfter(pause) => {
                 let Some(process) = &mut self.processes[slot] else { return Ok(()) };
                 process.asking.insert(ask, asking);
                 self.later(slot, pause.as_micros() as Micros, Input::AskAgain { ask });
                 return Ok(());
             }
-            Next::Decided(permit, result) => return self.decided(slot, asking, permit, result, None),
+            AskOwnerStep::Decided(permit, result) => return self.decided(slot, asking, permit, result, None),
         };
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         if let Some(state) = process.sessions.get_mut(&asking.session) {
@@ -335,22 +335,22 @@ impl World {
         slot: usize,
         attempt: u64,
         pair: Pair,
-        class: Option<Class>,
-        effects: &[BindEffect],
+        class: Option<VerdictClass>,
+        effects: &[StoreEffect],
     ) -> Result<(), String> {
         let (now, tick) = (self.now, self.tick(slot));
         let (mut noticed, mut others, mut successes) = (Noticed::default(), false, Vec::new());
         let mut forgiven = Vec::new();
         for effect in effects {
             match effect {
-                BindEffect::Learned { life, level, .. } => noticed.learned = Some((*life, *level)),
+                StoreEffect::Learned { life, level, .. } => noticed.learned = Some((*life, *level)),
                 // Under both keys, where there are two.
-                BindEffect::Succeeded { told, .. } => successes.push(*told),
-                BindEffect::NotRecorded { reason: NotRecorded::Late, .. } => noticed.late = true,
-                BindEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
-                BindEffect::Purged { cause: PurgeCause::LastGoodFailed, .. } => others = true,
-                BindEffect::Purged { cause: PurgeCause::UpstreamDistrusted, name, .. } => forgiven.extend(*name),
-                BindEffect::UpstreamDistrusted { .. } => self.report.distrusted += 1,
+                StoreEffect::Succeeded { told, .. } => successes.push(*told),
+                StoreEffect::NotRecorded { reason: NotRecorded::Late, .. } => noticed.late = true,
+                StoreEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
+                StoreEffect::Purged { cause: PurgeCause::LastGoodFailed, .. } => others = true,
+                StoreEffect::Purged { cause: PurgeCause::UpstreamDistrusted, name, .. } => forgiven.extend(*name),
+                StoreEffect::UpstreamDistrusted { .. } => self.report.distrusted += 1,
                 _ => {}
             }
         }
@@ -395,7 +395,7 @@ impl World {
     }
 
     /// Hands what the cache did to the node's thread.
-    fn publish(&mut self, slot: usize, effects: Vec<BindEffect>) {
+    fn publish(&mut self, slot: usize, effects: Vec<StoreEffect>) {
         if !effects.is_empty() {
             self.tell_node(slot, NodeEvent::Learned(effects));
         }
@@ -484,7 +484,7 @@ impl World {
         let now = self.process_time();
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         let Some(mut asking) = process.asking.remove(&ask) else { return Ok(()) };
-        let next = if now < asking.rules.due() { Next::Ask } else { asking.rules.late(now) };
+        let next = if now < asking.rules.due() { AskOwnerStep::Ask } else { asking.rules.late(now) };
         self.go_by(slot, ask, asking, next)
     }
 
@@ -540,31 +540,33 @@ impl World {
         }
         let granted = (permission == Permission::Granted).then_some(ask);
         match asking.rules.told(permission, now) {
-            Next::Decided(permit, result) => self.decided(slot, asking, permit, result, granted),
+            AskOwnerStep::Decided(permit, result) => self.decided(slot, asking, permit, result, granted),
             next => self.go_by(slot, ask, asking, next),
         }
     }
 
     /// Does what the node wants done.
-    pub(super) fn apply(&mut self, slot: usize, effects: Vec<Effect<u64>>) -> Result<(), String> {
+    pub(super) fn apply(&mut self, slot: usize, effects: Vec<NodeEffect<u64>>) -> Result<(), String> {
         for effect in effects {
             let Some(process) = &mut self.processes[slot] else { return Ok(()) };
             match effect {
-                Effect::Send { links, message, repairable } => self.send_message(slot, &links, message, repairable)?,
-                Effect::Close { link, why } => self.close(slot, link, why)?,
-                Effect::Permit { ask, permission } => self.permit(slot, ask, permission)?,
-                Effect::Release(waiters) => {
+                NodeEffect::Send { links, message, repairable } => {
+                    self.send_message(slot, &links, message, repairable)?
+                }
+                NodeEffect::Close { link, why } => self.close(slot, link, why)?,
+                NodeEffect::Permit { ask, permission } => self.permit(slot, ask, permission)?,
+                NodeEffect::Release(waiters) => {
                     for (waiter, release) in waiters {
                         self.release(slot, waiter, release)?;
                     }
                 }
-                Effect::Merged(_)
-                | Effect::Searches(_)
-                | Effect::OwnersChanged
-                | Effect::MembersChanged
-                | Effect::Answer { .. } => {}
-                Effect::Gathered { number, from, body: _ } => self.acknowledged(slot, number, &from),
-                Effect::SetClock(tick) => {
+                NodeEffect::Merged(_)
+                | NodeEffect::Searches(_)
+                | NodeEffect::OwnersChanged
+                | NodeEffect::MembersChanged
+                | NodeEffect::Answer { .. } => {}
+                NodeEffect::Gathered { number, from, body: _ } => self.acknowledged(slot, number, &from),
+                NodeEffect::SetClock(tick) => {
                     let leaps = process.clock.tick(self.now).until(tick) > Duration::from_secs(5);
                     process.clock.set(self.now, tick);
                     if leaps && process.joined {
@@ -574,22 +576,22 @@ impl World {
                         self.disturb_all(slot);
                     }
                 }
-                Effect::Joined { complete } => self.joined(slot, complete),
-                Effect::Left => {
+                NodeEffect::Joined { complete } => self.joined(slot, complete),
+                NodeEffect::Left => {
                     self.end(slot, false);
                     return Ok(());
                 }
-                Effect::Count(count) => self.count(slot, count)?,
+                NodeEffect::Count(count) => self.count(slot, count)?,
             }
         }
         Ok(())
     }
 
-    fn count(&mut self, slot: usize, count: Count) -> Result<(), String> {
+    fn count(&mut self, slot: usize, count: MetricEvent) -> Result<(), String> {
         match count {
-            Count::SyncDiffered => self.report.repaired += 1,
-            Count::ClockJumped => self.report.jumped += 1,
-            Count::Propagated { milliseconds } => {
+            MetricEvent::SyncDiffered => self.report.repaired += 1,
+            MetricEvent::ClockJumped => self.report.jumped += 1,
+            MetricEvent::Propagated { milliseconds } => {
                 // The clocks of the two are as far apart as anything is on its way. What was held up by a stopped
                 // process or a stalled connection may be older.
                 let bound = 2 * self.plan.slowest() / MILLISECOND + 2;
@@ -598,7 +600,7 @@ impl World {
                     return Err(format!("a fact took {milliseconds} ms to node {slot}, and the network {bound} ms"));
                 }
             }
-            Count::RefusedFuture | Count::RefusedKey | Count::SyncSame => {}
+            MetricEvent::RefusedFuture | MetricEvent::RefusedKey | MetricEvent::SyncSame => {}
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::cluster::event::{Direction, Event as NodeEvent, LinkId};
+use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent};
 use bindproxy_core::cluster::message::{Hello, Message};
 use bindproxy_core::cluster::wire;
 use bindproxy_core::store::Fact;

@@ -13,7 +13,7 @@ use bindproxy_core::cluster::node::{Node, NodeSettings};
 use bindproxy_core::cluster::waiter::Waiter;
 use bindproxy_core::search_cache::rule_set::RuleSet;
 use bindproxy_core::search_cache::update::SearchUpdate;
-use bindproxy_core::store::{BindCache, HashKey, Keys, Policy, Servers, VerdictRules};
+use bindproxy_core::store::{BindCache, HashKey, Keys, Servers, StorePolicy, VerdictRules};
 use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -60,7 +60,7 @@ impl Member {
     pub(super) fn new(number: usize, clock: u64, metrics: SearchCacheMetrics) -> Self {
         let outside = Outside { clock: Arc::new(clock.into()), ..Outside::default() };
         let life = Duration::from_secs(60);
-        let policy = Policy {
+        let policy = StorePolicy {
             ttl: life,
             max_ttl: life,
             first_ttl: life,

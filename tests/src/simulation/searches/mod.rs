@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use bindproxy::codec::frame::{self, Peek};
 use bindproxy::metrics::Metrics;
-use bindproxy::search_cache::{Lookup, Patience, Surroundings as _, Wanted, Write};
+use bindproxy::search_cache::{Coalescing, Lookup, Surroundings as _, Wanted, Write};
 use bindproxy_core::search_cache::rule::Identity;
 use bindproxy_core::search_cache::update::Answer;
 use rand::{RngExt as _, SeedableRng as _};
@@ -90,7 +90,7 @@ fn search(world: &mut World, member: usize, area: usize, identity: u8) {
     let request = request::message(1, &request::search(AREAS[area], Scope::One, &request::present("cn"), &["cn"], 0));
     let Member { cache, outside, .. } = &world.members[member];
     let Some(wanted) = Wanted::by(cache, IDENTITIES[usize::from(identity)], &request, &peek(&request)) else { return };
-    match wanted.look_up(cache, Patience::Waits, outside.now()) {
+    match wanted.look_up(cache, Coalescing::Waits, outside.now()) {
         Lookup::Hit(answer) => check(world, &answer, member, area, identity),
         Lookup::Bypass => {}
         Lookup::Wait(_) => {

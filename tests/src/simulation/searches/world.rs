@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use bindproxy::search_cache::Surroundings as _;
-use bindproxy_core::cluster::event::{Direction, Effect, Event, LinkId};
+use bindproxy_core::cluster::event::{Direction, LinkId, NodeEffect, NodeEvent};
 use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire;
 use bindproxy_core::search_cache::update::SearchUpdate;
@@ -47,7 +47,7 @@ impl World {
         let mut world =
             Self { now: 0, random, fault, members, writes, report, violation: None, agenda, links, barriers };
         let all = 0..world.members.len();
-        all.clone().for_each(|member| world.handle(member, Event::Discovered { others: 0 }));
+        all.clone().for_each(|member| world.handle(member, NodeEvent::Discovered { others: 0 }));
         for from in all.clone() {
             all.clone().filter(|&to| to != from).for_each(|to| world.link([from, to]));
         }
@@ -85,7 +85,7 @@ impl World {
 
     fn publish(&mut self, member: usize) {
         let untold = std::mem::take(&mut *self.members[member].outside.untold.lock());
-        untold.into_iter().for_each(|update| self.handle(member, Event::Searches(update)));
+        untold.into_iter().for_each(|update| self.handle(member, NodeEvent::Searches(update)));
     }
 
     /// Sends the barrier for which a session holds the answer to a write.
@@ -94,7 +94,7 @@ impl World {
         let written = self.members[member].written;
         self.members[member].promise(written);
         self.barriers.push(written);
-        self.handle(member, Event::Gather { number: self.barriers.len() as u64 - 1, query: None });
+        self.handle(member, NodeEvent::Gather { number: self.barriers.len() as u64 - 1, query: None });
     }
 
     fn link(&mut self, ends: [usize; 2]) {
@@ -105,7 +105,7 @@ impl World {
             let other = &self.members[other];
             let mut hello = other.node.hello(&other.binds, other.outside.now());
             hello.now.0 -= self.random.random_range(0..10);
-            self.handle(own, Event::Linked { link, direction, hello });
+            self.handle(own, NodeEvent::Linked { link, direction, hello });
         }
     }
 
@@ -113,7 +113,7 @@ impl World {
     pub(super) fn cut(&mut self) {
         let number = self.random.random_range(0..self.links.len());
         let Some(Link { ends, .. }) = self.links[number].take() else { return };
-        ends.into_iter().for_each(|end| self.handle(end, Event::Unlinked { link: LinkId(number as u64) }));
+        ends.into_iter().for_each(|end| self.handle(end, NodeEvent::Unlinked { link: LinkId(number as u64) }));
         let pause = self.random.random_range(0..600);
         self.after(pause, move |world| {
             world.link(ends);
@@ -122,25 +122,25 @@ impl World {
         });
     }
 
-    fn handle(&mut self, number: usize, event: Event) {
+    fn handle(&mut self, number: usize, event: NodeEvent) {
         let loses_changes = match event {
-            Event::Linked { .. } => self.fault == Some(Fault::MissedWritesAreNotRepeated),
+            NodeEvent::Linked { .. } => self.fault == Some(Fault::MissedWritesAreNotRepeated),
             _ => self.fault == Some(Fault::WritesAreNotTold),
         };
         let member = &mut self.members[number];
         for effect in member.node.handle(&member.binds, event, member.outside.now(), &mut self.random) {
             match effect {
-                Effect::Send { message: Message::Searches { update: SearchUpdate::Changed(_), .. }, .. }
+                NodeEffect::Send { message: Message::Searches { update: SearchUpdate::Changed(_), .. }, .. }
                     if loses_changes => {}
-                Effect::Send { repairable: true, .. } if self.random.random_ratio(1, 10) => {}
+                NodeEffect::Send { repairable: true, .. } if self.random.random_ratio(1, 10) => {}
                 // There are no failed binds to compare.
-                Effect::Send { message: Message::Compare { .. }, .. } => {}
-                Effect::Send { links, message, .. } => {
+                NodeEffect::Send { message: Message::Compare { .. }, .. } => {}
+                NodeEffect::Send { links, message, .. } => {
                     links.into_iter().for_each(|link| self.send(number, link, &message))
                 }
-                Effect::SetClock(now) => self.members[number].outside.clock.store(now.0, Ordering::Relaxed),
-                Effect::Searches(update) => self.hear(number, update),
-                Effect::Gathered { number, from, body: _ } => {
+                NodeEffect::SetClock(now) => self.members[number].outside.clock.store(now.0, Ordering::Relaxed),
+                NodeEffect::Searches(update) => self.hear(number, update),
+                NodeEffect::Gathered { number, from, body: _ } => {
                     self.members[from.parse::<usize>().expect("a number")].promise(self.barriers[number as usize]);
                     self.report.acknowledged += 1;
                 }
@@ -168,7 +168,7 @@ impl World {
         self.after(delay, move |world| {
             if world.links[link.0 as usize].is_some() {
                 let message = wire::decode(&frame[wire::LENGTH_OCTETS..]).expect("a message");
-                world.handle(to, Event::Received { link, message });
+                world.handle(to, NodeEvent::Received { link, message });
             }
         });
     }

@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
-use super::super::event::{Count, Effect};
-use super::super::message::Standing;
+use super::super::event::{MetricEvent, NodeEffect};
+use super::super::message::MemberPhase;
 use super::{Node, Step};
 use crate::time::Tick;
 
 /// The largest difference between two clocks at which the order of their facts can still be trusted: 5 s.
-pub(super) const BOUND: Duration = Duration::from_secs(5);
+pub(super) const MAX_CLOCK_JUMP: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct Alignment {
@@ -22,25 +22,25 @@ pub(super) struct Alignment {
 
 impl Node {
     /// Follows the time that another member sent, if it is ahead.
-    pub(super) fn align<S>(&mut self, step: &mut Step<'_, S>, standing: Standing, theirs: Tick) {
-        if standing == Standing::Joining {
+    pub(super) fn align<S>(&mut self, step: &mut Step<'_, S>, standing: MemberPhase, theirs: Tick) {
+        if standing == MemberPhase::Joining {
             // Its time still comes from its wall clock. It will adopt ours.
             return;
         }
-        let adopt = self.standing == Standing::Joining && !std::mem::replace(&mut self.clock.adopted, true);
+        let adopt = self.standing == MemberPhase::Joining && !std::mem::replace(&mut self.clock.adopted, true);
         if !adopt && theirs <= step.now {
             return;
         }
-        if !adopt && step.now.until(theirs) > BOUND {
+        if !adopt && step.now.until(theirs) > MAX_CLOCK_JUMP {
             // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Facts
             // that forgive stay and count as made now. Failures are dropped, which costs additional attempts but never
             // refuses a right password.
             if step.cache.leap(theirs) > 0 {
-                step.count(Count::ClockJumped);
+                step.count(MetricEvent::ClockJumped);
             }
             self.sync_with_everybody();
         }
         step.now = theirs;
-        step.effects.push(Effect::SetClock(theirs));
+        step.effects.push(NodeEffect::SetClock(theirs));
     }
 }

@@ -1,6 +1,6 @@
 //! Questions to every member on behalf of the admin API, and their answers.
 
-use super::super::event::{Effect, LinkId};
+use super::super::event::{LinkId, NodeEffect};
 use super::super::message::Message;
 use super::{Node, Step, leave};
 
@@ -24,14 +24,14 @@ impl Node {
         if number == leave::BARRIER {
             self.leaving.forget(link);
         } else if let Some(member) = self.members.at(link) {
-            step.effects.push(Effect::Gathered { number, from: member.name.clone(), body: None });
+            step.effects.push(NodeEffect::Gathered { number, from: member.name.clone(), body: None });
         }
     }
 
     /// Passes a member's answer on to the admin API.
     pub(super) fn replied<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, number: u64, body: Vec<u8>) {
         if let Some(member) = self.members.at(link) {
-            step.effects.push(Effect::Gathered { number, from: member.name.clone(), body: Some(body) });
+            step.effects.push(NodeEffect::Gathered { number, from: member.name.clone(), body: Some(body) });
         }
     }
 }

@@ -4,20 +4,20 @@
 //! joined. It waits at most [`PATIENCE`]. Before it serves clients, it waits a moment for members that join at the same
 //! time: until they know of each other, each would own every name, and try the same password at the directory.
 
-use super::super::event::{Effect, LinkId};
+use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{self, Beat, Member};
-use super::super::message::{Message, Standing};
+use super::super::message::{MemberPhase, Message};
 use super::{Node, Step};
 use crate::store::Fact;
 
 /// Beats until a node starts with what it has: 10 s.
-const PATIENCE: u64 = 20;
+const JOIN_TIMEOUT: u64 = 20;
 /// Beats until a node stops waiting for the members that it dialled to dial it back: 2 s.
-pub(super) const DIALLED_BACK: u64 = 4;
+pub(super) const DIAL_BACK_TIMEOUT: u64 = 4;
 /// Beats that a node which has joined waits for others that are joining: 2 s.
-const TOGETHER: u64 = 4;
+const OTHER_JOINERS_TIMEOUT: u64 = 4;
 /// The most facts that are taken from the cache at once.
-const EXPORT: usize = 512;
+const EXPORT_BATCH: usize = 512;
 /// Octets of one fact in a snapshot, estimated generously. The verdict of a failure is added.
 const FACT_OCTETS: usize = 128;
 /// The most octets of one part of a snapshot, by the same estimate. A frame holds 256 KiB.
@@ -74,7 +74,7 @@ impl Node {
         if let Stage::Together { since, complete } = self.joining.stage {
             return self.go_on_together(step, since, complete);
         }
-        if self.standing != Standing::Joining {
+        if self.standing != MemberPhase::Joining {
             return;
         }
         let keys = self.settings.keys;
@@ -90,7 +90,7 @@ impl Node {
                 let nobody = !self
                     .members
                     .iter()
-                    .any(|member| member.standing == Standing::Joined && members::share_a_key(&keys, &member.keys));
+                    .any(|member| member.standing == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
                 nobody && self.joining.others.is_some_and(|others| met >= others)
             }
             Stage::Complete { from } => {
@@ -108,19 +108,19 @@ impl Node {
         // A member without a connection to this node cannot ask it for leases, so binds of its clients and of this
         // node's would reach the directory side by side.
         let not_heard = |member: &Member| member.dialled.is_some() && member.accepted.is_none();
-        let is_heard = self.beat.0 >= DIALLED_BACK || !self.members.iter().any(not_heard);
+        let is_heard = self.beat.0 >= DIAL_BACK_TIMEOUT || !self.members.iter().any(not_heard);
         if has_everything && is_heard {
             return self.join(step, true);
         }
-        if self.beat.since(Beat::default()) >= PATIENCE {
+        if self.beat.since(Beat::default()) >= JOIN_TIMEOUT {
             self.join(step, false);
         }
     }
 
     fn join<S>(&mut self, step: &mut Step<'_, S>, complete: bool) {
-        self.standing = Standing::Joined;
+        self.standing = MemberPhase::Joined;
         self.tell_standing(step);
-        step.effects.push(Effect::MembersChanged);
+        step.effects.push(NodeEffect::MembersChanged);
         // The snapshot may lack facts that a member learned while it had no connection to this node.
         self.sync_with_everybody();
         self.joining.stage = Stage::Together { since: self.beat, complete };
@@ -129,11 +129,11 @@ impl Node {
 
     fn go_on_together<S>(&mut self, step: &mut Step<'_, S>, since: Beat, complete: bool) {
         let keys = self.settings.keys;
-        let joins = |member: &Member| member.standing == Standing::Joining && member.channel(&keys).is_some();
-        let is_patient = self.beat.since(since) < TOGETHER && self.beat.0 < PATIENCE;
+        let joins = |member: &Member| member.standing == MemberPhase::Joining && member.channel(&keys).is_some();
+        let is_patient = self.beat.since(since) < OTHER_JOINERS_TIMEOUT && self.beat.0 < JOIN_TIMEOUT;
         if !(is_patient && self.members.iter().any(joins)) {
             self.joining.stage = Stage::Over;
-            step.effects.push(Effect::Joined { complete });
+            step.effects.push(NodeEffect::Joined { complete });
         }
     }
 
@@ -156,7 +156,7 @@ impl Node {
         let mut octets = 0;
         let mut next = Some(cursor);
         while let Some(cursor) = next {
-            let slice = step.cache.export(cursor, EXPORT, step.now);
+            let slice = step.cache.export(cursor, EXPORT_BATCH, step.now);
             let more: usize = slice.facts.iter().map(reckoned).sum();
             if !facts.is_empty() && octets + more > PART_OCTETS {
                 break;

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::super::event::{Effect, LinkId, Permission};
+use super::super::event::{LinkId, NodeEffect, Permission};
 use super::super::members::Beat;
-use super::super::message::{AskId, KeyId, LeaseAnswer, Message, NodeId, Standing};
+use super::super::message::{AskId, KeyId, LeaseAnswer, MemberPhase, Message, NodeId};
 use super::super::owners::Owner;
 use super::super::waiter::{PeerWaiter, Waiter};
 use super::{Node, Step};
@@ -19,15 +19,15 @@ const MAX_GRANTS: usize = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     /// Attempts of this node's sessions that other members were asked about.
-    asked: BTreeMap<AskId, Asked>,
+    asked: BTreeMap<AskId, LeaseRequest>,
     /// Leases that other members hold from this node.
-    granted: BTreeMap<Holder, Grant>,
+    granted: BTreeMap<GrantKey, Grant>,
     /// Attempts of other members that wait in this node's cache.
     parked: HashSet<PeerWaiter>,
 }
 
 #[derive(Debug)]
-struct Asked {
+struct LeaseRequest {
     owner: NodeId,
     /// As it was sent to the owner.
     digest: Digest,
@@ -37,7 +37,7 @@ struct Asked {
 }
 
 /// Ordered by member first, so that all grants of one member are found at once.
-type Holder = (NodeId, AskId);
+type GrantKey = (NodeId, AskId);
 
 #[derive(Debug)]
 struct Grant {
@@ -58,7 +58,7 @@ impl Leases {
         self.asked.retain(|&ask, asked| {
             let lost = asked.owner == owner;
             if lost && !asked.granted {
-                step.effects.push(Effect::Permit { ask, permission: Permission::AskAgain });
+                step.effects.push(NodeEffect::Permit { ask, permission: Permission::AskAgain });
             }
             !lost
         });
@@ -75,7 +75,7 @@ impl Node {
                 None => Permission::Unable,
                 Some(link) => {
                     let shared = self.owners.shared(credential);
-                    let asked = Asked { owner, digest: shared.digest, granted: false, forgiven: false };
+                    let asked = LeaseRequest { owner, digest: shared.digest, granted: false, forgiven: false };
                     self.leases.asked.insert(ask, asked);
                     // An owner that has missed a purge would let the session wait for an attempt from before it.
                     let facts = step.cache.recent_purges(&shared.name, self.settings.lease_life, step.now);
@@ -87,12 +87,12 @@ impl Node {
                 }
             },
         };
-        step.effects.push(Effect::Permit { ask, permission });
+        step.effects.push(NodeEffect::Permit { ask, permission });
     }
 
     /// Withdraws the question of a session that no longer waits.
     pub(super) fn withdrawn<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, timed_out: bool) {
-        let Some(Asked { owner, .. }) = self.leases.asked.remove(&ask) else { return };
+        let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         let Some(member) = self.members.get_mut(owner) else { return };
         let link = member.dialled;
         if timed_out && !std::mem::replace(&mut member.unresponsive, true) {
@@ -106,7 +106,7 @@ impl Node {
 
     /// Reports the outcome of an attempt to the owner that granted it.
     pub(super) fn concluded<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, conclusion: Conclusion) {
-        let Some(Asked { owner, .. }) = self.leases.asked.remove(&ask) else { return };
+        let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         if let Some(link) = self.members.get(owner).and_then(|member| member.dialled) {
             self.say(step, vec![link], Message::Concluded { ask, conclusion });
         }
@@ -132,7 +132,7 @@ impl Node {
         if !matches!(permission, Permission::Granted | Permission::Waiting) {
             self.leases.asked.remove(&ask);
         }
-        step.effects.push(Effect::Permit { ask, permission });
+        step.effects.push(NodeEffect::Permit { ask, permission });
     }
 
     /// Decides about another member's attempt for a name that this node owns in that member's view.
@@ -154,7 +154,7 @@ impl Node {
     ) {
         let credential = Credential::of(name, digest);
         let full = self.leases.granted.len() + self.leases.parked.len() >= MAX_GRANTS;
-        if full || self.standing != Standing::Joined || !self.settings.keys.accepts(key) {
+        if full || self.standing != MemberPhase::Joined || !self.settings.keys.accepts(key) {
             return self.say(step, vec![link], Message::Answer { ask, answer: LeaseAnswer::Unable });
         }
         let waiter = PeerWaiter { node, ask };
@@ -179,7 +179,7 @@ impl Node {
     }
 
     /// Hands a lease of this node's cache to another member.
-    fn grant(&mut self, holder: Holder, lease: Lease) -> LeaseAnswer {
+    fn grant(&mut self, holder: GrantKey, lease: Lease) -> LeaseAnswer {
         if !lease.is_shared() {
             return LeaseAnswer::Free;
         }
@@ -215,7 +215,7 @@ impl Node {
         let beats = u64::try_from(self.settings.lease_life.as_millis() / 500).unwrap_or(u64::MAX).saturating_add(1);
         let beat = self.beat;
         let overdue = |grant: &Grant| beat.since(grant.since) > beats;
-        let holders: Vec<Holder> =
+        let holders: Vec<GrantKey> =
             self.leases.granted.iter().filter(|(_, grant)| overdue(grant)).map(|(&holder, _)| holder).collect();
         for (node, ask) in holders {
             self.conclude(step, node, ask, Conclusion::Fault);
@@ -261,7 +261,7 @@ impl Node {
             }
         }
         if !sessions.is_empty() {
-            step.effects.push(Effect::Release(sessions));
+            step.effects.push(NodeEffect::Release(sessions));
         }
     }
 }

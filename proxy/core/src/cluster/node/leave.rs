@@ -1,14 +1,14 @@
 //! The end of a run: the node grants no new leases, hands over its facts and says goodbye.
 
-use super::super::event::{Effect, LinkId};
+use super::super::event::{LinkId, NodeEffect};
 use super::super::members::Beat;
-use super::super::message::{Message, Standing};
+use super::super::message::{MemberPhase, Message};
 use super::{Node, Step};
 
 /// The number of the barrier that a leaving node waits for. Gathers count up from 0 and never reach it.
 pub(super) const BARRIER: u64 = u64::MAX;
 /// Beats that the other members have to process the last facts: 2 s.
-const PATIENCE: u64 = 4;
+const LEAVE_TIMEOUT: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Leaving {
@@ -30,7 +30,7 @@ impl Node {
         if self.leaving.since.is_some() {
             return;
         }
-        self.standing = Standing::Leaving;
+        self.standing = MemberPhase::Leaving;
         self.leaving.since = Some(self.beat);
         self.leaving.waiting = self.members.dialled_links();
         self.tell_standing(step);
@@ -40,9 +40,9 @@ impl Node {
 
     pub(super) fn go_on_leaving<S>(&mut self, step: &mut Step<'_, S>) {
         let Some(since) = self.leaving.since else { return };
-        let over = self.leaving.waiting.is_empty() || self.beat.since(since) >= PATIENCE;
+        let over = self.leaving.waiting.is_empty() || self.beat.since(since) >= LEAVE_TIMEOUT;
         if over && !std::mem::replace(&mut self.leaving.done, true) {
-            step.effects.push(Effect::Left);
+            step.effects.push(NodeEffect::Left);
         }
     }
 }

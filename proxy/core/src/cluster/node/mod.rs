@@ -17,10 +17,10 @@ mod tests;
 
 use std::time::Duration;
 
-use super::event::{Count, Direction, Effect, Event, LinkId};
+use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
 use super::message::{
-    ACCOUNT_RECORDS, Hello, KeyIds, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE, Standing,
+    ACCOUNT_RECORDS, Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE,
 };
 use super::owners::Owners;
 use super::waiter::Waiter;
@@ -48,7 +48,7 @@ pub struct NodeSettings {
 #[derive(Debug)]
 pub struct Node {
     settings: NodeSettings,
-    standing: Standing,
+    standing: MemberPhase,
     members: Members,
     owners: Owners,
     beat: Beat,
@@ -66,12 +66,12 @@ pub struct Node {
 struct Step<'a, S> {
     cache: &'a BindCache<Waiter<S>>,
     now: Tick,
-    effects: Vec<Effect<S>>,
+    effects: Vec<NodeEffect<S>>,
 }
 
 impl<S> Step<'_, S> {
-    fn count(&mut self, count: Count) {
-        self.effects.push(Effect::Count(count));
+    fn count(&mut self, count: MetricEvent) {
+        self.effects.push(NodeEffect::Count(count));
     }
 }
 
@@ -82,7 +82,7 @@ impl Node {
         let owners = Owners::new(settings.node, [], settings.keys, false);
         Self {
             settings,
-            standing: Standing::Joining,
+            standing: MemberPhase::Joining,
             members: Members::default(),
             owners,
             beat: Beat::default(),
@@ -100,31 +100,31 @@ impl Node {
     pub fn handle<S>(
         &mut self,
         cache: &BindCache<Waiter<S>>,
-        event: Event,
+        event: NodeEvent,
         now: Tick,
         random: &mut impl rand::Rng,
-    ) -> Vec<Effect<S>> {
+    ) -> Vec<NodeEffect<S>> {
         let mut step = Step { cache, now, effects: Vec::new() };
         match event {
-            Event::Linked { link, direction, hello } => self.linked(&mut step, link, direction, &hello),
-            Event::Received { link, message } => self.received(&mut step, link, message),
-            Event::Unlinked { link } => self.unlinked(&mut step, link),
-            Event::Drained { link } => self.syncs.want(link),
-            Event::Discovered { others } => self.joining.discovered(others),
-            Event::Learned(effects) => self.learned(&mut step, effects),
-            Event::Searches(update) => self.tell_searches(&mut step, update),
-            Event::Overran => self.sync_with_everybody(),
-            Event::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
-            Event::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
-            Event::Concluded { ask, conclusion } => self.concluded(&mut step, ask, conclusion),
-            Event::Released { waiter, release } => self.released(&mut step, waiter, release),
-            Event::Gather { number, query } => self.gather(&mut step, number, query),
-            Event::Answered { link, number, body } => {
+            NodeEvent::Linked { link, direction, hello } => self.linked(&mut step, link, direction, &hello),
+            NodeEvent::Received { link, message } => self.received(&mut step, link, message),
+            NodeEvent::Unlinked { link } => self.unlinked(&mut step, link),
+            NodeEvent::Drained { link } => self.syncs.want(link),
+            NodeEvent::Discovered { others } => self.joining.discovered(others),
+            NodeEvent::Learned(effects) => self.learned(&mut step, effects),
+            NodeEvent::Searches(update) => self.tell_searches(&mut step, update),
+            NodeEvent::Overran => self.sync_with_everybody(),
+            NodeEvent::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
+            NodeEvent::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
+            NodeEvent::Concluded { ask, conclusion } => self.concluded(&mut step, ask, conclusion),
+            NodeEvent::Released { waiter, release } => self.released(&mut step, waiter, release),
+            NodeEvent::Gather { number, query } => self.gather(&mut step, number, query),
+            NodeEvent::Answered { link, number, body } => {
                 self.say(&mut step, vec![link], Message::Reply { number, body });
             }
-            Event::Rotated(keys) => self.rotated(&mut step, keys),
-            Event::Ticked => self.ticked(&mut step, random),
-            Event::Leave => self.leave(&mut step),
+            NodeEvent::Rotated(keys) => self.rotated(&mut step, keys),
+            NodeEvent::Ticked => self.ticked(&mut step, random),
+            NodeEvent::Leave => self.leave(&mut step),
         }
         self.go_on_joining(&mut step);
         self.go_on_syncing(&mut step);
@@ -133,7 +133,7 @@ impl Node {
     }
 
     /// Sends the facts that were collected since the last flush.
-    pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<Effect<S>> {
+    pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
         let mut step = Step { cache, now, effects: Vec::new() };
         self.post(&mut step);
         step.effects
@@ -174,17 +174,17 @@ impl Node {
     }
 
     #[must_use]
-    pub fn standing(&self) -> Standing {
+    pub fn standing(&self) -> MemberPhase {
         self.standing
     }
 
     fn linked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
         if let Some(replaced) = self.members.linked(link, direction, hello) {
-            step.effects.push(Effect::Close { link: replaced, why: "the member opened another connection" });
+            step.effects.push(NodeEffect::Close { link: replaced, why: "the member opened another connection" });
             self.forget_link(step, replaced, hello.node, direction);
         }
         self.align(step, hello.standing, hello.now);
-        step.effects.push(Effect::MembersChanged);
+        step.effects.push(NodeEffect::MembersChanged);
         self.reckon_owners(step);
         // The greeting was written before the connection counted as up, and may be outdated.
         self.say(step, vec![link], Message::Update { standing: self.standing, keys: self.settings.keys });
@@ -192,7 +192,7 @@ impl Node {
             self.repeat_changes(step, link);
         }
         // From now on this node pushes what it learns to the member. A comparison brings it what was learned before.
-        if direction == Direction::Dialled && self.standing == Standing::Joined {
+        if direction == Direction::Dialled && self.standing == MemberPhase::Joined {
             self.syncs.want(link);
         }
     }
@@ -200,7 +200,7 @@ impl Node {
     fn unlinked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
         let Some((node, direction)) = self.members.unlinked(link, self.beat) else { return };
         self.forget_link(step, link, node, direction);
-        step.effects.push(Effect::MembersChanged);
+        step.effects.push(NodeEffect::MembersChanged);
         self.reckon_owners(step);
     }
 
@@ -231,7 +231,7 @@ impl Node {
             }
             Message::Searches { sent, update } => {
                 self.align(step, standing, sent);
-                step.effects.push(Effect::Searches(update));
+                step.effects.push(NodeEffect::Searches(update));
             }
             // Without a common key the member cannot use anything that this node holds. A correct member does not ask.
             Message::SnapshotRequest { .. }
@@ -241,7 +241,7 @@ impl Node {
             | Message::Want { .. }
                 if !shares_a_key =>
             {
-                step.count(Count::RefusedKey);
+                step.count(MetricEvent::RefusedKey);
             }
             Message::SnapshotRequest { cursor } => self.send_snapshot(step, link, cursor),
             Message::SnapshotPart { sent, facts, next } => {
@@ -262,7 +262,7 @@ impl Node {
             Message::Barrier { number } => self.say(step, vec![link], Message::Passed { number }),
             Message::Passed { number } => self.passed(step, link, number),
             Message::Query { number, body } => {
-                step.effects.push(Effect::Answer { link, number, query: body });
+                step.effects.push(NodeEffect::Answer { link, number, query: body });
             }
             Message::Reply { number, body } => self.replied(step, link, number, body),
             Message::Ping { now, number } => {
@@ -274,7 +274,7 @@ impl Node {
                 if let Some(member) = self.members.at_mut(link)
                     && std::mem::replace(&mut member.entries, entries) != entries
                 {
-                    step.effects.push(Effect::MembersChanged);
+                    step.effects.push(NodeEffect::MembersChanged);
                 }
                 self.align(step, standing, now);
             }
@@ -282,14 +282,14 @@ impl Node {
         }
     }
 
-    fn updated<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, standing: Standing, keys: KeyIds) {
+    fn updated<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, standing: MemberPhase, keys: KeyIds) {
         let Some(member) = self.members.at_mut(link) else { return };
         let rotated = member.keys != keys;
-        let joined = member.standing == Standing::Joining && standing == Standing::Joined;
+        let joined = member.standing == MemberPhase::Joining && standing == MemberPhase::Joined;
         member.standing = member.standing.max(standing);
         member.keys = keys;
         let channel = member.dialled;
-        step.effects.push(Effect::MembersChanged);
+        step.effects.push(NodeEffect::MembersChanged);
         self.reckon_owners(step);
         let Some(channel) = channel else { return };
         if rotated {
@@ -325,7 +325,7 @@ impl Node {
             |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
         step.cache.set_by_ascii_folding(self.members.iter().any(folds_less));
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, by_previous);
-        step.effects.push(Effect::OwnersChanged);
+        step.effects.push(NodeEffect::OwnersChanged);
     }
 
     fn tell_standing<S>(&mut self, step: &mut Step<'_, S>) {
@@ -337,7 +337,7 @@ impl Node {
     fn ticked<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
         self.beat.0 += 1;
         if self.members.forget(self.beat) {
-            step.effects.push(Effect::MembersChanged);
+            step.effects.push(NodeEffect::MembersChanged);
         }
         if self.beat.0.is_multiple_of(PING_EVERY) {
             self.ping(step, self.members.dialled_links());
@@ -355,7 +355,7 @@ impl Node {
     fn say<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>, message: Message) {
         self.post(step);
         if !links.is_empty() {
-            step.effects.push(Effect::Send { links, message, repairable: false });
+            step.effects.push(NodeEffect::Send { links, message, repairable: false });
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Sends facts to the other members as soon as they are learned, and merges those that they send.
 
-use super::super::event::{Count, Effect, LinkId};
+use super::super::event::{LinkId, MetricEvent, NodeEffect};
 use super::super::message::Message;
 use super::super::{members, wire};
-use super::clock::BOUND;
+use super::clock::MAX_CLOCK_JUMP;
 use super::{Node, Step};
-use crate::store::record::What;
-use crate::store::{Effect as BindEffect, Fact, FailureFact, Past, Stamp};
+use crate::store::record::EventKind;
+use crate::store::{EventTime, Fact, FailureFact, Stamp, StoreEffect};
 use crate::time::Tick;
 
 /// Facts that wait for the end of a batch.
@@ -17,7 +17,7 @@ pub(super) struct Outbox {
 
 impl Node {
     /// Collects what this node's cache learned, for the other members.
-    pub(super) fn learned<S>(&mut self, step: &mut Step<'_, S>, effects: Vec<BindEffect>) {
+    pub(super) fn learned<S>(&mut self, step: &mut Step<'_, S>, effects: Vec<StoreEffect>) {
         self.outbox.facts.extend(effects.iter().filter_map(|effect| step.cache.fact_of(effect, step.now)));
     }
 
@@ -38,7 +38,7 @@ impl Node {
         let news = self.merge(step, link, facts);
         if news {
             let milliseconds = u64::try_from(step.now.since(sent).as_millis()).unwrap_or(u64::MAX);
-            step.count(Count::Propagated { milliseconds });
+            step.count(MetricEvent::Propagated { milliseconds });
         }
     }
 
@@ -47,16 +47,16 @@ impl Node {
         let Some(member) = self.members.at(link) else { return false };
         let teller = member.node;
         if !members::share_a_key(&self.settings.keys, &member.keys) {
-            step.count(Count::RefusedKey);
+            step.count(MetricEvent::RefusedKey);
             return false;
         }
-        let latest = step.now.after(BOUND);
+        let latest = step.now.after(MAX_CLOCK_JUMP);
         let mut changed = false;
         let mut seen = Vec::new();
         let mut newer = Vec::new();
         for fact in facts {
             if happened(fact) > latest {
-                step.count(Count::RefusedFuture);
+                step.count(MetricEvent::RefusedFuture);
                 continue;
             }
             let merged = step.cache.merge(fact, step.now);
@@ -68,7 +68,7 @@ impl Node {
             newer.extend(merged.newer);
         }
         if !seen.is_empty() {
-            step.effects.push(Effect::Merged(seen));
+            step.effects.push(NodeEffect::Merged(seen));
         }
         if !newer.is_empty() {
             newer.dedup();
@@ -83,7 +83,7 @@ impl Node {
 pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
     let may_be_dropped = |fact: &Fact| match fact {
         Fact::Failure(_) => true,
-        Fact::Account(fact) => fact.event.what != What::Pardoned,
+        Fact::Account(fact) => fact.event.what != EventKind::Pardoned,
         Fact::Name(_) | Fact::FlushedAll(_) => false,
     };
     let (failures, pardons): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(may_be_dropped);
@@ -92,7 +92,7 @@ pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec
         while !rest.is_empty() {
             let (part, more) = rest.split_at(wire::facts_that_fit(rest, wire::PUSH_OCTETS));
             let message = Message::Facts { sent: step.now, facts: part.to_vec() };
-            step.effects.push(Effect::Send { links: links.to_vec(), message, repairable });
+            step.effects.push(NodeEffect::Send { links: links.to_vec(), message, repairable });
             rest = more;
         }
     }
@@ -100,7 +100,7 @@ pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec
 
 /// Returns the time of the latest event that a fact describes.
 fn happened(fact: &Fact) -> Tick {
-    let latest = |times: &[Past]| times.iter().filter_map(|past| past.tick()).max().unwrap_or_default();
+    let latest = |times: &[EventTime]| times.iter().filter_map(|past| past.tick()).max().unwrap_or_default();
     match fact {
         Fact::Failure(FailureFact { name: _, digest: _, stamp, expires: _, level: _, state: _, verdict: _ }) => {
             Stamp::at(*stamp)

@@ -1,13 +1,13 @@
 //! Tells the other members the answers to searches, and the changes that remove them.
 
-use super::super::event::{Effect, LinkId};
+use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{Member, State};
 use super::super::message::{Message, SEARCH_CACHE};
 use super::{Node, Step};
 use crate::search_cache::update::{Change, SearchUpdate};
 
 /// In a larger cluster, sending every answer to every member costs more than it saves.
-const MOST_SHARING_MEMBERS: usize = 5;
+const MAX_SHARING_MEMBERS: usize = 5;
 
 impl Node {
     pub(super) fn tell_searches<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
@@ -27,7 +27,7 @@ impl Node {
             SearchUpdate::Answered(_) => (self.sharing_links(), true),
         };
         if !links.is_empty() {
-            step.effects.push(Effect::Send {
+            step.effects.push(NodeEffect::Send {
                 links,
                 message: Message::Searches { sent: step.now, update },
                 repairable,
@@ -48,7 +48,7 @@ impl Node {
     /// Returns the connections for answers. There are none while a member of an older release does not report its writes.
     fn sharing_links(&self) -> Vec<LinkId> {
         let others = || self.members.iter().filter(|member| member.state() != State::Left);
-        if others().count() >= MOST_SHARING_MEMBERS || !others().all(knows_searches) {
+        if others().count() >= MAX_SHARING_MEMBERS || !others().all(knows_searches) {
             return Vec::new();
         }
         let same_key = others().filter(|member| member.keys.current == self.settings.keys.current);
@@ -66,7 +66,7 @@ mod tests {
 
     use rand::SeedableRng as _;
 
-    use super::super::super::event::{Direction, Event};
+    use super::super::super::event::{Direction, NodeEvent};
     use super::super::super::message::{Hello, KeyId, KeyIds, NodeId};
     use super::super::super::waiter::Waiter;
     use super::super::NodeSettings;
@@ -91,9 +91,9 @@ mod tests {
             let hello = Hello { features, keys: keys(key), node: NodeId(number), ..node.hello(&cache, Tick(1)) };
             node.members.linked(LinkId(number), Direction::Dialled, &hello);
         }
-        let event = Event::Searches(SearchUpdate::Changed(Change::of_everything(Tick(1))));
+        let event = NodeEvent::Searches(SearchUpdate::Changed(Change::of_everything(Tick(1))));
         let effects = node.handle(&cache, event, Tick(1), &mut random);
-        let [Effect::Send { links, repairable: false, .. }] = &effects[..] else { panic!("{effects:?}") };
+        let [NodeEffect::Send { links, repairable: false, .. }] = &effects[..] else { panic!("{effects:?}") };
         (node.sharing_links().len(), links.len())
     }
 

@@ -8,21 +8,21 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use rand::RngExt;
 
-use super::super::event::{Count, LinkId};
+use super::super::event::{LinkId, MetricEvent};
 use super::super::members::Beat;
-use super::super::message::{ACCOUNT_RECORDS, Leaf, Message, Standing, Sums, SyncId};
-use super::clock::BOUND;
+use super::super::message::{ACCOUNT_RECORDS, Leaf, MemberPhase, Message, Sums, SyncId};
+use super::clock::MAX_CLOCK_JUMP;
 use super::push::send_facts;
 use super::{Node, Step};
-use crate::store::{Compared, Fact, Tree};
+use crate::store::{ComparedFacts, Fact, Tree};
 use crate::time::Tick;
 
 /// Beats between two comparisons with a member chosen at random: 10 s.
-const EVERY: u64 = 20;
+const SYNC_INTERVAL: u64 = 20;
 /// Beats after which a comparison without progress is abandoned: 10 s.
-const PATIENCE: u64 = 20;
+const SYNC_TIMEOUT: u64 = 20;
 /// Facts of the last 3 s may still be on their way by push, so routine comparisons leave them out.
-const YOUNG: std::time::Duration = std::time::Duration::from_secs(3);
+const PUSH_GRACE: std::time::Duration = std::time::Duration::from_secs(3);
 /// The number of facts that one exchange of leaves should transfer.
 const BATCH: usize = 4096;
 /// The most octets of fingerprints in one message, estimated generously.
@@ -33,9 +33,9 @@ const LEAVES: usize = 65_536;
 pub(super) struct Syncs {
     /// Connections on which a comparison is due.
     wanted: BTreeMap<LinkId, Extent>,
-    active: Option<Active>,
+    active: Option<ActiveSync>,
     /// Sums for comparisons that other members began.
-    lent: HashMap<LinkId, Lent>,
+    lent: HashMap<LinkId, ServedTree>,
     last_id: u32,
     /// The cache's count of evicted entries at the last check.
     evicted: u64,
@@ -51,10 +51,10 @@ enum Extent {
 }
 
 #[derive(Debug)]
-struct Active {
+struct ActiveSync {
     link: LinkId,
     sync: SyncId,
-    compared: Compared,
+    compared: ComparedFacts,
     tree: Tree,
     since: Beat,
     /// Leaves whose sums differ.
@@ -64,7 +64,7 @@ struct Active {
 }
 
 #[derive(Debug)]
-struct Lent {
+struct ServedTree {
     sync: SyncId,
     tree: Tree,
     since: Beat,
@@ -87,7 +87,7 @@ impl Syncs {
         !self.wanted.contains_key(&link) && self.active.as_ref().is_none_or(|active| active.link != link)
     }
 
-    fn active(&mut self, link: LinkId, sync: SyncId) -> Option<&mut Active> {
+    fn active(&mut self, link: LinkId, sync: SyncId) -> Option<&mut ActiveSync> {
         self.active.as_mut().filter(|active| active.link == link && active.sync == sync)
     }
 }
@@ -99,8 +99,8 @@ impl Node {
         }
     }
 
-    fn compared(&self, link: LinkId, cut: Tick) -> Compared {
-        Compared {
+    fn compared(&self, link: LinkId, cut: Tick) -> ComparedFacts {
+        ComparedFacts {
             cut,
             has_records: self.members.at(link).is_some_and(|member| member.features & ACCOUNT_RECORDS != 0),
         }
@@ -109,9 +109,9 @@ impl Node {
     /// Now and then compares with a random member, even if nothing seems to be missing.
     pub(super) fn schedule_sync<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
-        self.syncs.active.take_if(|active| beat.since(active.since) > PATIENCE);
-        self.syncs.lent.retain(|_, lent| beat.since(lent.since) <= PATIENCE);
-        if !beat.0.is_multiple_of(EVERY) || self.standing != Standing::Joined {
+        self.syncs.active.take_if(|active| beat.since(active.since) > SYNC_TIMEOUT);
+        self.syncs.lent.retain(|_, lent| beat.since(lent.since) <= SYNC_TIMEOUT);
+        if !beat.0.is_multiple_of(SYNC_INTERVAL) || self.standing != MemberPhase::Joined {
             return;
         }
         let evicted = step.cache.evictions();
@@ -142,14 +142,14 @@ impl Node {
             let sync = SyncId(self.syncs.last_id);
             let cut = match extent {
                 // Purges are dated slightly into the future.
-                Extent::All => step.now.after(BOUND),
-                Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(YOUNG.as_millis()).unwrap_or(0))),
+                Extent::All => step.now.after(MAX_CLOCK_JUMP),
+                Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(PUSH_GRACE.as_millis()).unwrap_or(0))),
             };
             let tree = step.cache.tree(self.compared(link, cut), step.now);
             let (root, compared) = (tree.root(), self.compared(link, cut));
             let since = self.beat;
             self.syncs.active =
-                Some(Active { link, sync, compared, tree, since, differing: Vec::new(), to_show: Vec::new() });
+                Some(ActiveSync { link, sync, compared, tree, since, differing: Vec::new(), to_show: Vec::new() });
             return self.say(step, vec![link], Message::Compare { sync, cut, root });
         }
     }
@@ -161,7 +161,7 @@ impl Node {
             let stats = step.cache.stats();
             stats.live + stats.names > BATCH
         };
-        let is_joining = |link| self.members.at(link).is_some_and(|member| member.standing == Standing::Joining);
+        let is_joining = |link| self.members.at(link).is_some_and(|member| member.standing == MemberPhase::Joining);
         let link = self.syncs.wanted.keys().copied().find(|&link| !(is_joining(link) && is_large()))?;
         self.syncs.wanted.remove_entry(&link)
     }
@@ -174,14 +174,14 @@ impl Node {
         }
         let sums = sums((0..=u8::MAX).map(|branch| (branch, tree.branch(branch))));
         let since = self.beat;
-        self.syncs.lent.insert(link, Lent { sync, tree, since });
+        self.syncs.lent.insert(link, ServedTree { sync, tree, since });
         self.say(step, vec![link], Message::Branches { sync, sums });
     }
 
     pub(super) fn same<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId) {
         if self.syncs.active(link, sync).is_some() {
             self.syncs.active = None;
-            step.count(Count::SyncSame);
+            step.count(MetricEvent::SyncSame);
         }
     }
 
@@ -189,7 +189,7 @@ impl Node {
         let Some(active) = self.syncs.active(link, sync) else { return };
         let branches = differing(theirs, |branch| active.tree.branch(branch));
         let cut = active.compared.cut;
-        step.count(Count::SyncDiffered);
+        step.count(MetricEvent::SyncDiffered);
         if branches.is_empty() {
             self.syncs.active = None;
             return;
@@ -206,7 +206,7 @@ impl Node {
         branches: &[u8],
     ) {
         let tree = match self.syncs.lent.remove(&link) {
-            Some(Lent { sync: lent, tree, since: _ }) if lent == sync => tree,
+            Some(ServedTree { sync: lent, tree, since: _ }) if lent == sync => tree,
             _ => step.cache.tree(self.compared(link, cut), step.now),
         };
         for (place, &branch) in branches.iter().enumerate() {

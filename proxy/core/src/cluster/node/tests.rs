@@ -7,16 +7,16 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::super::event::{Count, Direction, Effect, Event, LinkId, Permission};
+use super::super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent, Permission};
 use super::super::members::State;
-use super::super::message::{AskId, KeyId, KeyIds, Message, NodeId, Standing, SyncId};
+use super::super::message::{AskId, KeyId, KeyIds, MemberPhase, Message, NodeId, SyncId};
 use super::super::owners::{Owner, Owners};
-use super::join::DIALLED_BACK;
+use super::join::DIAL_BACK_TIMEOUT;
 use super::{Node, NodeSettings};
 use crate::store::verdict::tests::verdict;
 use crate::store::{
-    BindCache, Conclusion, Credential, Decision, FlushScope, LdapVersion, Lease, Origin, Outcome, Policy, Release,
-    Source,
+    BindCache, Conclusion, Credential, Decision, FlushScope, LdapVersion, Lease, Origin, Outcome, Release, Source,
+    StorePolicy,
 };
 use crate::time::Tick;
 
@@ -54,8 +54,8 @@ struct Network {
     said: Vec<Message>,
 }
 
-pub(super) fn policy() -> Policy {
-    Policy { forgiveness: Duration::from_millis(10), ..crate::store::fixture::policy() }
+pub(super) fn policy() -> StorePolicy {
+    StorePolicy { forgiveness: Duration::from_millis(10), ..crate::store::fixture::policy() }
 }
 
 impl Network {
@@ -77,7 +77,7 @@ impl Network {
         for number in 0..count {
             network.add(&format!("corp-{number}"), 0);
             network.connect_all(number);
-            network.handle(number, Event::Discovered { others: number });
+            network.handle(number, NodeEvent::Discovered { others: number });
             network.run();
             assert_eq!(network.pods[number].joined, Some(true));
         }
@@ -127,8 +127,8 @@ impl Network {
         self.ends.insert((to, inn), End { pod: from, link: out });
         let hello = |pod: &Pod| pod.node.hello(&pod.cache, pod.now);
         let (theirs, mine) = (hello(&self.pods[to]), hello(&self.pods[from]));
-        self.handle(from, Event::Linked { link: out, direction: Direction::Dialled, hello: theirs });
-        self.handle(to, Event::Linked { link: inn, direction: Direction::Accepted, hello: mine });
+        self.handle(from, NodeEvent::Linked { link: out, direction: Direction::Dialled, hello: theirs });
+        self.handle(to, NodeEvent::Linked { link: inn, direction: Direction::Accepted, hello: mine });
     }
 
     fn cut(&mut self, one: usize, other: usize) {
@@ -142,12 +142,12 @@ impl Network {
             self.ends.remove(&(pod, link));
             self.ends.remove(&(end.pod, end.link));
             self.queue.retain(|(to, on, _)| (*to, *on) != (pod, link) && (*to, *on) != (end.pod, end.link));
-            self.handle(pod, Event::Unlinked { link });
-            self.handle(end.pod, Event::Unlinked { link: end.link });
+            self.handle(pod, NodeEvent::Unlinked { link });
+            self.handle(end.pod, NodeEvent::Unlinked { link: end.link });
         }
     }
 
-    fn handle(&mut self, at: usize, event: Event) {
+    fn handle(&mut self, at: usize, event: NodeEvent) {
         let pod = &mut self.pods[at];
         let mut effects = pod.node.handle(&pod.cache, event, pod.now, &mut self.random);
         // Like the event loop, sets the clock before the next call.
@@ -157,10 +157,10 @@ impl Network {
         self.perform(at, effects);
     }
 
-    fn perform(&mut self, at: usize, effects: Vec<Effect<u32>>) {
+    fn perform(&mut self, at: usize, effects: Vec<NodeEffect<u32>>) {
         for effect in effects {
             match effect {
-                Effect::Send { links, message, repairable: _ } => {
+                NodeEffect::Send { links, message, repairable: _ } => {
                     if self.lose_facts && matches!(message, Message::Facts { .. }) {
                         continue;
                     }
@@ -171,25 +171,26 @@ impl Network {
                     }
                     self.said.push(message);
                 }
-                Effect::Permit { ask, permission } => self.pods[at].permits.push((ask, permission)),
-                Effect::Release(released) => self.pods[at].sessions.extend(released),
-                Effect::Gathered { number: _, from, body: _ } => self.pods[at].gathered.push(from),
-                Effect::SetClock(now) => self.pods[at].now = now,
-                Effect::Joined { complete } => {
+                NodeEffect::Permit { ask, permission } => self.pods[at].permits.push((ask, permission)),
+                NodeEffect::Release(released) => self.pods[at].sessions.extend(released),
+                NodeEffect::Gathered { number: _, from, body: _ } => self.pods[at].gathered.push(from),
+                NodeEffect::SetClock(now) => self.pods[at].now = now,
+                NodeEffect::Joined { complete } => {
                     let pod = &mut self.pods[at];
                     pod.joined = Some(complete);
-                    pod.joined_before = pod.node.members().filter(|member| member.standing == Standing::Joined).count();
+                    pod.joined_before =
+                        pod.node.members().filter(|member| member.standing == MemberPhase::Joined).count();
                 }
-                Effect::Left => self.pods[at].left = true,
-                Effect::Answer { link, number, query } => {
-                    self.handle(at, Event::Answered { link, number, body: query })
+                NodeEffect::Left => self.pods[at].left = true,
+                NodeEffect::Answer { link, number, query } => {
+                    self.handle(at, NodeEvent::Answered { link, number, body: query })
                 }
-                Effect::Close { .. }
-                | Effect::Merged(_)
-                | Effect::Searches(_)
-                | Effect::OwnersChanged
-                | Effect::MembersChanged
-                | Effect::Count(_) => {}
+                NodeEffect::Close { .. }
+                | NodeEffect::Merged(_)
+                | NodeEffect::Searches(_)
+                | NodeEffect::OwnersChanged
+                | NodeEffect::MembersChanged
+                | NodeEffect::Count(_) => {}
             }
         }
     }
@@ -197,7 +198,7 @@ impl Network {
     fn run(&mut self) {
         let mut steps = 0;
         while let Some((pod, link, message)) = self.queue.pop_front() {
-            self.handle(pod, Event::Received { link, message });
+            self.handle(pod, NodeEvent::Received { link, message });
             steps += 1;
             assert!(steps < 100_000, "the nodes never fall silent");
         }
@@ -207,7 +208,7 @@ impl Network {
         for _ in 0..count {
             for at in 0..self.pods.len() {
                 self.pods[at].now.0 += 500;
-                self.handle(at, Event::Ticked);
+                self.handle(at, NodeEvent::Ticked);
             }
             self.run();
         }
@@ -230,7 +231,7 @@ impl Network {
         let outcome = Outcome::Verdict { verdict: verdict(code, b""), upstream: "dc1".into() };
         let settled = pod.cache.settle(lease, outcome, pod.now);
         pod.sessions.extend(settled.released.into_iter().filter(|(waiter, _)| matches!(waiter, Waiter::Session(_))));
-        self.handle(at, Event::Learned(settled.effects));
+        self.handle(at, NodeEvent::Learned(settled.effects));
     }
 
     fn fails(&mut self, at: usize, name: &str, password: &str) {
@@ -262,7 +263,7 @@ impl Network {
     }
 
     fn ask(&mut self, at: usize, number: u64, credential: Credential) {
-        self.handle(at, Event::Ask { ask: AskId(number), credential });
+        self.handle(at, NodeEvent::Ask { ask: AskId(number), credential });
         self.run();
     }
 
@@ -280,7 +281,7 @@ fn what_one_learns_all_know() {
     // A password change seen by another member ends that everywhere.
     let pod = &network.pods[4];
     let effects = pod.cache.password_changed(b"cn=alice", Tick(pod.now.0 + 50));
-    network.handle(4, Event::Learned(effects));
+    network.handle(4, NodeEvent::Learned(effects));
     network.run();
     assert!((0..5).all(|at| !network.refuses(at, "cn=alice", "old")));
 }
@@ -295,10 +296,10 @@ fn a_joiner_has_everything_before_it_serves() {
     network.beat(8);
     let late = network.add("corp-3", 3_600_000);
     network.connect_all(late);
-    network.handle(late, Event::Discovered { others: 3 });
+    network.handle(late, NodeEvent::Discovered { others: 3 });
     network.run();
     let pod = &network.pods[late];
-    assert_eq!((pod.joined, pod.node.standing()), (Some(true), Standing::Joined));
+    assert_eq!((pod.joined, pod.node.standing()), (Some(true), MemberPhase::Joined));
     assert_eq!(pod.cache.stats().live, 3_000);
     assert_eq!(pod.now, network.pods[0].now, "a joiner goes by the time of those whom it joins");
 }
@@ -314,7 +315,7 @@ fn a_large_store_is_sent_to_a_joiner_once() {
     network.said.clear();
     let late = network.add("corp-2", 0);
     network.connect_all(late);
-    network.handle(late, Event::Discovered { others: 2 });
+    network.handle(late, NodeEvent::Discovered { others: 2 });
     network.run();
     assert_eq!((network.pods[late].joined, network.pods[late].cache.stats().live), (Some(true), 6_000));
     assert!(!network.said.iter().any(|message| matches!(message, Message::Leaves { .. })));
@@ -330,7 +331,7 @@ fn the_first_start_of_a_cluster_waits_for_nobody() {
     network.connect(1, 2);
     network.connect(2, 1);
     for number in 0..3 {
-        network.handle(number, Event::Discovered { others: 2 });
+        network.handle(number, NodeEvent::Discovered { others: 2 });
     }
     network.run();
     network.beat(8);
@@ -344,7 +345,7 @@ fn the_first_start_of_a_cluster_waits_for_nobody() {
 fn nobody_is_waited_for_without_end() {
     let mut network = Network::new();
     network.add("corp-0", 0);
-    network.handle(0, Event::Discovered { others: 4 });
+    network.handle(0, NodeEvent::Discovered { others: 4 });
     network.beat(19);
     assert_eq!(network.pods[0].joined, None);
     network.beat(1);
@@ -370,7 +371,7 @@ fn what_push_lost_a_comparison_finds() {
     network.beat(10);
     network.said.clear();
     let links = network.pods[0].node.members.dialled_links();
-    network.handle(0, Event::Drained { link: links[0] });
+    network.handle(0, NodeEvent::Drained { link: links[0] });
     network.run();
     assert_eq!([0, 1].map(|at| network.pods[at].cache.stats().live), [700, 700]);
     let told: usize = network
@@ -425,12 +426,12 @@ fn who_joins_waits_a_moment_until_it_is_dialled_back() {
     for (number, answers) in [(1, true), (2, false)] {
         network.add(&format!("corp-{number}"), 0);
         network.connect(number, 0);
-        network.handle(number, Event::Discovered { others: 1 });
+        network.handle(number, NodeEvent::Discovered { others: 1 });
         network.run();
         assert_eq!(network.pods[number].joined, None);
         match answers {
             true => network.connect(0, number),
-            false => network.beat(DIALLED_BACK),
+            false => network.beat(DIAL_BACK_TIMEOUT),
         }
         network.run();
         assert_eq!(network.pods[number].joined, Some(true));
@@ -451,7 +452,8 @@ fn the_owner_grants_one_and_answers_the_rest() {
     let parked = pod.cache.decide(&credential, Source::local(), pod.now, || Waiter::Session(5));
     assert!(matches!(parked, Decision::Wait));
     network.settle(1, one, 49);
-    network.handle(1, Event::Concluded { ask: AskId(7), conclusion: Conclusion::Verdict(Arc::new(verdict(49, b""))) });
+    network
+        .handle(1, NodeEvent::Concluded { ask: AskId(7), conclusion: Conclusion::Verdict(Arc::new(verdict(49, b""))) });
     network.run();
     assert!(matches!(network.permits(2)[..], [(8, Permission::Verdict(_))]));
     assert!(matches!(network.pods[0].sessions[..], [(Waiter::Session(5), Release::Answer(_))]));
@@ -471,7 +473,7 @@ fn a_holder_that_dies_frees_its_lease() {
     network.cut(0, 1);
     network.run();
     assert_eq!(network.permits(2), [(8, Permission::Granted)]);
-    network.handle(2, Event::Concluded { ask: AskId(8), conclusion: Conclusion::Success });
+    network.handle(2, NodeEvent::Concluded { ask: AskId(8), conclusion: Conclusion::Success });
     network.run();
     assert!(network.pods[0].node.leases_are_empty() && network.pods[0].cache.stats().in_flight == 0);
 }
@@ -490,14 +492,14 @@ fn an_owner_that_dies_or_hangs_is_done_without() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     let owner = network.pods[0].node.settings.node;
-    network.handle(1, Event::Ask { ask: AskId(7), credential });
-    network.handle(1, Event::Withdrawn { ask: AskId(7), timed_out: true });
+    network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
+    network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
     assert_ne!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "it is not asked again");
     network.run();
     assert_eq!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "until it is heard of");
     assert!(network.pods[0].node.leases_are_empty(), "what it granted too late was withdrawn");
     network.permits(1);
-    network.handle(1, Event::Ask { ask: AskId(9), credential });
+    network.handle(1, NodeEvent::Ask { ask: AskId(9), credential });
     network.cut(0, 1);
     assert_eq!(network.permits(1), [(9, Permission::AskAgain)]);
 }
@@ -544,7 +546,7 @@ fn those_who_waited_for_an_owner_that_dies_share_one_attempt() {
         pod.cache.settle(two, Outcome::Verdict { verdict: verdict(49, b""), upstream: "dc1".into() }, pod.now);
     for (waiter, release) in settled.released {
         let Waiter::Peer(waiter) = waiter else { panic!("no session waits") };
-        network.handle(2, Event::Released { waiter, release });
+        network.handle(2, NodeEvent::Released { waiter, release });
     }
     network.run();
     assert!(matches!(network.permits(1)[..], [(9, Permission::Verdict(_))]));
@@ -566,7 +568,7 @@ fn an_owner_that_does_not_know_yet_that_it_is_one_grants_all_the_same() {
 fn who_leaves_hands_over_and_leaves_no_ghost() {
     let mut network = Network::of(3);
     network.fails(0, "cn=alice", "old");
-    network.handle(0, Event::Leave);
+    network.handle(0, NodeEvent::Leave);
     network.run();
     assert!(network.pods[0].left);
     network.cut(0, 1);
@@ -608,7 +610,7 @@ fn a_member_that_vanishes_is_forgotten_after_a_minute() {
 fn a_node_that_discovers_no_other_waits_for_nothing() {
     let mut network = Network::new();
     network.add("corp-0", 0);
-    network.handle(0, Event::Discovered { others: 0 });
+    network.handle(0, NodeEvent::Discovered { others: 0 });
     assert_eq!(network.pods[0].joined, Some(true));
 }
 
@@ -619,8 +621,8 @@ fn a_flush_is_acknowledged_after_it_was_taken_in() {
     network.run();
     network.pods[0].now.0 += 10;
     let flushed = network.pods[0].cache.flush(FlushScope::All, network.pods[0].now);
-    network.handle(0, Event::Learned(flushed.effects));
-    network.handle(0, Event::Gather { number: 4, query: None });
+    network.handle(0, NodeEvent::Learned(flushed.effects));
+    network.handle(0, NodeEvent::Gather { number: 4, query: None });
     network.run();
     network.pods[0].gathered.sort();
     assert_eq!(network.pods[0].gathered, ["corp-1", "corp-2"]);
@@ -633,14 +635,14 @@ fn clusters_an_hour_apart_that_meet_forgive_rather_than_refuse() {
     network.add("slow", 0);
     network.add("fast", 3_600_000);
     for at in 0..2 {
-        network.handle(at, Event::Discovered { others: 0 });
+        network.handle(at, NodeEvent::Discovered { others: 0 });
     }
     network.fails(1, "cn=alice", "new");
     // In real time this is later: the password is changed to the one that was wrong before.
     network.pods[0].now.0 += 60_000;
     let pod = &network.pods[0];
     let effects = pod.cache.password_changed(b"cn=alice", pod.now);
-    network.handle(0, Event::Learned(effects));
+    network.handle(0, NodeEvent::Learned(effects));
     network.connect(0, 1);
     network.connect(1, 0);
     network.run();
@@ -667,12 +669,15 @@ fn members_with_another_key_exchange_nothing() {
     ] {
         let Pod { node, cache, now, .. } = &mut network.pods[0];
         let random = &mut ChaCha8Rng::seed_from_u64(1);
-        let effects = node.handle(cache, Event::Received { link, message }, *now, random);
-        assert!(effects.iter().any(|effect| matches!(effect, Effect::Count(Count::RefusedKey))), "{effects:?}");
-        assert!(!effects.iter().any(|effect| matches!(effect, Effect::Send { .. })), "{effects:?}");
+        let effects = node.handle(cache, NodeEvent::Received { link, message }, *now, random);
+        assert!(
+            effects.iter().any(|effect| matches!(effect, NodeEffect::Count(MetricEvent::RefusedKey))),
+            "{effects:?}"
+        );
+        assert!(!effects.iter().any(|effect| matches!(effect, NodeEffect::Send { .. })), "{effects:?}");
     }
     // Once the other member also accepts the old key, they exchange facts.
-    network.handle(other, Event::Rotated(KeyIds { current: KeyId(9), previous: Some(KeyId(1)) }));
+    network.handle(other, NodeEvent::Rotated(KeyIds { current: KeyId(9), previous: Some(KeyId(1)) }));
     network.run();
     network.beat(25);
     assert_eq!(network.pods[other].cache.stats().live, 1);

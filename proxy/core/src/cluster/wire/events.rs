@@ -6,51 +6,53 @@
 //! ```
 
 use super::octets::part;
-use crate::account::{AccountId, StateMark};
-use crate::store::record::{AccountFact, Event, Holder, Holds, Presented, ServerTag, SourceTag, What, Wrong};
+use crate::account::{AccountId, PasswordVersion};
+use crate::store::record::{
+    AccountEvent, AccountFact, EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, SourceTag, Validity,
+};
 use crate::store::{NameKey, PasswordTag};
 use crate::time::Tick;
 
 pub(super) const RECORD: usize = 65;
 
-const HOLDS: [Holds; 4] = [Holds::NotAtAll, Holds::ForTtl, Holds::Settling, Holds::UntilChange];
+const HOLDS: [Validity; 4] = [Validity::NotAtAll, Validity::ForTtl, Validity::Settling, Validity::UntilChange];
 
-pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: Event { at, what } }: &AccountFact) {
+pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: AccountEvent { at, what } }: &AccountFact) {
     let mut record = [0; RECORD];
     let mut set = |start: usize, octets: &[u8]| record[start..start + octets.len()].copy_from_slice(octets);
-    let bits = |mark: Option<StateMark>| mark.map_or(0, StateMark::bits).to_le_bytes();
+    let bits = |mark: Option<PasswordVersion>| mark.map_or(0, PasswordVersion::bits).to_le_bytes();
     let kind = match what {
-        What::LoggedInAs(_) => 1,
-        What::Named(_) => 2,
-        What::Right { .. } => 3,
-        What::Wrong(_) => 4,
-        What::HeldBack(_) => 5,
-        What::HoldBegan { .. } => 6,
-        What::ChangedUnseen(_) => 7,
-        What::Pardoned => 8,
-        What::Changed(_) => 9,
+        EventKind::LoggedInAs(_) => 1,
+        EventKind::Named(_) => 2,
+        EventKind::Right { .. } => 3,
+        EventKind::Wrong(_) => 4,
+        EventKind::HeldBack(_) => 5,
+        EventKind::HoldBegan { .. } => 6,
+        EventKind::ChangedUnseen(_) => 7,
+        EventKind::Pardoned => 8,
+        EventKind::Changed(_) => 9,
     };
     set(0, &holder.octets());
-    set(16, &[u8::from(matches!(holder, Holder::Name(_))), kind]);
+    set(16, &[u8::from(matches!(holder, RecordKey::Name(_))), kind]);
     set(18, &at.0.to_le_bytes());
     match what {
-        What::LoggedInAs(name) | What::Named(name) => set(26, &name.0),
-        What::Right { password, mark } => {
+        EventKind::LoggedInAs(name) | EventKind::Named(name) => set(26, &name.0),
+        EventKind::Right { password, mark } => {
             set(26, &password.0.to_le_bytes());
             set(34, &bits(mark));
         }
-        What::Wrong(Wrong { presented, .. }) | What::HeldBack(presented) => {
-            let Presented { password, source, mark, is_old } = presented;
+        EventKind::Wrong(FailedAttempt { presented, .. }) | EventKind::HeldBack(presented) => {
+            let PresentedPassword { password, source, mark, is_old } = presented;
             set(26, &password.0.to_le_bytes());
             set(34, &bits(mark));
             set(42, &source.0.to_le_bytes());
             set(46, &[u8::from(is_old)]);
         }
-        What::HoldBegan { spent } => set(57, &spent.to_le_bytes()),
-        What::ChangedUnseen(mark) | What::Changed(mark) => set(34, &bits(Some(mark))),
-        What::Pardoned => {}
+        EventKind::HoldBegan { spent } => set(57, &spent.to_le_bytes()),
+        EventKind::ChangedUnseen(mark) | EventKind::Changed(mark) => set(34, &bits(Some(mark))),
+        EventKind::Pardoned => {}
     }
-    if let What::Wrong(Wrong { presented: _, holds, until, level, spent, shown_by }) = what {
+    if let EventKind::Wrong(FailedAttempt { presented: _, holds, until, level, spent, shown_by }) = what {
         set(47, &[HOLDS.iter().take_while(|known| **known != holds).count() as u8]);
         set(48, &until.0.to_le_bytes());
         set(56, &[level]);
@@ -65,30 +67,30 @@ pub(super) fn read(record: &[u8; RECORD], tick: fn(u64) -> Tick) -> Option<Accou
     let long = |start| u64::from_le_bytes(part(record, start));
     let short = |start| u32::from_le_bytes(part(record, start));
     let holder = match record[16] {
-        0 => Holder::Account(AccountId(part(record, 0))),
-        1 => Holder::Name(NameKey(part(record, 0))),
+        0 => RecordKey::Account(AccountId(part(record, 0))),
+        1 => RecordKey::Name(NameKey(part(record, 0))),
         _ => return None,
     };
-    let (password, mark, spent) = (PasswordTag(long(26)), StateMark::from_bits(long(34)), short(57));
-    let presented = Presented { password, source: SourceTag(short(42)), mark, is_old: record[46] != 0 };
+    let (password, mark, spent) = (PasswordTag(long(26)), PasswordVersion::from_bits(long(34)), short(57));
+    let presented = PresentedPassword { password, source: SourceTag(short(42)), mark, is_old: record[46] != 0 };
     let what = match record[17] {
-        1 => What::LoggedInAs(NameKey(part(record, 26))),
-        2 => What::Named(NameKey(part(record, 26))),
-        3 => What::Right { password, mark },
-        4 => What::Wrong(Wrong {
+        1 => EventKind::LoggedInAs(NameKey(part(record, 26))),
+        2 => EventKind::Named(NameKey(part(record, 26))),
+        3 => EventKind::Right { password, mark },
+        4 => EventKind::Wrong(FailedAttempt {
             presented,
-            holds: HOLDS.get(usize::from(record[47])).copied().unwrap_or(Holds::NotAtAll),
+            holds: HOLDS.get(usize::from(record[47])).copied().unwrap_or(Validity::NotAtAll),
             until: tick(long(48)),
             level: record[56],
             spent,
             shown_by: Some(ServerTag(short(61))).filter(|server| server.0 != 0),
         }),
-        5 => What::HeldBack(presented),
-        6 => What::HoldBegan { spent },
-        7 => What::ChangedUnseen(mark?),
-        8 => What::Pardoned,
-        9 => What::Changed(mark?),
+        5 => EventKind::HeldBack(presented),
+        6 => EventKind::HoldBegan { spent },
+        7 => EventKind::ChangedUnseen(mark?),
+        8 => EventKind::Pardoned,
+        9 => EventKind::Changed(mark?),
         _ => return None,
     };
-    Some(AccountFact { holder, event: Event { at: tick(long(18)), what } })
+    Some(AccountFact { holder, event: AccountEvent { at: tick(long(18)), what } })
 }

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use super::octets::{Octets, part, put_records, short};
 use super::{DecodeError, EncodeError, OPTIONAL, events};
-use crate::account::StateMark;
-use crate::store::Past;
+use crate::account::PasswordVersion;
+use crate::store::EventTime;
 use crate::store::fact::{Fact, FailureFact, NameFacts, Stamp, Success};
 use crate::store::key::{Digest, NameKey};
 use crate::store::verdict::Verdict;
@@ -43,11 +43,11 @@ pub(super) fn tick(number: u64) -> Tick {
     Tick(number.min(LATEST))
 }
 
-fn past(number: u64) -> Past {
-    number.checked_sub(1).map_or(Past::NEVER, |at| Past::at(tick(at)))
+fn past(number: u64) -> EventTime {
+    number.checked_sub(1).map_or(EventTime::NEVER, |at| EventTime::at(tick(at)))
 }
 
-fn past_number(past: Past) -> u64 {
+fn past_number(past: EventTime) -> u64 {
     past.tick().map_or(0, |at| at.0.saturating_add(1))
 }
 
@@ -74,7 +74,7 @@ fn kind(fact: &Fact) -> (u8, usize) {
 
 /// Returns how many of `facts`, from the first on, take at most `budget` octets, including the table of verdicts.
 pub(super) fn that_fit(facts: &[Fact], budget: usize) -> usize {
-    let mut table = Table::default();
+    let mut table = VerdictTable::default();
     let mut octets = 2 + 2;
     let mut previous = 0;
     for (position, fact) in facts.iter().enumerate() {
@@ -97,7 +97,7 @@ pub(super) fn that_fit(facts: &[Fact], budget: usize) -> usize {
 
 /// The distinct verdicts of a batch, in the order of their first use.
 #[derive(Default)]
-struct Table<'a> {
+struct VerdictTable<'a> {
     verdicts: Vec<&'a Arc<Verdict>>,
     by_contents: HashMap<&'a Verdict, usize>,
 }
@@ -106,7 +106,7 @@ struct Table<'a> {
 /// facts share the allocation.
 const LOOKED_AT_FIRST: usize = 4;
 
-impl<'a> Table<'a> {
+impl<'a> VerdictTable<'a> {
     fn index_of(&mut self, verdict: &'a Arc<Verdict>) -> usize {
         let first = self.verdicts.iter().take(LOOKED_AT_FIRST);
         if let Some(index) = first.clone().position(|known| Arc::ptr_eq(known, verdict)) {
@@ -120,7 +120,7 @@ impl<'a> Table<'a> {
 }
 
 pub(super) fn put(out: &mut Vec<u8>, sent: Tick, facts: &[Fact]) -> Result<(), EncodeError> {
-    let mut table = Table::default();
+    let mut table = VerdictTable::default();
     let mut indices = Vec::with_capacity(facts.len());
     for fact in facts {
         if let Fact::Failure(failure) = fact {
@@ -163,7 +163,7 @@ fn put_failure(out: &mut Vec<u8>, sent: Tick, failure: &FailureFact, verdict_ind
     record[40..48].copy_from_slice(&remaining(*expires, sent).to_le_bytes());
     record[48..50].copy_from_slice(&verdict_index.to_le_bytes());
     record[50] = *level;
-    record[51..].copy_from_slice(&state.map_or(0, StateMark::bits).to_le_bytes());
+    record[51..].copy_from_slice(&state.map_or(0, PasswordVersion::bits).to_le_bytes());
     out.extend_from_slice(&record);
 }
 
@@ -244,7 +244,7 @@ fn failure(record: &[u8; FAILURE], sent: Tick, verdicts: &[Arc<Verdict>]) -> Res
         stamp: Stamp::from_bits(u64::from_le_bytes(part(record, 32))),
         expires: expires(i64::from_le_bytes(part(record, 40)), sent),
         level: record[50],
-        state: StateMark::from_bits(u64::from_le_bytes(part(record, 51))),
+        state: PasswordVersion::from_bits(u64::from_le_bytes(part(record, 51))),
         verdict: Arc::clone(verdicts.get(usize::from(index)).ok_or(DecodeError::Value("verdict index"))?),
     })
 }

@@ -3,7 +3,7 @@
 use super::facts::tick;
 use super::octets::{Octets, fields, option, put_option, put_text};
 use super::{DecodeError, EncodeError};
-use crate::cluster::message::{Hello, KeyId, KeyIds, NodeId, Refusal, Standing};
+use crate::cluster::message::{Hello, HelloRefusal, KeyId, KeyIds, MemberPhase, NodeId};
 
 pub(super) fn put_hello(out: &mut Vec<u8>, hello: &Hello) -> Result<(), EncodeError> {
     let Hello { oldest, newest, features, cluster, node, name, keys, now, standing, entries, port } = hello;
@@ -38,39 +38,39 @@ pub(super) fn keys(octets: &mut Octets<'_>) -> Result<KeyIds, DecodeError> {
     Ok(KeyIds { current: KeyId(octets.u64()?), previous: option(octets)?.map(KeyId) })
 }
 
-pub(super) fn standing_code(standing: Standing) -> u8 {
+pub(super) fn standing_code(standing: MemberPhase) -> u8 {
     match standing {
-        Standing::Joining => 0,
-        Standing::Joined => 1,
-        Standing::Leaving => 2,
+        MemberPhase::Joining => 0,
+        MemberPhase::Joined => 1,
+        MemberPhase::Leaving => 2,
     }
 }
 
-pub(super) fn standing(code: u8) -> Result<Standing, DecodeError> {
+pub(super) fn standing(code: u8) -> Result<MemberPhase, DecodeError> {
     match code {
-        0 => Ok(Standing::Joining),
-        1 => Ok(Standing::Joined),
-        2 => Ok(Standing::Leaving),
+        0 => Ok(MemberPhase::Joining),
+        1 => Ok(MemberPhase::Joined),
+        2 => Ok(MemberPhase::Leaving),
         _ => Err(DecodeError::Value("standing")),
     }
 }
 
-pub(super) fn refusal_code(refusal: Refusal) -> u16 {
+pub(super) fn refusal_code(refusal: HelloRefusal) -> u16 {
     match refusal {
-        Refusal::OtherCluster => 1,
-        Refusal::Protocol => 2,
-        Refusal::Myself => 3,
-        Refusal::TooMany => 4,
-        Refusal::Other(code) => code,
+        HelloRefusal::OtherCluster => 1,
+        HelloRefusal::Protocol => 2,
+        HelloRefusal::Myself => 3,
+        HelloRefusal::TooMany => 4,
+        HelloRefusal::Other(code) => code,
     }
 }
 
-pub(super) fn refusal(code: u16) -> Refusal {
+pub(super) fn refusal(code: u16) -> HelloRefusal {
     match code {
-        1 => Refusal::OtherCluster,
-        2 => Refusal::Protocol,
-        3 => Refusal::Myself,
-        4 => Refusal::TooMany,
-        other => Refusal::Other(other),
+        1 => HelloRefusal::OtherCluster,
+        2 => HelloRefusal::Protocol,
+        3 => HelloRefusal::Myself,
+        4 => HelloRefusal::TooMany,
+        other => HelloRefusal::Other(other),
     }
 }

@@ -6,7 +6,7 @@ use super::facts::tick;
 use super::octets::{Octets, fields, flag, short};
 use super::{DecodeError, EncodeError};
 use crate::search_cache::update::{
-    Answer, Bucket, Change, ChangeScope, Key, MAX_SHARED_BYTES, Question, RuleSetId, SearchUpdate,
+    Answer, Bucket, CacheQuery, Change, ChangeScope, Key, MAX_SHARED_BYTES, RuleSetId, SearchUpdate,
 };
 
 const FLUSHED_ALL: u8 = 0;
@@ -38,7 +38,7 @@ pub(super) fn change(octets: &mut Octets<'_>) -> Result<SearchUpdate, DecodeErro
 
 pub(super) fn put_answer(out: &mut Vec<u8>, answer: &Answer) -> Result<(), EncodeError> {
     let Answer { question, began, expires, octets } = answer;
-    let Question { rule_set, key, rule, depends_on_everything, identity, base } = question;
+    let CacheQuery { rule_set, key, rule, depends_on_everything, identity, base } = question;
     if octets.len() > MAX_SHARED_BYTES {
         return Err(EncodeError::TooLong);
     }
@@ -50,7 +50,7 @@ pub(super) fn put_answer(out: &mut Vec<u8>, answer: &Answer) -> Result<(), Encod
 /// The cache checks the messages in the answer before it keeps them.
 pub(super) fn answer(octets: &mut Octets<'_>) -> Result<SearchUpdate, DecodeError> {
     // In the order on the wire.
-    let question = Question {
+    let question = CacheQuery {
         rule_set: RuleSetId(octets.u64()?),
         key: Key(u128::from_le_bytes(octets.array()?)),
         rule: octets.u8()?,

@@ -18,7 +18,7 @@ struct Site {
     answers: bool,
     counts: bool,
     now: Tick,
-    unprotected: Option<Unprotected>,
+    unprotected: Option<UnprotectedAttempt>,
     counted_account: Option<AccountId>,
 }
 
@@ -70,21 +70,21 @@ impl Site {
         let (mut steps, mut next) = (Vec::new(), admit.start(self.now));
         let last = loop {
             let (step, following) = match next {
-                Next::Lock(AccountLock::Budget(_)) => ("budget", admit.locked(self.now)),
-                Next::Lock(AccountLock::Password(..)) => ("password", admit.locked(self.now)),
-                Next::Read => ("read", admit.read(self.read(), self.now)),
-                Next::ReadAfter(pause) => {
+                AdmitStep::Lock(AccountLock::Budget(_)) => ("budget", admit.locked(self.now)),
+                AdmitStep::Lock(AccountLock::Password(..)) => ("password", admit.locked(self.now)),
+                AdmitStep::Read => ("read", admit.read(self.read(), self.now)),
+                AdmitStep::ReadAfter(pause) => {
                     self.wait(pause);
-                    ("wait", Next::Read)
+                    ("wait", AdmitStep::Read)
                 }
-                Next::Send(forwarded) => {
+                AdmitStep::Send(forwarded) => {
                     self.unprotected = forwarded.unprotected;
                     self.answer(&accounts, bind, &forwarded);
                     break "send";
                 }
-                Next::Refuse(_, Refusal::StillWrong) => break "wrong",
-                Next::Refuse(..) => break "held",
-                Next::Busy => break "busy",
+                AdmitStep::Refuse(_, RefusalReason::StillWrong) => break "wrong",
+                AdmitStep::Refuse(..) => break "held",
+                AdmitStep::Busy => break "busy",
             };
             steps.push(step);
             next = following;
@@ -224,7 +224,8 @@ fn an_unlock_ends_failures_that_the_counter_showed_late() {
 #[test]
 fn an_account_that_is_not_read_is_not_taken_for_safe() {
     assert_eq!(Site { found: Some(Found::Late), ..Site::soft() }.bind("a", "guess"), "read busy");
-    for (found, reason) in [(Found::Unreadable, Unprotected::Unreadable), (Found::Nobody, Unprotected::UnresolvedName)]
+    for (found, reason) in
+        [(Found::Unreadable, UnprotectedAttempt::Unreadable), (Found::Nobody, UnprotectedAttempt::UnresolvedName)]
     {
         let mut site = Site { found: Some(found), ..Site::soft() };
         assert_eq!((site.guesses_sent(0), site.unprotected), (2, Some(reason)));

@@ -6,24 +6,24 @@
 
 use std::time::Duration;
 
-use crate::account::{AccountState, Change, DirectoryTime, Kind, Lock, LockoutPolicy, ROUNDING};
-use crate::store::record::{Record, ServerTag, SourceTag, Wrong};
-use crate::store::{FLUSH_COUNTS, PasswordTags};
+use crate::account::{AccountState, DirectoryTime, Kind, Lock, LockoutPolicy, PasswordChange, ROUNDING};
+use crate::store::record::{FailedAttempt, Record, ServerTag, SourceTag};
+use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
 use crate::time::Tick;
 
 /// A person needs at least this long to send a password again. A guesser does not send it again at all.
-const PAUSE: Duration = Duration::from_secs(1);
+const MIN_RETYPE_PAUSE: Duration = Duration::from_secs(1);
 /// Guessing is over when no other password was held back for this time.
-const QUIET: Duration = Duration::from_secs(10);
+const GUESSING_ENDS_AFTER: Duration = Duration::from_secs(10);
 /// Where a lock has no end, the attempt that is kept for the owner is free for anybody after this time.
-const KEPT_AT_MOST: Duration = Duration::from_secs(900);
+const MAX_RESERVATION: Duration = Duration::from_secs(900);
 
 /// The time for which a failure may be on its way to the counter that is read: from another server, ...
-const REPLICATION: Duration = Duration::from_secs(60);
+const REPLICATION_DELAY: Duration = Duration::from_secs(60);
 /// ... from the provider of an OpenLDAP consumer, which does not count by itself, ...
-const REFRESH: Duration = Duration::from_secs(300);
+const CONSUMER_DELAY: Duration = Duration::from_secs(300);
 /// ... and from a plugin that counts after the answer.
-const LATE_WRITE: Duration = Duration::from_secs(2);
+const PLUGIN_DELAY: Duration = Duration::from_secs(2);
 
 /// The budget of one account at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ pub struct Budget<'a> {
 
 /// A password that is not known to be right.
 #[derive(Clone, Copy, Debug)]
-pub struct Claim {
+pub struct Candidate {
     pub password: PasswordTags,
     pub source: SourceTag,
     /// True if it was right before the last change of the account, and has not failed since.
@@ -54,7 +54,7 @@ pub struct Claim {
 
 /// What is left of a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Left {
+pub enum AttemptsLeft {
     /// Every password is tried.
     Free,
     /// One attempt, for the owner.
@@ -79,7 +79,7 @@ impl Budget<'_> {
     }
 
     #[must_use]
-    pub fn left(&self) -> Left {
+    pub fn left(&self) -> AttemptsLeft {
         let spent = self.spent();
         // The directory counts nothing during a lock, and OpenLDAP does not lock again for the first failure after it.
         let is_first =
@@ -87,26 +87,26 @@ impl Budget<'_> {
         let is_harmless =
             self.state.is_some_and(|state| state.lock.is_in_force() || (state.lock == Lock::Over && is_first()));
         if is_harmless || spent == 0 || spent.saturating_add(1) < self.limit() {
-            Left::Free
+            AttemptsLeft::Free
         } else if self.would_lock(spent) {
             // The members' own count misses unlocks and logins elsewhere, so there an administrator knows better.
             let is_overruled = self.counter().is_none() && self.pardoned >= self.last_failure() && self.is_pardoned();
-            if is_overruled { Left::Kept } else { Left::Nothing }
+            if is_overruled { AttemptsLeft::Kept } else { AttemptsLeft::Nothing }
         } else if spent < self.limit() || self.is_pardoned() || self.has_held_long_enough(spent) {
-            Left::Kept
+            AttemptsLeft::Kept
         } else {
-            Left::Nothing
+            AttemptsLeft::Nothing
         }
     }
 
     /// Returns true if the password may be tried.
     #[must_use]
-    pub fn allows(&self, claim: &Claim) -> bool {
+    pub fn allows(&self, claim: &Candidate) -> bool {
         let (left, spent) = (self.left(), self.spent());
-        if left == Left::Free || (claim.was_right && !self.would_lock(spent)) {
+        if left == AttemptsLeft::Free || (claim.was_right && !self.would_lock(spent)) {
             return true;
         }
-        if left == Left::Nothing {
+        if left == AttemptsLeft::Nothing {
             return false;
         }
         let has_waited = self.has_held_long_enough(spent);
@@ -141,7 +141,7 @@ impl Budget<'_> {
     }
 
     /// Returns true if a failure still counts, and the counter that was read may lack it.
-    fn is_pending(&self, at: Tick, wrong: &Wrong) -> bool {
+    fn is_pending(&self, at: Tick, wrong: &FailedAttempt) -> bool {
         let age = self.now.since(at);
         if wrong.spent == 0 || self.policy.window.is_some_and(|window| age > window + ROUNDING) {
             return false;
@@ -149,7 +149,7 @@ impl Budget<'_> {
         let has_succeeded_since = self.record.last_success() > Some(at);
         let Some(state) = self.state else { return !has_succeeded_since };
         let was_cleared = match state.changed {
-            Change::Password(time) if !state.directory.keeps_failures_after_change() => {
+            PasswordChange::Password(time) if !state.directory.keeps_failures_after_change() => {
                 wrong.presented.mark != Some(state.credential) && self.tick_of(state, time).after(ROUNDING) >= at
             }
             _ => false,
@@ -157,23 +157,24 @@ impl Budget<'_> {
         match (state.failures, wrong.shown_by, state.directory) {
             _ if was_cleared => false,
             // A login at a consumer clears only the failures that have come back to it.
-            (Some(_), None, Kind::OpenLdap) => age < REFRESH,
+            (Some(_), None, Kind::OpenLdap) => age < CONSUMER_DELAY,
             _ if has_succeeded_since => false,
             (None, _, _) => true,
             (Some(_), Some(server), _) if server == self.server => false,
             // The failures at all controllers add up at the PDC emulator, and no other one learns the sum.
             (Some(_), Some(_), Kind::ActiveDirectory) => true,
-            (Some(_), Some(_), _) => age < REPLICATION,
-            (Some(_), None, _) => age < LATE_WRITE,
+            (Some(_), Some(_), _) => age < REPLICATION_DELAY,
+            (Some(_), None, _) => age < PLUGIN_DELAY,
         }
     }
 
     /// Returns true if a flush or a new password has given an attempt that no new password has used yet.
     fn is_pardoned(&self) -> bool {
         let new = || self.record.failures().filter(|(_, wrong)| !wrong.presented.is_old);
-        let is_unused = |flushed: Tick| self.now < flushed.after(FLUSH_COUNTS) && new().all(|(at, _)| at <= flushed);
+        let is_unused =
+            |flushed: Tick| self.now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && new().all(|(at, _)| at <= flushed);
         let has_new_password = |state: &AccountState| {
-            let Change::Password(changed) = state.changed else { return false };
+            let PasswordChange::Password(changed) = state.changed else { return false };
             let is_recent = self.policy.window.is_none_or(|window| state.read_at.since(changed) <= window);
             // Failures since then are known to be those of old passwords only if they passed here.
             let is_known =
@@ -190,7 +191,9 @@ impl Budget<'_> {
 
     /// Returns true if the directory's own lock would be over, had the last failure set it.
     fn has_held_long_enough(&self, spent: u32) -> bool {
-        let Some(lock) = self.policy.lockout.or((spent < self.limit()).then_some(KEPT_AT_MOST)) else { return false };
+        let Some(lock) = self.policy.lockout.or((spent < self.limit()).then_some(MAX_RESERVATION)) else {
+            return false;
+        };
         let shown = self.state.and_then(|state| Some(self.tick_of(state, state.last_failure?)));
         let is_last_ours = self.record.failures().next_back().is_some_and(|(_, wrong)| wrong.spent >= spent);
         let since = if shown.is_some() || is_last_ours {
@@ -202,21 +205,21 @@ impl Budget<'_> {
     }
 
     /// Returns true if no other new password was held back lately.
-    fn is_quiet(&self, claim: &Claim) -> bool {
-        let time = self.policy.lockout.map_or(QUIET, |lock| QUIET.min(lock / 2));
+    fn is_quiet(&self, claim: &Candidate) -> bool {
+        let time = self.policy.lockout.map_or(GUESSING_ENDS_AFTER, |lock| GUESSING_ENDS_AFTER.min(lock / 2));
         let mut lately = self.record.held_back().take_while(|(at, _)| self.now < at.after(time));
         lately.all(|(_, held)| held.is_old || claim.password.has(held.password))
     }
 
     /// The old passwords of devices do not count: they often come from the same server as the owner's.
-    fn has_been_failing(&self, claim: &Claim) -> bool {
+    fn has_been_failing(&self, claim: &Candidate) -> bool {
         let mut others = self.record.unproven().filter(|other| !claim.password.has(other.password));
         others.any(|other| other.source == claim.source && !other.is_old)
     }
 
-    fn is_repeated(&self, claim: &Claim) -> bool {
+    fn is_repeated(&self, claim: &Candidate) -> bool {
         let before = self.record.held_back().find(|(_, held)| claim.password.has(held.password));
-        before.is_some_and(|(at, _)| self.now >= at.after(PAUSE) || self.pardoned >= Some(at))
+        before.is_some_and(|(at, _)| self.now >= at.after(MIN_RETYPE_PAUSE) || self.pardoned >= Some(at))
     }
 }
 

@@ -1,6 +1,6 @@
 use super::*;
 use crate::account::decide::tests::{NOW, account};
-use crate::store::record::{Holder, Holds, Presented, What};
+use crate::store::record::{EventKind, PresentedPassword, RecordKey, Validity};
 use crate::store::{BindCache, PasswordTag, fixture};
 
 const HERE: ServerTag = ServerTag(1);
@@ -28,8 +28,8 @@ impl Site {
         }
     }
 
-    fn note(&self, what: What) {
-        self.cache.note(Holder::Account(self.state.account), what, self.now);
+    fn note(&self, what: EventKind) {
+        self.cache.note(RecordKey::Account(self.state.account), what, self.now);
     }
 
     fn wait(&mut self, seconds: u64) {
@@ -40,20 +40,27 @@ impl Site {
     /// Presents a wrong password. Returns true if it is tried.
     fn tries(&mut self, source: u32, password: u64) -> bool {
         self.now.0 += 10;
-        let (record, mark) = (self.cache.record(Holder::Account(self.state.account)), Some(self.state.credential));
+        let (record, mark) = (self.cache.record(RecordKey::Account(self.state.account)), Some(self.state.credential));
         let Self { policy, now, shown_by, .. } = *self;
         let (state, pardoned) = (Some(&self.state), record.pardoned());
         let budget = Budget { policy, reserve: 2, record: &record, state, server: HERE, pardoned, now };
         let (password, source) = (PasswordTags { current: PasswordTag(password), previous: None }, SourceTag(source));
         let is_old = record.is_old(password, mark);
         let (allows, spent) =
-            (budget.allows(&Claim { password, source, was_right: false, is_old }), budget.spent() + 1);
-        let presented = Presented { password: password.current, source, mark, is_old };
+            (budget.allows(&Candidate { password, source, was_right: false, is_old }), budget.spent() + 1);
+        let presented = PresentedPassword { password: password.current, source, mark, is_old };
         if !allows {
-            self.note(What::HeldBack(presented));
+            self.note(EventKind::HeldBack(presented));
             return false;
         }
-        self.note(What::Wrong(Wrong { presented, holds: Holds::UntilChange, until: now, level: 1, spent, shown_by }));
+        self.note(EventKind::Wrong(FailedAttempt {
+            presented,
+            holds: Validity::UntilChange,
+            until: now,
+            level: 1,
+            spent,
+            shown_by,
+        }));
         if shown_by == Some(HERE) {
             self.state.failures = self.state.failures.map(|failures| failures + 1);
             self.state.last_failure = Some(self.state.read_at);
@@ -92,9 +99,9 @@ fn a_flush_gives_the_owner_one_attempt_that_cannot_lock() {
     let mut site = Site::new(Kind::OpenLdap, 5);
     site.guesses(100);
     assert!(site.tries(OWNER, 1));
-    site.note(What::Pardoned);
+    site.note(EventKind::Pardoned);
     assert_eq!((site.guesses(200), site.tries(OWNER + 1, 2), site.tries(OWNER + 2, 3)), (0, true, false));
-    site.note(What::Pardoned);
+    site.note(EventKind::Pardoned);
     assert_eq!((site.state.failures, site.tries(OWNER + 3, 4)), (Some(4), false));
 }
 
@@ -128,14 +135,14 @@ fn failures_count_that_the_server_does_not_show() {
 fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
     let state = AccountState { failures: None, ..account(Kind::OpenLdap, 5, 0, Lock::Open) };
     let mut site = Site { shown_by: None, state, ..Site::new(Kind::OpenLdap, 2) };
-    site.note(What::Right {
+    site.note(EventKind::Right {
         password: PasswordTag(1),
         mark: Some(account(Kind::OpenLdap, 4, 0, Lock::Open).credential),
     });
-    site.note(What::Pardoned);
+    site.note(EventKind::Pardoned);
     assert_eq!((site.tries(OWNER, 1), site.tries(GUESSER, 2)), (true, false), "the former password, and a guess");
     site.wait(20);
-    site.note(What::Pardoned);
+    site.note(EventKind::Pardoned);
     assert!(site.tries(OWNER, 3));
 }
 

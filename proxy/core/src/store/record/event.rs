@@ -1,18 +1,18 @@
 //! The events of which the record of an account consists. Members exchange them one by one.
 
-use crate::account::{AccountId, StateMark};
+use crate::account::{AccountId, PasswordVersion};
 use crate::store::key::{NameKey, PasswordTag};
 use crate::time::Tick;
 
 /// Whose record it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Holder {
+pub enum RecordKey {
     Account(AccountId),
     /// A name for which no account could be read.
     Name(NameKey),
 }
 
-impl Holder {
+impl RecordKey {
     #[must_use]
     pub fn account(self) -> Option<AccountId> {
         match self {
@@ -31,57 +31,57 @@ impl Holder {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AccountFact {
-    pub holder: Holder,
-    pub event: Event,
+    pub holder: RecordKey,
+    pub event: AccountEvent,
 }
 
 /// Of two events about the same subject the greater one wins, which is the later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Event {
+pub struct AccountEvent {
     pub at: Tick,
-    pub what: What,
+    pub what: EventKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum What {
+pub enum EventKind {
     /// Somebody logged in under this name.
     LoggedInAs(NameKey),
     /// The name leads to the account, and a password has failed since. Guessers cannot displace the names of logins.
     Named(NameKey),
     Right {
         password: PasswordTag,
-        mark: Option<StateMark>,
+        mark: Option<PasswordVersion>,
     },
-    Wrong(Wrong),
-    HeldBack(Presented),
+    Wrong(FailedAttempt),
+    HeldBack(PresentedPassword),
     /// The soft lockout began to hold passwords back, at so many failures.
     HoldBegan {
         spent: u32,
     },
     /// Another password has become right while the directory showed this same state.
-    ChangedUnseen(StateMark),
+    ChangedUnseen(PasswordVersion),
     /// A flush, or a change of the password through a member.
     Pardoned,
     /// A read showed this state for the first time, so the passwords that were right are in doubt.
-    Changed(StateMark),
+    Changed(PasswordVersion),
 }
 
 /// A password that was not known to be right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Presented {
+pub struct PresentedPassword {
     pub password: PasswordTag,
     pub source: SourceTag,
     /// The state of the account at that time, if it was read.
-    pub mark: Option<StateMark>,
+    pub mark: Option<PasswordVersion>,
     /// True if it had failed before, or was in use before the last change. Such a password comes from a device.
     pub is_old: bool,
 }
 
 /// A password that a directory refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Wrong {
-    pub presented: Presented,
-    pub holds: Holds,
+pub struct FailedAttempt {
+    pub presented: PresentedPassword,
+    pub holds: Validity,
     /// End of its TTL.
     pub until: Tick,
     /// See [`crate::store::FailureFact::level`].
@@ -94,7 +94,7 @@ pub struct Wrong {
 
 /// For how long a failure holds under the other names of its account. A change of the account ends each of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Holds {
+pub enum Validity {
     /// The name may have been at fault, and not the password.
     NotAtAll,
     ForTtl,
@@ -120,7 +120,7 @@ impl ServerTag {
     }
 }
 
-impl What {
+impl EventKind {
     /// Returns the number of events of this kind that a record keeps.
     pub(super) fn limit(&self) -> usize {
         match self {
@@ -141,7 +141,7 @@ impl What {
     pub(super) fn has_subject_of(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::HeldBack(one), Self::HeldBack(two)) => one.password == two.password,
-            (Self::Wrong(Wrong { presented: one, .. }), Self::Wrong(Wrong { presented: two, .. })) => {
+            (Self::Wrong(FailedAttempt { presented: one, .. }), Self::Wrong(FailedAttempt { presented: two, .. })) => {
                 (one.password, one.mark) == (two.password, two.mark)
             }
             _ => self.is_of_kind(other) && self.name() == other.name() && self.password() == other.password(),
@@ -171,9 +171,9 @@ impl What {
         }
     }
 
-    pub(super) fn presented(&self) -> Option<&Presented> {
+    pub(super) fn presented(&self) -> Option<&PresentedPassword> {
         match self {
-            Self::Wrong(Wrong { presented, .. }) | Self::HeldBack(presented) => Some(presented),
+            Self::Wrong(FailedAttempt { presented, .. }) | Self::HeldBack(presented) => Some(presented),
             _ => None,
         }
     }

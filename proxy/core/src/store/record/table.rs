@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::event::{AccountFact, Event, Holder};
-use super::{KEPT, Record};
+use super::event::{AccountEvent, AccountFact, RecordKey};
+use super::{EVENT_RETENTION, Record};
 use crate::store::key::NameKey;
 use crate::store::slab::{Hand, Slab};
 use crate::time::Tick;
@@ -19,14 +19,14 @@ const FAIR_SHARE: usize = 16;
 
 #[derive(Debug)]
 pub(in crate::store) struct Records {
-    accounts: Table,
-    names: Table,
+    accounts: RecordTable,
+    names: RecordTable,
 }
 
 #[derive(Debug)]
-struct Table {
-    slab: Slab<(Holder, Arc<Record>)>,
-    by_holder: HashMap<Holder, u32>,
+struct RecordTable {
+    slab: Slab<(RecordKey, Arc<Record>)>,
+    by_holder: HashMap<RecordKey, u32>,
     by_name: HashMap<NameKey, u32>,
     events: usize,
     quota: usize,
@@ -39,27 +39,27 @@ struct Table {
 
 impl Default for Records {
     fn default() -> Self {
-        Self { accounts: Table::new(ACCOUNT_EVENTS), names: Table::new(NAME_EVENTS) }
+        Self { accounts: RecordTable::new(ACCOUNT_EVENTS), names: RecordTable::new(NAME_EVENTS) }
     }
 }
 
 impl Records {
-    pub(in crate::store) fn get(&self, holder: Holder) -> Option<&Arc<Record>> {
-        let table = if matches!(holder, Holder::Account(_)) { &self.accounts } else { &self.names };
+    pub(in crate::store) fn get(&self, holder: RecordKey) -> Option<&Arc<Record>> {
+        let table = if matches!(holder, RecordKey::Account(_)) { &self.accounts } else { &self.names };
         table.slab.get(*table.by_holder.get(&holder)?).map(|(_, record)| record)
     }
 
     /// Returns the record of the account that has this name, or else that of the name.
-    pub(in crate::store) fn of_name(&self, name: NameKey) -> Option<(Holder, &Arc<Record>)> {
+    pub(in crate::store) fn of_name(&self, name: NameKey) -> Option<(RecordKey, &Arc<Record>)> {
         match self.accounts.by_name.get(&name).and_then(|slot| self.accounts.slab.get(*slot)) {
             Some((holder, record)) => Some((*holder, record)),
-            None => Some((Holder::Name(name), self.get(Holder::Name(name))?)),
+            None => Some((RecordKey::Name(name), self.get(RecordKey::Name(name))?)),
         }
     }
 
     /// Returns false if it was no news.
     pub(in crate::store) fn add(&mut self, &AccountFact { holder, event }: &AccountFact, now: Tick) -> bool {
-        let table = if matches!(holder, Holder::Account(_)) { &mut self.accounts } else { &mut self.names };
+        let table = if matches!(holder, RecordKey::Account(_)) { &mut self.accounts } else { &mut self.names };
         is_kept(&event, now) && table.add(holder, event)
     }
 
@@ -97,11 +97,11 @@ impl Records {
     }
 }
 
-fn is_kept(event: &Event, now: Tick) -> bool {
-    event.what.lasts() || now < event.at.after(KEPT)
+fn is_kept(event: &AccountEvent, now: Tick) -> bool {
+    event.what.lasts() || now < event.at.after(EVENT_RETENTION)
 }
 
-impl Table {
+impl RecordTable {
     fn new(quota: usize) -> Self {
         Self {
             slab: Slab::new(),
@@ -115,7 +115,7 @@ impl Table {
         }
     }
 
-    fn add(&mut self, holder: Holder, event: Event) -> bool {
+    fn add(&mut self, holder: RecordKey, event: AccountEvent) -> bool {
         let slot = *self.by_holder.entry(holder).or_insert_with(|| self.slab.insert((holder, Arc::default())));
         let is_news = self.edit(slot, |record| record.add(event)) == Some(true);
         if let Some(name) = event.what.name().filter(|_| is_news) {
@@ -132,7 +132,7 @@ impl Table {
         self.evicted += 1;
         let length = |slot| self.slab.get(slot).map_or(0, |(_, record)| record.events.len());
         let passing = |record: &Record| record.events.iter().filter(|event| !event.what.lasts()).count();
-        let rank = |(_, record): &(Holder, Arc<Record>)| {
+        let rank = |(_, record): &(RecordKey, Arc<Record>)| {
             (passing(record).saturating_sub(2), Reverse(record.events.iter().map(|event| event.at).max()))
         };
         let victim = if length(grown) > FAIR_SHARE {
@@ -151,7 +151,7 @@ impl Table {
         });
     }
 
-    fn retain(&mut self, slot: u32, keeps: impl Fn(&Event) -> bool) {
+    fn retain(&mut self, slot: u32, keeps: impl Fn(&AccountEvent) -> bool) {
         if self.slab.get(slot).is_some_and(|(_, record)| !record.events.iter().all(&keeps)) {
             self.edit(slot, |record| record.events.retain(keeps));
         }
@@ -183,7 +183,7 @@ impl Table {
 
 #[cfg(test)]
 mod tests {
-    use super::super::event::{Presented, SourceTag, What};
+    use super::super::event::{EventKind, PresentedPassword, SourceTag};
     use super::*;
     use crate::account::AccountId;
     use crate::store::key::PasswordTag;
@@ -192,41 +192,45 @@ mod tests {
         u128::from(number).to_le_bytes()
     }
 
-    fn guess(number: u64) -> Event {
-        let presented = Presented { password: PasswordTag(number), source: SourceTag(1), mark: None, is_old: false };
-        Event { at: Tick(10 + number), what: What::HeldBack(presented) }
+    fn guess(number: u64) -> AccountEvent {
+        let presented =
+            PresentedPassword { password: PasswordTag(number), source: SourceTag(1), mark: None, is_old: false };
+        AccountEvent { at: Tick(10 + number), what: EventKind::HeldBack(presented) }
     }
 
-    fn log_in(table: &mut Table, number: u64) {
-        for what in [What::LoggedInAs(NameKey(octets(number))), What::Right { password: PasswordTag(0), mark: None }] {
-            table.add(Holder::Account(AccountId(octets(number))), Event { at: Tick(number), what });
+    fn log_in(table: &mut RecordTable, number: u64) {
+        for what in
+            [EventKind::LoggedInAs(NameKey(octets(number))), EventKind::Right { password: PasswordTag(0), mark: None }]
+        {
+            table.add(RecordKey::Account(AccountId(octets(number))), AccountEvent { at: Tick(number), what });
         }
     }
 
     #[test]
     fn guesses_at_one_account_displace_no_other() {
-        let mut table = Table::new(300);
+        let mut table = RecordTable::new(300);
         (0..100).for_each(|number| log_in(&mut table, number));
         for number in 0..5_000 {
-            table.add(Holder::Account(AccountId(octets(7))), guess(number));
+            table.add(RecordKey::Account(AccountId(octets(7))), guess(number));
         }
         assert_eq!((table.events, table.by_holder.len(), table.by_name.len()), (300, 100, 100));
     }
 
     #[test]
     fn made_up_names_displace_no_account() {
-        let mut records = Records { accounts: Table::new(10), names: Table::new(10) };
+        let mut records = Records { accounts: RecordTable::new(10), names: RecordTable::new(10) };
         log_in(&mut records.accounts, 1);
         for number in 2..1_000 {
-            records.add(&AccountFact { holder: Holder::Name(NameKey(octets(number))), event: guess(number) }, Tick(0));
+            records
+                .add(&AccountFact { holder: RecordKey::Name(NameKey(octets(number))), event: guess(number) }, Tick(0));
         }
         assert_eq!((records.names.events, records.names.by_holder.len()), (10, 10));
-        assert!(matches!(records.of_name(NameKey(octets(1))), Some((Holder::Account(_), _))));
+        assert!(matches!(records.of_name(NameKey(octets(1))), Some((RecordKey::Account(_), _))));
     }
 
     #[test]
     fn a_full_table_forgets_an_account_with_its_names() {
-        let mut table = Table::new(100);
+        let mut table = RecordTable::new(100);
         (0..1_000).for_each(|number| log_in(&mut table, number));
         assert!(table.events <= 100 && table.by_name.len() <= table.by_holder.len(), "{table:?}");
         assert!(table.by_name.contains_key(&NameKey(octets(999))));
@@ -236,9 +240,9 @@ mod tests {
     fn only_right_passwords_and_their_names_stay_for_good() {
         let mut records = Records::default();
         log_in(&mut records.accounts, 1);
-        records.add(&AccountFact { holder: Holder::Account(AccountId(octets(1))), event: guess(1) }, Tick(0));
-        records.add(&AccountFact { holder: Holder::Name(NameKey(octets(2))), event: guess(1) }, Tick(0));
-        records.sweep(10, Tick(11).after(KEPT));
+        records.add(&AccountFact { holder: RecordKey::Account(AccountId(octets(1))), event: guess(1) }, Tick(0));
+        records.add(&AccountFact { holder: RecordKey::Name(NameKey(octets(2))), event: guess(1) }, Tick(0));
+        records.sweep(10, Tick(11).after(EVENT_RETENTION));
         assert_eq!((0..records.slots()).flat_map(|slot| records.at(slot)).count(), 2);
     }
 }

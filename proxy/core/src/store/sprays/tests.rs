@@ -76,12 +76,15 @@ fn a_hit_is_news_once_in_an_interval_also_beyond_the_table() {
         sprays.accepted(WINTER, &login(99), tick(second));
     }
     let news = sprays.take_news().0;
-    assert!(matches!(news[..], [News::Sprayed(_), News::Hit(Hit { count: 1, .. }), News::Hit(Hit { count: 301, .. })]));
-    for name in 0..MOST_NEWS as u32 + 5 {
+    assert!(matches!(
+        news[..],
+        [SprayEvent::Sprayed(_), SprayEvent::Hit(Hit { count: 1, .. }), SprayEvent::Hit(Hit { count: 301, .. })]
+    ));
+    for name in 0..MAX_NEWS as u32 + 5 {
         sprays.accepted(WINTER, &login(100 + name), Tick(301_000 + u64::from(name)));
     }
     let (news, lost) = sprays.take_news();
-    assert_eq!((sprays.hits().count(), news.len(), lost), (MOST_HITS, MOST_NEWS, 5));
+    assert_eq!((sprays.hits().count(), news.len(), lost), (MAX_HITS, MAX_NEWS, 5));
 }
 
 /// Returns the octets that the tables have allocated, with 16 more for each allocation.
@@ -90,7 +93,7 @@ fn allocated(sprays: &Sprays) -> usize {
         (table.len() * 8 / 7).next_power_of_two() * 2 * (size_of::<(K, V)>() + 1)
     }
     let accounts = sprays.counted.iter().flatten().map(|counted| counted.accounts.capacity() * 8 + 16);
-    let sets = sprays.counted.iter().map(|set| set.capacity() * size_of::<Counted>() + 16);
+    let sets = sprays.counted.iter().map(|set| set.capacity() * size_of::<CountedPassword>() + 16);
     let refused = sprays.refused.iter().map(|names| names.capacity() * 8 / 7 * 9);
     accounts.chain(sets).chain(refused).sum::<usize>()
         + (table(&sprays.sprayed) + sprays.sprayed.len() * (256 + 16))
@@ -109,7 +112,7 @@ mod slow {
         spray(&mut sprays, summer, 0..2, 0);
         let flood = logins.iter().cycle().take(1_000_000);
         let evicted =
-            flood.filter(|login| sprays.failed(PasswordHash(random.random()), login, tick(1)) == Room::Evicted);
+            flood.filter(|login| sprays.failed(PasswordHash(random.random()), login, tick(1)) == Insertion::Evicted);
         assert_eq!(evicted.count(), 1_000_001 - SETS * PASSWORDS_PER_SET);
         spray(&mut sprays, summer, 2..10, 2);
         assert!(sprays.refuse(WINTER, &login(10), tick(2)) && sprays.refuse(summer, &login(10), tick(2)));
@@ -117,15 +120,15 @@ mod slow {
         for login in &logins {
             sprays.refuse(WINTER, login, tick(4));
         }
-        for login in &logins[..2 * MOST_HITS] {
+        for login in &logins[..2 * MAX_HITS] {
             sprays.accepted(WINTER, &Login { name: &[b'x'; 5_000], ..*login }, tick(4));
         }
-        for (passwords, names) in [(2 * MOST_SPRAYED, 10), (2 * SETS * PASSWORDS_PER_SET, 9)] {
+        for (passwords, names) in [(2 * MAX_SPRAYED, 10), (2 * SETS * PASSWORDS_PER_SET, 9)] {
             for hash in random.clone().random_iter().take(passwords).map(|hash: u64| hash ^ names as u64) {
                 logins[..names].iter().for_each(|login| _ = sprays.failed(PasswordHash(hash), login, tick(3)));
             }
         }
-        assert_eq!(sprays.sprayed(tick(4)).count(), MOST_SPRAYED);
+        assert_eq!(sprays.sprayed(tick(4)).count(), MAX_SPRAYED);
         assert!(sprays.refuse(WINTER, &login(10), tick(4)), "the one that was seen longest ago goes");
         assert!(allocated(&sprays) < 4 << 20, "{} octets", allocated(&sprays));
     }

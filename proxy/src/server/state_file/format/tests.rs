@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use bindproxy_core::store::{BindCache, Credential, Past, Policy, Servers, Success, VerdictRules};
+use bindproxy_core::store::{BindCache, Credential, EventTime, Servers, StorePolicy, Success, VerdictRules};
 
 use super::*;
 
@@ -9,7 +9,7 @@ const KEY: &[u8; 32] = &[1; 32];
 const NONCE: [u8; NONCE_LEN] = [9; NONCE_LEN];
 
 fn facts() -> Vec<Fact> {
-    vec![Fact::FlushedAll(Past::at(Tick(7))); 3]
+    vec![Fact::FlushedAll(EventTime::at(Tick(7))); 3]
 }
 
 fn sealed() -> Vec<u8> {
@@ -111,7 +111,7 @@ fn the_file_of_the_first_release_with_one_opens_whole() {
 fn restored(key: &[u8], contents: &[u8]) -> (BindCache<()>, Vec<Fact>) {
     let key = *crate::config::HashKey::from_file_contents(key).unwrap().expose();
     let ttl = Duration::from_secs(900);
-    let policy = Policy {
+    let policy = StorePolicy {
         ttl,
         max_ttl: ttl,
         first_ttl: ttl,
