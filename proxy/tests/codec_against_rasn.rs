@@ -97,7 +97,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn simple_binds(id in message_id(), version in 0_u8..=127, name in text(), password in octets(), controls in controls()) {
+    fn simple_binds_are_read_as_rasn_wrote_them(id in message_id(), version in 0_u8..=127, name in text(), password in octets(), controls in controls()) {
         let choice = AuthenticationChoice::Simple(password.clone().into());
         let request = ProtocolOp::BindRequest(BindRequest::new(version, name.as_str().into(), choice));
         for frame in both_forms(id, request.clone(), controls.clone()) {
@@ -111,7 +111,7 @@ proptest! {
     }
 
     #[test]
-    fn sasl_binds(id in message_id(), mechanism in "[A-Z0-9-]{1,20}", credentials in proptest::option::of(octets()), controls in controls()) {
+    fn sasl_binds_are_read_as_rasn_wrote_them(id in message_id(), mechanism in "[A-Z0-9-]{1,20}", credentials in proptest::option::of(octets()), controls in controls()) {
         let credentials = SaslCredentials::new(mechanism.as_str().into(), credentials.map(Into::into));
         let request = ProtocolOp::BindRequest(BindRequest::new(3, "".into(), AuthenticationChoice::Sasl(credentials)));
         for frame in both_forms(id, request.clone(), controls.clone()) {
@@ -148,7 +148,7 @@ proptest! {
     }
 
     #[test]
-    fn extended_operations(id in message_id(), name in "1\\.3(\\.[0-9]{1,4}){1,5}", value in proptest::option::of(octets()), diagnostic in text()) {
+    fn extended_operations_are_read_as_rasn_wrote_them(id in message_id(), name in "1\\.3(\\.[0-9]{1,4}){1,5}", value in proptest::option::of(octets()), diagnostic in text()) {
         let request = ProtocolOp::ExtendedReq(ExtendedRequest {
             request_name: name.clone().into_bytes().into(),
             request_value: value.clone().map(Into::into),
@@ -172,7 +172,7 @@ proptest! {
     }
 
     #[test]
-    fn modifications(id in message_id(), entry in text(), attributes in proptest::collection::vec(attribute(), 0..5)) {
+    fn password_modifications_that_rasn_wrote_are_recognised(id in message_id(), entry in text(), attributes in proptest::collection::vec(attribute(), 0..5)) {
         let changes = attributes
             .iter()
             .map(|name| ModifyRequestChanges {

@@ -60,7 +60,7 @@ impl Paper {
 }
 
 #[tokio::test]
-async fn it_serves_on_and_shows_what_reaches_the_directory() {
+async fn the_demo_keeps_serving_and_shows_what_reaches_the_directory() {
     let paper = Paper::default();
     let mut out = paper.clone();
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();

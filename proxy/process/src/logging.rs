@@ -110,8 +110,8 @@ impl<W: Write> Write for OneLineWriter<W> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
         let body = text.strip_suffix('\n').unwrap_or(&text);
-        if body.contains(is_treacherous) {
-            self.writer.write_all(tamed(body, self.colours).as_bytes())?;
+        if body.contains(needs_escaping) {
+            self.writer.write_all(escaped_line(body, self.colours).as_bytes())?;
         } else {
             self.writer.write_all(event)?;
         }
@@ -125,13 +125,13 @@ impl<W: Write> Write for OneLineWriter<W> {
 
 /// Returns the event as one escaped line. Colours are kept: they come from the formatter, and those in a field are
 /// harmless.
-fn tamed(body: &str, colours: bool) -> String {
+fn escaped_line(body: &str, colours: bool) -> String {
     let mut line = String::with_capacity(body.len() + 32);
     for (at, character) in body.char_indices() {
         match character {
             '\n' => line.push_str("\\n"),
             '\u{1b}' if colours && is_colour(&body[at + 1..]) => line.push(character),
-            character if is_treacherous(character) => line.extend(character.escape_unicode()),
+            character if needs_escaping(character) => line.extend(character.escape_unicode()),
             character => line.push(character),
         }
     }
@@ -169,23 +169,23 @@ impl fmt::Display for Escaped<'_> {
 }
 
 impl Escaped<'_> {
-    fn write(self, f: &mut fmt::Formatter<'_>, most_octets: usize) -> fmt::Result {
+    fn write(self, f: &mut fmt::Formatter<'_>, max_octets: usize) -> fmt::Result {
         let mut shown = 0;
         for chunk in self.0.utf8_chunks() {
             for character in chunk.valid().chars() {
                 shown += character.len_utf8();
-                if shown > most_octets {
+                if shown > max_octets {
                     return f.write_char('…');
                 }
                 match character {
                     '\n' => f.write_str("\\n")?,
-                    character if is_treacherous(character) => write!(f, "{}", character.escape_unicode())?,
+                    character if needs_escaping(character) => write!(f, "{}", character.escape_unicode())?,
                     character => f.write_char(character)?,
                 }
             }
             for octet in chunk.invalid() {
                 shown += 1;
-                if shown > most_octets {
+                if shown > max_octets {
                     return f.write_char('…');
                 }
                 write!(f, "\\x{octet:02x}")?;
@@ -197,7 +197,7 @@ impl Escaped<'_> {
 
 /// Returns whether a character must be escaped: control characters, line and paragraph separators, and invisible
 /// characters that change the direction of a line.
-fn is_treacherous(character: char) -> bool {
+fn needs_escaping(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
@@ -255,8 +255,8 @@ mod tests {
     fn on_a_terminal_colours_stay_and_other_sequences_go() {
         let event = "\u{1b}[32m INFO\u{1b}[0m x\u{1b}]0;title\u{7}\u{1b}[2J";
         let kept = "\u{1b}[32m INFO\u{1b}[0m x\\u{1b}]0;title\\u{7}\\u{1b}[2J\n";
-        assert_eq!(tamed(event, true), kept);
-        assert!(!tamed(event, false).contains('\u{1b}'));
+        assert_eq!(escaped_line(event, true), kept);
+        assert!(!escaped_line(event, false).contains('\u{1b}'));
     }
 
     #[test]

@@ -71,7 +71,7 @@ pub(crate) struct Site {
 pub(crate) async fn serve(listener: TcpListener, site: Site, shutdown: impl Future) {
     let Site { name, clock, .. } = site;
     let (ending, ended) = watch::channel(());
-    let most = descriptors::most_admin_connections();
+    let most = descriptors::max_admin_connections();
     let mut connections = Connections { crowded_at: MAX_CONNECTIONS.min(most), ..Connections::default() };
     let mut shutdown = pin!(shutdown);
     loop {

@@ -84,7 +84,7 @@ impl Auditor {
     }
 
     fn spraying(&self) -> impl Iterator<Item = Event> {
-        let (news, lost) = self.shared.gate.sprays.with(Sprays::take_news).unwrap_or_default();
+        let (news, lost) = self.shared.gate.sprays.with(Sprays::take_events).unwrap_or_default();
         self.shared.metrics.audited(AuditResult::Dropped, lost);
         let (now, tick) = (self.now(), self.shared.clock.now());
         news.into_iter().map(move |news| {

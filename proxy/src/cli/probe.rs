@@ -47,7 +47,7 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         endpoint,
         tls: encryption,
         has_own_identity: false,
-        proven_harmless: AtomicBool::new(false),
+        own_identity_checked: AtomicBool::new(false),
         hides_login: AtomicBool::new(false),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),

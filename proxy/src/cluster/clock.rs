@@ -63,13 +63,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alone_it_is_the_clock_of_the_process() {
+    fn without_a_cluster_cluster_time_is_process_time() {
         let clock = Clock::start();
         assert_eq!(ClusterClock::alone(clock).of(Tick(77)), Tick(77));
     }
 
     #[test]
-    fn it_can_be_set_forwards_and_backwards_and_runs_on() {
+    fn cluster_time_can_be_set_forwards_and_backwards_and_runs_on() {
         let clock = Clock::start();
         let cluster = ClusterClock::seeded(clock);
         assert!(cluster.now().0 > clock.now().0, "the seed counts from 2026");

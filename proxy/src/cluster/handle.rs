@@ -166,11 +166,11 @@ impl ClusterHandle {
     /// Tells the other members what this process's cache learned or forgot. Never waits: failures that find no room are
     /// dropped, and comparisons with all members repair that.
     pub fn publish(&self, effects: Vec<StoreEffect>) {
-        let telling = effects.iter().map(StoreEffect::telling).max().unwrap_or(Delivery::Never);
-        if telling == Delivery::Never {
+        let telling = effects.iter().map(StoreEffect::delivery).max().unwrap_or(Delivery::LocalOnly);
+        if telling == Delivery::LocalOnly {
             return;
         }
-        if self.untold.fetch_add(1, Ordering::Relaxed) >= MAX_UNTOLD && telling == Delivery::IfRoom {
+        if self.untold.fetch_add(1, Ordering::Relaxed) >= MAX_UNTOLD && telling == Delivery::BestEffort {
             self.untold.fetch_sub(1, Ordering::Relaxed);
             self.metrics.dropped.inc_by(effects.len() as u64);
             self.overran.store(true, Ordering::Release);

@@ -15,12 +15,12 @@ pub(super) fn show(metrics: &Metrics, effects: &[StoreEffect], origin: Origin) {
     let cache = metrics.cache();
     for effect in effects {
         match effect {
-            StoreEffect::Learned { name, life, level, .. } => {
+            StoreEffect::Learned { name, ttl, level, .. } => {
                 match origin {
                     Origin::Here => cache.inserted.inc(),
                     Origin::Cluster => cache.inserted_by_cluster.inc(),
                 }
-                tracing::debug!(name = %ShortHash(name.short()), life_seconds = life.as_secs(), level, "failed bind recorded");
+                tracing::debug!(name = %ShortHash(name.short()), life_seconds = ttl.as_secs(), level, "failed bind recorded");
             }
             StoreEffect::NotRecorded { name, reason } => {
                 tracing::debug!(name = %ShortHash(name.short()), ?reason, "failed bind not recorded");

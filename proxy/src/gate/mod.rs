@@ -223,7 +223,7 @@ impl Gate {
             let outcome = self.wait(turn, limit).await;
             let WaitOutcome::Go(mut attempt) = outcome else { return outcome };
             if attempt.rehash(&hash)
-                && let Some(verdict) = self.cache.heard_of(attempt.credential(), self.time.now())
+                && let Some(verdict) = self.cache.stored_verdict(attempt.credential(), self.time.now())
             {
                 return answered_elsewhere(*attempt, verdict);
             }
@@ -240,7 +240,7 @@ impl Gate {
     fn owner_to_ask(&self, attempt: &Attempt) -> Option<&Arc<ClusterHandle>> {
         let credential = attempt.credential();
         self.cluster.get().filter(|cluster| {
-            cluster.is_owned_by_another(credential) && !self.cache.was_right_a_moment_ago(credential, self.time.now())
+            cluster.is_owned_by_another(credential) && !self.cache.has_just_succeeded(credential, self.time.now())
         })
     }
 
@@ -277,7 +277,7 @@ impl Gate {
         self.metrics.cluster().lease(result);
         match permit {
             // The failure may have become known while the owner was asked.
-            Permit::Go => match self.cache.heard_of(&credential, self.time.now()) {
+            Permit::Go => match self.cache.stored_verdict(&credential, self.time.now()) {
                 None => WaitOutcome::Go(attempt),
                 Some(verdict) => answered_elsewhere(*attempt, verdict),
             },

@@ -134,7 +134,7 @@ async fn fault(worker: &Worker, listener: &ListenerContext, error: &io::Error) {
 fn place(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerContext>, admission: &Admission) {
     listener.metrics.accepted.inc();
     let Some(admitted) = admission.admit(worker.with_settings(AdmissionLimits::of)) else {
-        if worker.with_settings(|settings| settings.most_clients < settings.config.limits.max_connections) {
+        if worker.with_settings(|settings| settings.max_clients < settings.config.limits.max_connections) {
             descriptors::tell_exhausted(worker.now());
         } else {
             Limit::Connections.log(worker.now());

@@ -37,7 +37,7 @@ pub struct AdmissionLimits {
 impl AdmissionLimits {
     #[must_use]
     pub fn of(settings: &Settings) -> Self {
-        Self { all: settings.most_clients, per_address: settings.config.limits.max_connections_per_client }
+        Self { all: settings.max_clients, per_address: settings.config.limits.max_connections_per_client }
     }
 }
 

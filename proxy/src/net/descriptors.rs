@@ -44,7 +44,7 @@ pub struct Demand {
 /// Returns how many clients may be connected at once: the configured number, or fewer if the limit of open files is too
 /// low.
 #[must_use]
-pub fn most_clients(demand: Demand) -> u32 {
+pub fn max_clients(demand: Demand) -> u32 {
     let allowed = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let workers = std::thread::available_parallelism().map_or(1, usize::from) as u64;
     let clients = room_for_clients(allowed, OTHERS + workers * EVENT_LOOP, demand);
@@ -60,7 +60,7 @@ pub fn most_clients(demand: Demand) -> u32 {
 
 /// Returns how many connections the admin port may have at once.
 #[must_use]
-pub fn most_admin_connections() -> usize {
+pub fn max_admin_connections() -> usize {
     room_for_admin(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)) as usize
 }
 

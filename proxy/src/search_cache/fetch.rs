@@ -31,8 +31,8 @@ pub struct Wanted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coalescing {
     /// The search may wait for an equal one.
-    Waits,
-    Exhausted,
+    Allowed,
+    TimedOut,
 }
 
 pub enum Lookup {
@@ -59,17 +59,17 @@ impl Wanted {
 
     /// Looks for the answer. `now` is the time of the cluster.
     #[must_use]
-    pub fn look_up(&self, cache: &Arc<SearchCache>, patience: Coalescing, now: Tick) -> Lookup {
+    pub fn look_up(&self, cache: &Arc<SearchCache>, coalescing: Coalescing, now: Tick) -> Lookup {
         let (Some(active), Some(question)) = (&*self.active, self.question) else { return Lookup::Bypass };
-        let flight = match (cache.store.lock().decide(&question, now), patience) {
+        let flight = match (cache.store.lock().decide(&question, now), coalescing) {
             (SearchDecision::Hit(answer), _) => return Lookup::Hit(answer),
             (SearchDecision::Bypass, _) => return Lookup::Bypass,
-            (SearchDecision::Follow(waiters), Coalescing::Waits) => {
+            (SearchDecision::Follow(waiters), Coalescing::Allowed) => {
                 let (waiter, ended) = oneshot::channel();
                 waiters.push(waiter);
                 return Lookup::Wait(ended);
             }
-            (SearchDecision::Follow(_), Coalescing::Exhausted) => None,
+            (SearchDecision::Follow(_), Coalescing::TimedOut) => None,
             (SearchDecision::Lead(flight), _) => Some(flight),
         };
         let (cache, active, recording) = (cache.clone(), active.clone(), Some(Recording::default()));
@@ -121,7 +121,7 @@ impl Fetch {
         let answer = Arc::new(Answer { question, began, expires: began.after(life), octets });
         let (is_kept, waiters) = {
             let mut store = self.cache.store.lock();
-            (store.insert(&answer, now), self.flight.take().map(|flight| store.land(question.key, flight)))
+            (store.insert(&answer, now), self.flight.take().map(|flight| store.finish(question.key, flight)))
         };
         wake_all(waiters.unwrap_or_default());
         if is_kept {
@@ -156,7 +156,7 @@ impl Fetch {
         if self.bytes > 0 {
             self.cache.recorded_bytes.fetch_sub(std::mem::take(&mut self.bytes), Ordering::Relaxed);
         }
-        self.flight.take().map(|flight| self.cache.store.lock().land(self.question.key, flight)).unwrap_or_default()
+        self.flight.take().map(|flight| self.cache.store.lock().finish(self.question.key, flight)).unwrap_or_default()
     }
 }
 

@@ -253,7 +253,7 @@ impl Reloader {
         if let Some(targets) = change.applied_to(&present.targets) {
             let next = present.with_targets(targets);
             self.activate(&next);
-            self.shared.metrics.connections_limit(next.most_clients);
+            self.shared.metrics.connections_limit(next.max_clients);
         }
     }
 
@@ -274,7 +274,7 @@ impl Reloader {
         self.shared.status.set_config(&hash, loaded_at);
         self.shared.metrics.set_config(&hash, loaded_at);
         self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));
-        self.shared.metrics.connections_limit(self.settings.load().most_clients);
+        self.shared.metrics.connections_limit(self.settings.load().max_clients);
         self.announce_material(loaded);
     }
 

@@ -111,7 +111,7 @@ impl Session {
                     let password = attempt.password();
                     drop(lock);
                     attempt.refuse(&verdict);
-                    self.note_tried(bind, presented.credential.name, || admit.tried(refusal));
+                    self.note_tried(bind, presented.credential.name, || admit.spray_evidence(refusal));
                     let decision = self.note_refusal(bind, refusal);
                     self.answer_locally(bind, &verdict, decision, password).await;
                     return None;
@@ -152,7 +152,7 @@ impl Session {
             class = meaning.0;
             forwarded.record(&answered, meaning, learned)
         });
-        self.note_tried(bind, credential.name, || forwarded.tried(&answered, class?));
+        self.note_tried(bind, credential.name, || forwarded.spray_evidence(&answered, class?));
         if is_refused {
             let failed = match would {
                 None => Failed::Forwarded(passwords),

@@ -43,7 +43,8 @@ impl Session {
     /// Ready when the rest of the next request, which is `total` octets long, may be read.
     pub(super) fn poll_room_for(&mut self, cx: &mut Context<'_>, total: usize) -> Poll<()> {
         let shared = &self.worker.shared;
-        let budget = if self.is_stranger() { &shared.strangers_requests } else { &shared.logged_in_requests };
+        let budget =
+            if self.is_unauthenticated() { &shared.unauthenticated_requests } else { &shared.logged_in_requests };
         let large = self.large_request.get_or_insert_with(|| {
             let room = Room::Awaited(Box::pin(budget.clone().reserve(total)));
             Box::new(LargeRequest { budget: budget.clone(), room, is_forwarded: false })

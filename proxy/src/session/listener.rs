@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 
-use crate::config::Cidr;
-use crate::config::{CacheMode, ListenerTls};
+use crate::config::{CacheMode, Cidr, ListenerTls};
 use crate::limit_log::Limit;
 use crate::metrics::{CloseReason, ListenerMetrics};
 use crate::net::stream::Transport;
@@ -30,15 +29,15 @@ pub struct ListenerContext {
 }
 
 impl ListenerContext {
-    /// Completes the TLS handshake of a client, which may take `patience` for its part.
+    /// Completes the TLS handshake of a client, which may take `client_timeout` for its part.
     pub async fn accept_tls(
         &self,
         worker: &Worker,
         stream: TcpStream,
-        patience: Duration,
+        client_timeout: Duration,
     ) -> Result<Transport, CloseReason> {
         let config = worker.with_settings(|settings| settings.server_tls.clone()).ok_or(CloseReason::TlsError)?;
-        match tls::accept(&worker.handshakes, config, stream, patience).await {
+        match tls::accept(&worker.handshakes, config, stream, client_timeout).await {
             Ok(stream) => Ok(Transport::ServerTls(stream)),
             Err(HandshakeError::Timeout) => Err(too_late(worker)),
             Err(error @ HandshakeError::Failed(_)) => {

@@ -111,9 +111,9 @@ impl Session {
         if self.client.is_stalled() {
             return Poll::Pending;
         }
-        let is_stranger = self.is_stranger();
+        let is_unauthenticated = self.is_unauthenticated();
         let Some(attached) = &mut self.attached else { return Poll::Pending };
-        let end = if is_stranger {
+        let end = if is_unauthenticated {
             // Answers that the client's socket does not accept are buffered in addition to its requests.
             let requests = self.client.unread.len() + attached.queued_len();
             READ_BYTES.saturating_sub(requests).max(attached.held_len() + MIN_ANSWER_BYTES)
@@ -182,7 +182,7 @@ impl Session {
                 ready!(self.poll_room_for(cx, total));
                 READ_BYTES.min(total - self.client.unread.len())
             }
-            None if self.is_stranger() => READ_BYTES.saturating_sub(self.client.unread.len()).max(1),
+            None if self.is_unauthenticated() => READ_BYTES.saturating_sub(self.client.unread.len()).max(1),
             None => READ_BYTES,
         };
         let received = match self.client.transport.poll_receive(cx, &mut read[..room]) {
@@ -393,11 +393,11 @@ mod tests {
 
             let client_side = Transport::Unix(tokio::net::UnixStream::from_std(proxy).unwrap());
             let mut session = Session::new(worker.clone(), listener, client_side, None);
-            let (mut answered, mut most_at_once) = (0, 0);
+            let (mut answered, mut max_at_once) = (0, 0);
             poll_fn(|cx| {
                 assert!(session.poll_pass(cx).is_pending());
                 let total = worker.shared.metrics.bind_count(BindDecision::LocalRefusal, BindResult::Other);
-                most_at_once = most_at_once.max(total - answered);
+                max_at_once = max_at_once.max(total - answered);
                 answered = total;
                 let mut answers = [0; READ_BYTES];
                 while bindproxy_testkit::socket::read(&mut client, &mut answers).map_err(|error| error.kind())
@@ -406,7 +406,7 @@ mod tests {
                 if answered as usize == sent { Poll::Ready(()) } else { Poll::Pending }
             })
             .await;
-            assert!(most_at_once < 2_000, "{most_at_once} of {sent} binds without a break");
+            assert!(max_at_once < 2_000, "{max_at_once} of {sent} binds without a break");
         });
     }
 }

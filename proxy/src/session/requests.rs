@@ -49,7 +49,7 @@ const MAX_OWN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
     /// Returns whether the client is not logged in. Less memory is spent on such a client.
-    pub(super) fn is_stranger(&self) -> bool {
+    pub(super) fn is_unauthenticated(&self) -> bool {
         matches!(self.login, Login::Anonymous | Login::SaslUnderWay)
     }
 
@@ -61,7 +61,7 @@ impl Session {
         self.handle.touch(now);
         let (configured, max_pipelined) =
             self.worker.with_settings(|settings| (settings.max_message_bytes, settings.max_pipelined));
-        let limit = if self.is_stranger() { configured.min(MAX_STRANGERS_MESSAGE_BYTES) } else { configured };
+        let limit = if self.is_unauthenticated() { configured.min(MAX_STRANGERS_MESSAGE_BYTES) } else { configured };
         let mut at = 0;
         let mut saw_bind = false;
         while self.operations.len() < max_pipelined && to_client.len() < MAX_OWN_ANSWER_BYTES {

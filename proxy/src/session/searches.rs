@@ -49,9 +49,9 @@ impl Session {
             return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
-        let patience = if has_time { Coalescing::Waits } else { Coalescing::Exhausted };
+        let coalescing = if has_time { Coalescing::Allowed } else { Coalescing::TimedOut };
         let lookup = if self.may_use_cache(peek.message_id) {
-            wanted.look_up(&shared.searches, patience, shared.gate.time.of(now))
+            wanted.look_up(&shared.searches, coalescing, shared.gate.time.of(now))
         } else {
             Lookup::Bypass
         };

@@ -26,16 +26,16 @@ pub enum HandshakeError {
     Failed(#[from] io::Error),
 }
 
-/// Completes the handshake. `patience` limits the time that the client takes; the wait for turns is not its fault.
+/// Completes the handshake. `client_timeout` limits the time that the client takes; the wait for turns is not its fault.
 pub async fn accept(
     turns: &Rc<Turns>,
     config: Arc<ServerConfig>,
     stream: TcpStream,
-    mut patience: Duration,
+    mut client_timeout: Duration,
 ) -> Result<Box<TlsStream<TcpStream>>, HandshakeError> {
     let mut asked = turns.clock.precise();
-    timeout(patience, stream.readable()).await.map_err(|_| HandshakeError::Timeout)??;
-    patience = patience.saturating_sub(asked.elapsed());
+    timeout(client_timeout, stream.readable()).await.map_err(|_| HandshakeError::Timeout)??;
+    client_timeout = client_timeout.saturating_sub(asked.elapsed());
     let mut turn = turns.take(Stage::New).await;
     // Signing for clients that have given up would make the next ones wait until they give up too.
     if has_left(&stream).await {
@@ -49,8 +49,8 @@ pub async fn accept(
         }
         drop(turn);
         asked = turns.clock.precise();
-        woken_within(patience).await?;
-        patience = patience.saturating_sub(asked.elapsed());
+        woken_within(client_timeout).await?;
+        client_timeout = client_timeout.saturating_sub(asked.elapsed());
         turn = turns.take(Stage::Begun).await;
     }
 }

@@ -53,7 +53,7 @@ impl Chain<'_> {
                 (certificate.signature_algorithm.algorithm == algorithm).then(|| signature_name(&algorithm))
             });
         }
-        let stranger = || TlsFault::UnknownAuthority { issuer: printable(&server.issuer().to_string()) };
+        let unknown_authority = || TlsFault::UnknownAuthority { issuer: printable(&server.issuer().to_string()) };
         let unusable_issuer = || self.signed_with(|certificate| self.unusable_key_of_issuer(certificate));
         Some(match cause {
             CertificateError::NotValidForNameContext { expected, presented: _ } => {
@@ -63,15 +63,15 @@ impl Chain<'_> {
                 return self.authority_not_valid(*time);
             }
             CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-                unusable_issuer().unwrap_or_else(stranger)
+                unusable_issuer().unwrap_or_else(unknown_authority)
             }
             // An RSA key is too short, or the authority has a new key under its old name.
-            CertificateError::BadSignature => unusable_issuer().unwrap_or_else(stranger),
+            CertificateError::BadSignature => unusable_issuer().unwrap_or_else(unknown_authority),
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
                 TlsFault::Flawed("is not for TLS servers: an extended key usage in its chain lacks serverAuth")
             }
             CertificateError::BadEncoding => TlsFault::Flawed(MALFORMED),
-            CertificateError::UnknownIssuer => self.odd_certificate().unwrap_or_else(stranger),
+            CertificateError::UnknownIssuer => self.odd_certificate().unwrap_or_else(unknown_authority),
             CertificateError::Other(OtherError(inner)) => self
                 .odd_certificate()
                 .unwrap_or_else(|| TlsFault::Flawed(inner.downcast_ref().map_or(MALFORMED, broken_rule))),

@@ -42,25 +42,25 @@ impl Attachment {
     /// Keeps the connection from being shared, and from being lent again. Returns whether it could have been shared.
     pub fn keep_to_itself(&mut self) -> bool {
         let Self::Own(own, membership) = self else { return false };
-        own.connection.traces = ServerState::Lasting;
+        own.connection.server_state = ServerState::Lasting;
         own.keep_for_good();
         membership.take().is_some()
     }
 
     /// Takes the session's word on what its requests have left at the directory. Without it, a connection that has
     /// carried requests is closed when the session gives it up.
-    pub fn declare(&mut self, traces: ServerState) {
+    pub fn declare(&mut self, server_state: ServerState) {
         if let Self::Own(own, _) = self
-            && own.connection.traces == ServerState::Unchecked
+            && own.connection.server_state == ServerState::Unchecked
         {
-            own.connection.traces = traces;
+            own.connection.server_state = server_state;
         }
     }
 
     /// Returns whether the directory may keep something for the session on this very connection.
     #[must_use]
     pub fn has_lasting_traces(&self) -> bool {
-        matches!(self, Self::Own(own, _) if own.connection.traces == ServerState::Lasting)
+        matches!(self, Self::Own(own, _) if own.connection.server_state == ServerState::Lasting)
     }
 
     /// Returns whether the session's own connection would have to prove that it still works.
@@ -189,7 +189,7 @@ impl Attachment {
     pub fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) -> io::Result<()> {
         match self {
             Self::Own(own, _) => {
-                own.connection.traces = own.connection.traces.max(ServerState::Unchecked);
+                own.connection.server_state = own.connection.server_state.max(ServerState::Unchecked);
                 own.outbox.send(cx, &mut own.connection.transport, octets)
             }
             Self::Shared(channel) => {
@@ -203,7 +203,7 @@ impl Attachment {
     pub fn enqueue(&mut self, octets: Vec<u8>) {
         match self {
             Self::Own(own, _) => {
-                own.connection.traces = own.connection.traces.max(ServerState::Unchecked);
+                own.connection.server_state = own.connection.server_state.max(ServerState::Unchecked);
                 if own.outbox.waiting.is_empty() {
                     own.outbox.waiting = octets;
                 } else {

@@ -76,7 +76,7 @@ impl Groups {
         let pool = &self.resources.pool;
         let mut membership = membership.filter(|_| own.is_in_step());
         let is_one_of_many = membership.as_ref().is_some_and(Membership::is_one_of_many);
-        let kind = if is_one_of_many { SlotKind::Stranger } else { SlotKind::Login };
+        let kind = if is_one_of_many { SlotKind::Unauthenticated } else { SlotKind::Login };
         if !pool.keep(&mut own, kind).await {
             // A group needs no further connection for another member.
             if let Some(member) = membership.take() {
@@ -90,7 +90,7 @@ impl Groups {
                 }
                 membership = Some(member);
             }
-            if !(relief::is_near(&self.resources, own.target()) && pool.keep_patiently(&mut own, kind).await) {
+            if !(relief::is_near(&self.resources, own.target()) && pool.keep_when_slot_is_free(&mut own, kind).await) {
                 return Err(pool.take_away(*own));
             }
         }

@@ -54,7 +54,7 @@ pub struct Shared {
     pub dialer: Arc<Dialer>,
     pub retirement: Retirement,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
-    pub(crate) strangers_requests: Arc<RequestBudget>,
+    pub(crate) unauthenticated_requests: Arc<RequestBudget>,
     /// Listeners that may still have clients in their queue, which no worker counts as sessions.
     pub(crate) open_listeners: AtomicU32,
     /// Set once, when all workers have been created.
@@ -114,7 +114,7 @@ impl Shared {
             dialer: Arc::new(Dialer::new(clock)),
             retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
             logged_in_requests: RequestBudget::new(LOGGED_IN_BYTES),
-            strangers_requests: RequestBudget::new(STRANGERS_BYTES),
+            unauthenticated_requests: RequestBudget::new(STRANGERS_BYTES),
             open_listeners: AtomicU32::new(0),
             workers: OnceLock::new(),
         })
@@ -201,9 +201,9 @@ impl Worker {
     pub fn new(id: usize, shared: Arc<Shared>, settings: Arc<Settings>, load: Arc<AtomicU32>) -> Rc<Self> {
         let heartbeat = shared.status.heartbeat(&format!("core-{id}"), shared.clock.now());
         let sessions = Rc::new(SessionTable::default());
-        let plead = {
+        let reclaim = {
             let (shared, sessions) = (shared.clone(), sessions.clone());
-            move |plea| match plea {
+            move |request| match request {
                 ReclaimRequest::ShedIdle(upstream) => shared.order_others(Some(id), &Order::ShedIdle(upstream)),
                 ReclaimRequest::ReturnIdle => {
                     sessions.return_idle();
@@ -212,7 +212,7 @@ impl Worker {
             }
         };
         let (dialer, metrics) = (shared.dialer.clone(), shared.metrics.clone());
-        let pool = Rc::new(Pool::new(id, dialer, metrics, settings.targets.clone(), Box::new(plead)));
+        let pool = Rc::new(Pool::new(id, dialer, metrics, settings.targets.clone(), Box::new(reclaim)));
         Rc::new(Self {
             id,
             groups: Groups::new(pool.clone(), shared.workers.get().map_or(1, Vec::len)),

@@ -36,7 +36,7 @@ pub struct Settings {
     /// The time for which a state of an account is used. `None` if accounts are not read.
     pub check_accounts_after: Option<Duration>,
     /// The most clients that may be connected at once.
-    pub most_clients: u32,
+    pub max_clients: u32,
     /// The longest request, in octets.
     pub max_message_bytes: usize,
     /// The most outstanding requests of one client.
@@ -73,7 +73,7 @@ impl Settings {
             syslog_tls: loaded.material.syslog_tls.clone(),
             certificates: loaded.material.certificates.clone(),
             forward_external,
-            most_clients: most_clients(&config, &targets),
+            max_clients: max_clients(&config, &targets),
             targets,
             check_accounts_after: config.directory.as_ref().map(|directory| directory.check_seconds.duration()),
             max_message_bytes: config.limits.message_bytes() as usize,
@@ -93,7 +93,7 @@ impl Settings {
     /// Returns the same configuration with other servers.
     #[must_use]
     pub fn with_targets(&self, targets: Arc<Targets>) -> Arc<Self> {
-        Arc::new(Self { most_clients: most_clients(&self.config, &targets), targets, ..self.clone() })
+        Arc::new(Self { max_clients: max_clients(&self.config, &targets), targets, ..self.clone() })
     }
 
     /// `clients` is the number of those that are connected to the process.
@@ -106,16 +106,16 @@ impl Settings {
             request: self.request_timeout,
             upstream_is_waited_for: self.targets.iter().any(|target| target.state.is_waited_for()),
             upstream_is_nearly_full: self.targets.iter().any(|target| target.state.is_nearly_full()),
-            clients_are_many: clients >= self.most_clients - self.most_clients / 5,
+            clients_are_many: clients >= self.max_clients - self.max_clients / 5,
             draining,
         }
     }
 }
 
-fn most_clients(config: &Config, targets: &Targets) -> u32 {
+fn max_clients(config: &Config, targets: &Targets) -> u32 {
     // Each client of a relay needs a connection to a target.
     let relayed = if config.relays.is_empty() { 0 } else { u64::from(config.limits.max_connections) };
-    descriptors::most_clients(Demand {
+    descriptors::max_clients(Demand {
         clients: config.limits.max_connections,
         upstream: u64::from(config.upstream_policy.max_connections) * targets.iter().len() as u64 + relayed,
         // Two connections with each other member.
@@ -139,7 +139,7 @@ pub fn policy(loaded: &Loaded, random: &HashKey) -> StorePolicy {
             [Upstream { discover: Some(_), .. }] | [_, _, ..] => Servers::Several,
         },
         // Covers the difference between the members' clocks. Without a cluster there is only one clock.
-        forgiveness: if loaded.config.cluster.is_some() { CLOCKS_APART } else { Duration::ZERO },
+        max_clock_skew: if loaded.config.cluster.is_some() { CLOCKS_APART } else { Duration::ZERO },
         rules: VerdictRules::new(&cache.verdicts),
         keys: Keys::new(current.as_ref().unwrap_or(random), previous.as_ref(), cache.fold_names),
     }

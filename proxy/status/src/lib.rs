@@ -3,19 +3,19 @@
 //! The path needs no token, so the answer contains no user names, client addresses or secrets.
 
 mod access;
-mod gap;
 mod relay;
 mod safety;
 mod state_file;
+mod unprotected_reason;
 mod upstream_reason;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::access::{Access, AccessReason, READER};
-pub use self::gap::UnprotectedReason;
 pub use self::relay::{RelayReport, RelayTargetReport};
 pub use self::safety::Safety;
 pub use self::state_file::{StateFileReport, UnreadFile, UnreadReason};
+pub use self::unprotected_reason::UnprotectedReason;
 pub use self::upstream_reason::UpstreamReason;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -57,7 +57,7 @@ fn failure() -> impl Strategy<Value = Fact> {
         |(name, digest, stamp, expires, level, state, verdict)| {
             let stamp = Stamp::from_bits(stamp);
             let state = PasswordVersion::from_bits(state);
-            Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict })
+            Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version: state, verdict })
         },
     )
 }
@@ -73,33 +73,34 @@ fn name_facts() -> impl Strategy<Value = Fact> {
 }
 
 fn event() -> impl Strategy<Value = Fact> {
-    let mark = || prop_oneof![Just(0), any::<u64>()].prop_map(PasswordVersion::from_bits);
+    let version = || prop_oneof![Just(0), any::<u64>()].prop_map(PasswordVersion::from_bits);
     let presented = || {
-        (any::<u64>(), any::<u32>(), mark(), any::<bool>()).prop_map(|(password, source, mark, is_old)| {
-            PresentedPassword { password: PasswordTag(password), source: SourceTag(source), mark, is_old }
+        (any::<u64>(), any::<u32>(), version(), any::<bool>()).prop_map(|(password, source, version, is_stale)| {
+            PresentedPassword { password: PasswordTag(password), source: SourceTag(source), version, is_stale }
         })
     };
-    let holds =
-        prop::sample::select(vec![Validity::NotAtAll, Validity::ForTtl, Validity::Settling, Validity::UntilChange]);
-    let wrong = (presented(), holds, tick(), any::<u8>(), any::<u32>(), option::of((1_u32..).prop_map(ServerTag)));
-    let what = prop_oneof![
+    let validity =
+        prop::sample::select(vec![Validity::ThisNameOnly, Validity::ForTtl, Validity::Settling, Validity::UntilChange]);
+    let wrong = (presented(), validity, tick(), any::<u8>(), any::<u32>(), option::of((1_u32..).prop_map(ServerTag)));
+    let kind = prop_oneof![
         name_key().prop_map(EventKind::LoggedInAs),
         name_key().prop_map(EventKind::Named),
-        (any::<u64>(), mark()).prop_map(|(password, mark)| EventKind::Right { password: PasswordTag(password), mark }),
-        wrong.prop_map(|(presented, holds, until, level, spent, shown_by)| {
-            EventKind::Wrong(FailedAttempt { presented, holds, until, level, spent, shown_by })
+        (any::<u64>(), version())
+            .prop_map(|(password, version)| EventKind::Succeeded { password: PasswordTag(password), version }),
+        wrong.prop_map(|(presented, validity, until, level, spent, shown_by)| {
+            EventKind::Failed(FailedAttempt { presented, validity, until, level, spent, shown_by })
         }),
         presented().prop_map(EventKind::HeldBack),
         any::<u32>().prop_map(|spent| EventKind::HoldBegan { spent }),
-        mark().prop_map(|mark| mark.map_or(EventKind::Pardoned, EventKind::ChangedUnseen)),
-        mark().prop_map(|mark| mark.map_or(EventKind::Pardoned, EventKind::Changed)),
+        version().prop_map(|version| version.map_or(EventKind::FailuresForgotten, EventKind::ChangedUnseen)),
+        version().prop_map(|version| version.map_or(EventKind::FailuresForgotten, EventKind::Changed)),
     ];
-    let holder = prop_oneof![
+    let record_key = prop_oneof![
         name_key().prop_map(RecordKey::Name),
         name_key().prop_map(|key| RecordKey::Account(AccountId(key.0)))
     ];
-    (holder, tick(), what)
-        .prop_map(|(holder, at, what)| Fact::Account(AccountFact { holder, event: AccountEvent { at, what } }))
+    (record_key, tick(), kind)
+        .prop_map(|(record_key, at, kind)| Fact::Account(AccountFact { record_key, event: AccountEvent { at, kind } }))
 }
 
 fn facts() -> impl Strategy<Value = Vec<Fact>> {

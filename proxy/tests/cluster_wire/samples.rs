@@ -53,7 +53,7 @@ pub(crate) fn failure(number: u8, verdict: &Arc<Verdict>) -> Fact {
         stamp: Stamp::new(at, Origin::new(0xA_BCDE)),
         expires: Tick(at.0 + 900_000),
         level: number,
-        state: PasswordVersion::from_bits(u64::from(number)),
+        password_version: PasswordVersion::from_bits(u64::from(number)),
         verdict: Arc::clone(verdict),
     })
 }

@@ -28,7 +28,7 @@ fn probe_within(limit: Duration, folder: &Scratch, arguments: &[&str]) -> (Optio
 }
 
 #[test]
-fn it_reads_the_root_of_the_directory_behind_a_proxy() {
+fn probe_reads_the_root_dse_behind_a_proxy() {
     let folder = Scratch::new("pod");
     let _files = Authority::new(folder.path()).server("tls", &[]);
     let _other = Authority::new(&folder.join("other"));

@@ -116,7 +116,7 @@ mod slow {
 
     /// Waits for the end of a join.
     #[test]
-    fn it_tells_which_configuration_serves_until_which_certificate_ends() {
+    fn statusz_shows_the_active_configuration_and_the_end_of_certificates() {
         let folder = Scratch::new("pod");
         furnish(&folder);
         Signer::new("servers").sign(&ending(2099, server(&[]))).write(folder.path(), "server");

@@ -36,7 +36,7 @@ fn every_problem_of_a_configuration_is_in_it() {
 }
 
 #[test]
-fn so_is_a_fault_and_a_bad_command_line() {
+fn a_fault_and_a_bad_command_line_reach_the_termination_log() {
     let folder = Scratch::new("pod");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();

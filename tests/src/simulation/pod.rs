@@ -469,7 +469,8 @@ impl Simulation {
                 settled.released.into_iter().try_for_each(|(waiter, release)| self.release(waiter, release, None, by))
             }
             Release::Forward(mut lease) => {
-                let heard = self.rehash(&mut lease, pair).then(|| self.cache.heard_of(lease.credential(), self.now));
+                let heard =
+                    self.rehash(&mut lease, pair).then(|| self.cache.stored_verdict(lease.credential(), self.now));
                 let settled = if let Some(verdict) = heard.flatten() {
                     self.oracle.told_from_store(pair, self.now)?;
                     self.cache.conclude(lease, Conclusion::Verdict(verdict), self.now)
@@ -528,7 +529,7 @@ pub(super) fn policy(ttls: Ttls, current: u8, previous: Option<u8>) -> StorePoli
         max_ttl: ttls.max_ttl,
         first_ttl: ttls.first_ttl,
         servers: ttls.servers,
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
         rules: VerdictRules::new(&Verdicts::default()),
         keys: Keys::new(&key(current), previous.map(key).as_ref(), true),
     }

@@ -22,7 +22,7 @@ fn refused(sets: &[&str], said: &[&str]) {
 }
 
 #[test]
-fn a_mistyped_name() {
+fn a_mistyped_value_is_refused_by_its_name() {
     refused(&["watchNamespace=mail"], &["'watchNamespace' not allowed"]);
     refused(&["proxyImage.tagg=1.0"], &["/proxyImage", "'tagg' not allowed"]);
     refused(&["operator.leaderElection.enable=true"], &["/operator/leaderElection", "'enable' not allowed"]);

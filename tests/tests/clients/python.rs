@@ -150,7 +150,7 @@ print('done')
 "#;
 
 #[test]
-fn python_ldap() {
+fn a_stale_password_from_python_ldap_costs_one_failure() {
     let Some(slapd) = Slapd::shared() else { return };
     let proxy = Configuration::in_front_of(&slapd.ldaps()).start();
     for (kind, front) in [("ldaps", proxy.ldaps()), ("starttls", proxy.start_tls())] {
@@ -165,7 +165,7 @@ fn python_ldap() {
 }
 
 #[test]
-fn ldap3() {
+fn a_stale_password_from_ldap3_costs_one_failure() {
     let Some(slapd) = Slapd::shared() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     for (kind, front) in [("clear", proxy.endpoint()), ("ldaps", proxy.ldaps()), ("starttls", proxy.start_tls())] {

@@ -13,7 +13,7 @@ use crate::fixture::{SOON, plan, slapd};
 const DROPPED: Duration = SOON.saturating_add(Duration::from_secs(60));
 
 #[test]
-fn from_one_to_five_to_two() {
+fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     let mut lab = Lab::prepare(&plan(5).discovery(Discovery::Dns));
     lab.announce(&[0]);
     let watch = Stopwatch::start();

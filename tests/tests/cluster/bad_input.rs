@@ -41,7 +41,7 @@ fn a_name_that_does_not_exist() {
 }
 
 #[test]
-fn five_thousand_addresses() {
+fn five_thousand_peer_addresses_fill_neither_memory_nor_log() {
     let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Dns));
     // An answer has room for 4,000 addresses of one kind. All of them lie where nobody is.
     let four = (0..4_000_u32).map(|n| IpAddr::V4(Ipv4Addr::from_bits(0xC612_F000 + n)));
@@ -106,7 +106,7 @@ fn a_certificate_whose_time_is_over() {
 
 /// Clients take all descriptors of one pod: it and the others go on giving right answers.
 #[test]
-fn no_descriptors_left() {
+fn a_member_recovers_from_a_lack_of_descriptors() {
     let mut lab = Lab::prepare(&plan(2));
     lab.pod_mut(1).set_wrapper(&["prlimit", "--nofile=64:64"]);
     lab.launch(&[0, 1]);

@@ -48,7 +48,7 @@ fn invented(count: u8, now: Tick) -> Message {
                 stamp: Stamp::new(now, Origin::new(7)),
                 expires: now.after(std::time::Duration::from_secs(600)),
                 level: 1,
-                state: None,
+                password_version: None,
                 verdict: std::sync::Arc::new(verdict.clone()),
             })
         })

@@ -27,7 +27,7 @@ fn change(administrator: &mut Connection, dn: &str, password: &str) -> Duration 
 }
 
 #[test]
-fn is_accepted_at_every_pod_once_the_client_was_told() {
+fn a_new_password_is_accepted_at_every_pod_once_the_change_is_answered() {
     let mut lab = Lab::start(&plan(3));
     let dn = slapd().add_user("changed-and-gone", "password 0");
     let mut near = administrator(&lab, 0);

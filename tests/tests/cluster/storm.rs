@@ -62,7 +62,7 @@ fn reaches_the_directory_once_while_the_owner_answers_in_time() {
 /// Its owner changed the password at the directory, and every pod remembers the old one as right: with leases the old one
 /// reaches the directory once, not once through each pod.
 #[test]
-fn of_what_was_right_until_now_reaches_the_directory_once() {
+fn former_password_reaches_the_directory_once() {
     let lab = Lab::start(&strict_plan(3));
     let dns: Vec<String> = (0..6).map(|number| slapd().add_user(&format!("storm-changed-{number}"), "old")).collect();
     for dn in &dns {

@@ -7,7 +7,7 @@ use super::every_directory::not_poisoned::{State, ends_at_once};
 use super::every_directory::setting;
 
 #[test]
-fn disabled_and_enabled() {
+fn the_refusal_of_a_disabled_account_is_not_remembered() {
     ends_at_once(&State {
         user: "disabled",
         begin: (Change::Replace, "nsAccountLock", &[b"true"]),
@@ -19,7 +19,7 @@ fn disabled_and_enabled() {
 
 /// 49 with a diagnostic message: the password was right, and too old.
 #[test]
-fn expired_password() {
+fn the_refusal_of_an_expired_password_is_not_remembered() {
     ends_at_once(&State {
         user: "expired",
         begin: (Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"]),
@@ -40,7 +40,7 @@ fn a_trailing_nul_is_another_password() {
 }
 
 #[test]
-fn empty_password() {
+fn an_empty_password_costs_no_failure() {
     let Some((server, proxy)) = setting() else { return };
     let dn = server.add_user("empty", "right");
     never_from_the_cache(server, &proxy.endpoint(), &dn, "", 53);
@@ -58,7 +58,7 @@ fn version_3_after_version_2() {
 }
 
 #[test]
-fn sasl_plain() {
+fn sasl_plain_reaches_the_directory_every_time() {
     let Some((server, proxy)) = setting() else { return };
     let dn = server.add_user("plain-sasl", "right");
     let bind = |password: &str| {

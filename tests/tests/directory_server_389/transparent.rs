@@ -9,7 +9,7 @@ use super::every_directory::setting;
 use super::unfinished_paging::add_list;
 
 #[test]
-fn an_expired_password() {
+fn the_refusal_of_an_expired_password_passes_unchanged() {
     let Some((server, proxy)) = setting() else { return };
     let dn = server.add_user("t-expired", "right");
     server.modify(&dn, &[(Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"])]);
@@ -22,7 +22,7 @@ fn an_expired_password() {
 }
 
 #[test]
-fn operations_of_this_directory() {
+fn operations_of_389_ds_pass_unchanged() {
     let Some((server, proxy)) = setting() else { return };
     let dn = server.add_user("t-listed", "right");
     let all = || request::present("objectClass");

@@ -37,7 +37,7 @@ pub(crate) fn ends_at_once(state: &State<'_>) {
 }
 
 #[test]
-fn locked_and_unlocked() {
+fn the_right_password_works_at_once_after_an_unlock() {
     let Some((directory, proxy)) = setting() else { return };
     let (code, text) = QUIRKS.locked;
     let dn = directory.add_user("locked", "right");
@@ -52,7 +52,7 @@ fn locked_and_unlocked() {
 
 /// An unknown name is answered as a wrong password is: remembered, and harmless.
 #[test]
-fn unknown_name() {
+fn the_refusal_of_an_unknown_name_is_remembered() {
     let Some((directory, proxy)) = setting() else { return };
     cached(directory, &proxy.endpoint(), QUIRKS.nobody, "guess");
 }
@@ -65,7 +65,7 @@ fn empty_name_with_a_password() {
 
 /// With an unknown critical control the directory must refuse the operation itself, whatever is known about the password.
 #[test]
-fn unknown_critical_control() {
+fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
     let Some((directory, proxy)) = setting() else { return };
     let dn = directory.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
@@ -83,7 +83,7 @@ fn unknown_critical_control() {
 
 /// PHP binds with version 2 unless told otherwise; its stale passwords count once as well.
 #[test]
-fn version_2() {
+fn a_bind_of_version_2_does_not_keep_the_right_password_out() {
     let Some((directory, proxy)) = setting() else { return };
     let dn = directory.add_user("version-2", "right");
     let bind = |password| proxy.endpoint().connect().ask(&request::bind_version(2, &dn, password)).code();

@@ -17,7 +17,7 @@ pub(crate) fn bind_scene(name: &str, operation: Vec<u8>, controls: Vec<Vec<u8>>)
 }
 
 #[test]
-fn binds() {
+fn answers_to_binds_pass_unchanged() {
     let Some((directory, proxy)) = setting() else { return };
     let [right, wrong, wrong_with_policy, empty] =
         ["t-right", "t-wrong", "t-wrong-policy", "t-empty"].map(|user| directory.add_user(user, "right"));
@@ -46,7 +46,7 @@ fn binds() {
 }
 
 #[test]
-fn everything_else() {
+fn answers_to_other_operations_pass_unchanged() {
     let Some((directory, proxy)) = setting() else { return };
     let dn = directory.add_user("t-subject", "right");
     let (name, password) = QUIRKS.administrator;

@@ -7,7 +7,7 @@ use crate::fixture::{ALICE, PATIENT, fixture, fixture_with};
 
 /// The directory answers the search after all, and the client has reused its message ID for a bind.
 #[test]
-fn are_no_answer_to_a_bind_with_the_same_message_id() {
+fn late_answers_are_not_taken_for_that_of_a_bind_with_the_same_message_id() {
     let (directory, proxy) = fixture();
     let search_done = vec![0x65, 7, 10, 1, 0, 4, 0, 4, 0];
     let refused = vec![0x61, 7, 10, 1, 49, 4, 0, 4, 0];

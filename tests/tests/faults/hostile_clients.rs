@@ -2,9 +2,8 @@
 //! notices.
 
 use bindproxy_directory::BindRecord;
-use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::request;
+use bindproxy_tests::{ber, request};
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, assert_notice, fixture, fixture_with};
 
@@ -24,7 +23,7 @@ fn refused(front: &Endpoint, name: &str, octets: &[u8]) {
 }
 
 #[test]
-fn malformed_messages() {
+fn a_malformed_message_ends_only_its_own_connection() {
     let (directory, proxy) = fixture();
     let mut bystander = proxy.endpoint().connect();
     assert_eq!(bystander.bind(BOB, BOB_PASSWORD), 0);

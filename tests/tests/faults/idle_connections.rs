@@ -24,7 +24,7 @@ fn leave_an_idle_connection(proxy: &Proxy) {
 }
 
 #[test]
-fn closed_while_idle() {
+fn a_connection_that_was_closed_while_idle_costs_no_login() {
     let (directory, proxy) = quiet_fixture();
     for announcement in CLOSINGS {
         leave_an_idle_connection(&proxy);

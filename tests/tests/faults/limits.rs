@@ -23,7 +23,7 @@ fn limited(directory: &RunningDirectory, limits: &str) -> Configuration {
 }
 
 #[test]
-fn connections_in_all() {
+fn a_client_beyond_max_connections_is_refused() {
     let (_directory, proxy) = fixture_with(|c| c.section("limits", "maxConnections: 3"));
     let mut held: Vec<Connection> = (0..3).map(|_| served(&proxy.endpoint()).expect("within the limit")).collect();
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
@@ -80,7 +80,7 @@ fn a_handshake_that_is_none() {
 }
 
 #[test]
-fn an_idle_client() {
+fn an_idle_client_is_disconnected() {
     let (directory, proxy) = fixture();
     let watch = Stopwatch::start();
     let clients = [proxy.endpoint(), proxy.ldaps(), proxy.unix()].map(|front| {
@@ -100,7 +100,7 @@ fn an_idle_client() {
 }
 
 #[test]
-fn an_old_connection() {
+fn a_connection_ends_at_its_maximum_age() {
     let (directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
@@ -125,7 +125,7 @@ fn many_requests_in_one_write() {
 }
 
 #[test]
-fn client_certificates() {
+fn a_client_needs_a_certificate_of_the_configured_authority() {
     let (_directory, proxy) = fixture_with(|c| c.server_tls("clientCAFile: {ca}, clientCertificate: Required"));
     assert!(served(&proxy.ldaps()).is_none(), "a client without a certificate is served");
     let identity = proxy.authority().client("client", "somebody");

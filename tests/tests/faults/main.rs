@@ -30,7 +30,7 @@ mod slow;
 mod slow_accounts;
 mod slow_answers;
 mod start_tls;
-mod strangers;
 mod time_to_live;
+mod unauthenticated;
 mod verdicts;
 mod written_binds;

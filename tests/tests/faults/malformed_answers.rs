@@ -15,7 +15,7 @@ fn search(dn: &str) -> Vec<u8> {
 }
 
 #[test]
-fn out_of_order() {
+fn answers_out_of_order_reach_their_requests() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::search().named(ALICE), Behaviour::AfterNext);
@@ -30,7 +30,7 @@ fn out_of_order() {
 }
 
 #[test]
-fn under_an_id_that_nobody_used() {
+fn an_answer_under_an_unused_message_id_is_counted_and_dropped() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::any(), Behaviour::WrongIdFirst(4711));
@@ -47,7 +47,7 @@ fn under_an_id_that_nobody_used() {
 
 /// The second answer to one session's request must not become the first of another's.
 #[test]
-fn twice() {
+fn a_repeated_answer_logs_nobody_in() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.when(Match::bind(), Behaviour::Twice);
@@ -96,7 +96,7 @@ fn with_a_reference_before_the_root_dse() {
 
 /// Active Directory writes every length with four octets more than it needs.
 #[test]
-fn with_long_lengths() {
+fn answers_with_lengths_in_long_form_are_understood() {
     let (directory, proxy) = fixture();
     directory.script(|script| script.long_lengths = true);
     let direct = endpoint(&directory).connect().ask(&request::bind(BOB, "wrong"));

@@ -107,7 +107,7 @@ fn tls_that_does_not_come_about_fails_over() {
 }
 
 #[test]
-fn nobody_listens_anywhere() {
+fn without_any_server_every_operation_gets_unavailable() {
     let nowhere = Endpoint::tcp(ports::free_address());
     let proxy = Configuration::default()
         .upstream("first", &nowhere, "")

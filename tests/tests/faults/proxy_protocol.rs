@@ -3,9 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use bindproxy_tests::ldap::{Connection, Endpoint};
-use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Proxy;
-use bindproxy_tests::request;
+use bindproxy_tests::{ports, request};
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, fixture_with};
 
@@ -50,7 +49,7 @@ fn served(front: &Endpoint, first: &[u8]) -> Option<Connection> {
 }
 
 #[test]
-fn from_a_trusted_network() {
+fn a_header_from_a_trusted_network_names_the_client() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "maxConnectionsPerClient: 1");
     let _first = served(&front, &header(Ipv4Addr::new(192, 0, 2, 1))).expect("a client of the load balancer");
     let _second = served(&front, &header(Ipv4Addr::new(192, 0, 2, 2))).expect("another client of it");
@@ -74,7 +73,7 @@ fn a_health_check_with_a_family_and_no_addresses() {
 
 /// The header in pieces, and together with the first request.
 #[test]
-fn in_pieces() {
+fn a_header_may_come_in_pieces() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "");
     let mut octets = header(Ipv4Addr::new(192, 0, 2, 1));
     octets.extend(request::message(1, &request::bind(ALICE, ALICE_PASSWORD)));
@@ -87,7 +86,7 @@ fn in_pieces() {
 }
 
 #[test]
-fn from_anybody_else() {
+fn a_header_from_an_untrusted_address_is_refused() {
     let (directory, proxy, front) = start("10.0.0.0/8", "");
     assert!(served(&front, &header(Ipv4Addr::new(192, 0, 2, 1))).is_none());
     assert!(served(&front, b"").is_none(), "without a header");
@@ -98,7 +97,7 @@ fn from_anybody_else() {
 }
 
 #[test]
-fn that_is_none() {
+fn a_malformed_or_missing_header_is_refused() {
     let (directory, _proxy, front) = start("127.0.0.0/8", "handshakeTimeoutSeconds: 1");
     let mut version_1 = b"PROXY TCP4 192.0.2.1 127.0.0.1 40000 389\r\n".to_vec();
     version_1.extend([0; 4]);

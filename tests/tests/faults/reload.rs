@@ -17,7 +17,7 @@ fn error(proxy: &Proxy) -> String {
 }
 
 #[test]
-fn another_upstream() {
+fn after_a_reload_only_new_clients_get_the_new_upstream() {
     let (first, second) = (directory(), directory());
     let configuration = |upstream: &Endpoint| Configuration::in_front_of(upstream).section("upstreamPolicy", PATIENT);
     let proxy = configuration(&endpoint(&first)).start();
@@ -100,7 +100,7 @@ fn status_tells_of_a_refused_file_until_it_is_mended() {
 
 /// A renewed certificate is shown to the next client.
 #[test]
-fn another_certificate() {
+fn after_a_reload_only_new_clients_get_the_new_certificate() {
     let directory = directory();
     let good = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT);
     let proxy = good.start();
@@ -156,7 +156,7 @@ fn a_certificate_is_renewed_while_a_configuration_is_refused() {
 /// The hashing key is rotated in two steps: while the old one is named as the previous one, what
 /// was remembered under it is still answered; afterwards it is asked once more.
 #[test]
-fn another_hashing_key() {
+fn failures_last_as_long_as_their_hashing_key_is_configured() {
     let keys = tempfile::tempdir().expect("a directory for the keys");
     let key = |name: &str| keys.path().join(name).display().to_string();
     std::fs::write(key("old"), b"0123456789abcdefghijklmnopqrstuv").expect("write a key");

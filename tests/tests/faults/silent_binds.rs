@@ -10,7 +10,7 @@ const POLICY: &str =
     "connectTimeoutSeconds: 60, requestTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1, failureThreshold: 2}";
 
 #[test]
-fn it_is_passed_over() {
+fn a_server_that_answers_no_binds_is_passed_over() {
     let (first, second, proxy) = two(POLICY);
     let _hold = first.hold(Match::bind());
     assert_eq!([(); 4].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52, 0, 0]);
@@ -19,7 +19,7 @@ fn it_is_passed_over() {
 }
 
 #[test]
-fn it_stays_in_use_if_there_is_no_other() {
+fn a_server_that_answers_no_binds_stays_in_use_if_there_is_no_other() {
     let directory = directory();
     let proxy = in_front_of(&directory, POLICY).start();
     let _hold = directory.hold(Match::bind().with_password(ALICE_PASSWORD));

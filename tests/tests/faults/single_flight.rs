@@ -30,7 +30,7 @@ fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<
 }
 
 #[test]
-fn a_wrong_password() {
+fn parallel_binds_with_a_wrong_password_reach_the_directory_once() {
     let (directory, proxy) = fixture();
     assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
     assert_eq!(directory.binds(ALICE), 1);
@@ -40,7 +40,7 @@ fn a_wrong_password() {
 
 /// Each client needs a bound connection of its own.
 #[test]
-fn the_right_password() {
+fn parallel_binds_with_the_right_password_all_reach_the_directory() {
     let (directory, proxy) = fixture();
     assert_eq!(together(&directory, &proxy, ALICE_PASSWORD), [0; CLIENTS]);
     assert_eq!(directory.binds(ALICE), CLIENTS as u64);

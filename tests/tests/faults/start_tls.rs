@@ -10,7 +10,7 @@ fn start_tls() -> Vec<u8> {
 }
 
 #[test]
-fn not_twice() {
+fn start_tls_is_refused_inside_tls() {
     let (_directory, proxy) = fixture();
     let mut client = proxy.start_tls().connect();
     assert_eq!(client.ask(&start_tls()).code(), 1);
@@ -56,7 +56,7 @@ fn nothing_may_follow_the_request() {
 /// A bind in clear text does not survive into the TLS session (RFC 4513 section 3.1.5 allows it;
 /// what must not happen is that another identity appears).
 #[test]
-fn after_a_bind() {
+fn start_tls_is_accepted_after_a_bind() {
     let (_directory, proxy) = fixture();
     let mut client = proxy.endpoint().connect();
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);

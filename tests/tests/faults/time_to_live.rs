@@ -65,7 +65,7 @@ fn only_refusals_from_memory_are_delayed() {
 
 /// The help desk's way: who is it, why is she refused, and forget it.
 #[test]
-fn ends_by_command() {
+fn a_flush_ends_a_remembered_failure() {
     let (directory, proxy) = fixture_with(|c| c);
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
     let command = |arguments: &[&str]| {

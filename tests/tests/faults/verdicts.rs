@@ -88,7 +88,7 @@ fn an_unknown_user_is_remembered_for_a_short_time() {
 }
 
 #[test]
-fn password_policy_errors() {
+fn refusals_are_remembered_according_to_their_password_policy_error() {
     let (directory, proxy) = fixture();
     for (error, remembered) in [(0, false), (1, false), (2, false)] {
         let result = ScriptedResult::code(49).with_control(policy_error(error));

@@ -29,7 +29,7 @@ fn policy_for(behaviour: &Behaviour) -> &'static str {
 }
 
 #[test]
-fn is_not_repeated_at_another_directory() {
+fn a_written_bind_is_not_repeated_at_another_directory() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
         let (first, second, proxy) = two(policy_for(&behaviour));
         first.script(|script| {
@@ -47,7 +47,7 @@ fn is_not_repeated_at_another_directory() {
 
 /// Nothing was learned from it, and nothing is remembered: the next attempt is asked again.
 #[test]
-fn teaches_nothing() {
+fn an_unanswered_bind_is_not_remembered() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
         let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
         directory.script(|script| {

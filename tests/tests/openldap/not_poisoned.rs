@@ -36,7 +36,7 @@ fn account_that_has_ended() {
 }
 
 #[test]
-fn expired_password() {
+fn the_refusal_of_an_expired_password_is_not_remembered() {
     ends_at_once(&State {
         user: "expired",
         begin: (Change::Replace, "pwdChangedTime", &[b"20200101000000Z"]),
@@ -94,7 +94,7 @@ fn password_that_must_be_changed() {
 }
 
 #[test]
-fn empty_password() {
+fn an_empty_password_costs_no_failure() {
     let Some(slapd) = Slapd::shared() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("empty", "right");
@@ -116,7 +116,7 @@ fn empty_password_that_the_proxy_is_told_to_refuse() {
 }
 
 #[test]
-fn malformed_name() {
+fn a_malformed_name_reaches_the_directory_every_time() {
     let Some(slapd) = Slapd::shared() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     for attempt in 1..=3 {
@@ -128,7 +128,7 @@ fn malformed_name() {
 /// With an unknown critical control the directory must refuse the operation itself, whatever is
 /// known about the password.
 #[test]
-fn unknown_critical_control() {
+fn the_refusal_of_an_unknown_critical_control_is_not_remembered() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("critical", "right");
@@ -174,7 +174,7 @@ fn version_2_where_it_is_refused() {
 
 /// SASL PLAIN failures say 49, and are no simple bind.
 #[test]
-fn sasl_plain() {
+fn sasl_plain_reaches_the_directory_every_time() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("plain-sasl", "right");

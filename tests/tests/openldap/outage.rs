@@ -14,7 +14,7 @@ const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
 /// The process stands still with its sockets open: connections are accepted by the kernel, and
 /// nothing is answered.
 #[test]
-fn a_frozen_directory() {
+fn a_frozen_directory_locks_nobody() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let with = |policy| Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy);
     let proxy = with(PATIENT).start();

@@ -3,13 +3,12 @@
 use std::fmt::Write as _;
 use std::sync::OnceLock;
 
-use parking_lot::{Mutex, MutexGuard};
-
 use bindproxy_tests::conversation::{Scene, compare, once, pipelined};
 use bindproxy_tests::ldap::{Connection, Frame};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change, MANAGE_DSA_IT, PAGED_RESULTS, PASSWORD_POLICY, Scope};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, PEOPLE, SUFFIX, Settings, Slapd};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::every_directory::transparent::bind_scene;
 
@@ -94,7 +93,7 @@ fn binds_of_this_directory() {
 }
 
 #[test]
-fn searches() {
+fn searches_pass_unchanged() {
     let Some((slapd, _alone)) = slapd() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     slapd.add_user("found", "right");
@@ -179,7 +178,7 @@ fn pages(connection: &mut Connection) -> Vec<Frame> {
 }
 
 #[test]
-fn changes() {
+fn changes_pass_unchanged() {
     let Some((slapd, _alone)) = slapd() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = format!("cn=subject,{SCRATCH}");
@@ -275,7 +274,7 @@ fn changes() {
 }
 
 #[test]
-fn abandon_and_unbind() {
+fn abandon_and_unbind_pass_through() {
     let Some((slapd, _alone)) = slapd() else { return };
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let scenes: Vec<Scene<'_>> = vec![
@@ -339,7 +338,7 @@ fn abandon_and_unbind() {
 
 /// A search that lasts as long as the client wants: what changes at the directory arrives.
 #[test]
-fn persistent_search() {
+fn a_persistent_search_delivers_later_changes() {
     let Some((slapd, _alone)) = slapd() else { return };
     let configuration = Configuration::in_front_of(&slapd.endpoint());
     let proxy = configuration.start();

@@ -120,7 +120,7 @@ fn account(kind: Kind, attributes: &[(&str, &str)]) -> String {
     let entry = Entry { dn: "cn=alice".to_owned(), attributes: attributes.collect() };
     let directory = Directory { tracks_passwords: kind != Kind::DirectoryServer389, ..Directory::new(kind, None) };
     let state = read::state(&entry, &directory, DirectoryTime::from_unix_seconds(1_797_534_000)).unwrap();
-    format!("{} {}", hex(&state.account.0), state.credential.bits())
+    format!("{} {}", hex(&state.account.0), state.password_version.bits())
 }
 
 fn cache() -> BindCache<u64> {
@@ -129,7 +129,7 @@ fn cache() -> BindCache<u64> {
         max_ttl: TTL,
         first_ttl: TTL,
         servers: Servers::One,
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
         rules: VerdictRules::new(&config::Verdicts::default()),
         keys: keys(true),
     };
@@ -143,7 +143,10 @@ fn tree() -> String {
     let verdict = Verdict::from_response(&answer, &frame::peek(&answer, 100).unwrap().unwrap()).unwrap();
     let ([failed, good], stamp) = (["failed", "good"].map(login), Stamp::new(Tick(50_000), Origin::new(7)));
     let (name, digest, expires, verdict) = (failed.name, failed.digest, now.after(TTL), verdict.into());
-    cache.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, state: None, verdict }), now);
+    cache.merge(
+        &Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, password_version: None, verdict }),
+        now,
+    );
     let success = |digest: Credential, at| Success { digest: digest.digest.password(), at: EventTime::at(Tick(at)) };
     let facts = NameFacts {
         name: good.name,
@@ -158,22 +161,22 @@ fn tree() -> String {
 }
 
 fn tree_of_record() -> String {
-    let (cache, name, mark) = (cache(), login("alice").name, PasswordVersion::NO_ACCOUNT);
+    let (cache, name, version) = (cache(), login("alice").name, PasswordVersion::NO_ACCOUNT);
     let presented =
-        PresentedPassword { password: PasswordTag(2), source: SourceTag(3), mark: Some(mark), is_old: true };
-    let (holds, shown_by) = (Validity::UntilChange, Some(ServerTag(4)));
-    for what in [
+        PresentedPassword { password: PasswordTag(2), source: SourceTag(3), version: Some(version), is_stale: true };
+    let (validity, shown_by) = (Validity::UntilChange, Some(ServerTag(4)));
+    for kind in [
         EventKind::LoggedInAs(name),
         EventKind::Named(name),
-        EventKind::Right { password: PasswordTag(1), mark: Some(mark) },
-        EventKind::Wrong(FailedAttempt { presented, holds, until: NOW, level: 1, spent: 2, shown_by }),
+        EventKind::Succeeded { password: PasswordTag(1), version: Some(version) },
+        EventKind::Failed(FailedAttempt { presented, validity, until: NOW, level: 1, spent: 2, shown_by }),
         EventKind::HeldBack(presented),
         EventKind::HoldBegan { spent: 2 },
-        EventKind::ChangedUnseen(mark),
-        EventKind::Pardoned,
-        EventKind::Changed(mark),
+        EventKind::ChangedUnseen(version),
+        EventKind::FailuresForgotten,
+        EventKind::Changed(version),
     ] {
-        cache.note(HOLDER, what, Tick(50_000));
+        cache.add_event(HOLDER, kind, Tick(50_000));
     }
     sums(&cache)
 }

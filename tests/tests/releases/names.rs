@@ -61,7 +61,7 @@ fn metrics_of_the_operator() {
 }
 
 #[test]
-fn alerts() {
+fn the_alerts_of_each_release_still_exist() {
     for file in ["proxy-alerts.yaml", "operator-alerts.yaml"] {
         let path = format!("charts/bindproxy-operator/files/{file}");
         let read = |text: &str| found("- alert: ([A-Za-z]+)", text);
@@ -70,7 +70,7 @@ fn alerts() {
 }
 
 #[test]
-fn reasons_of_conditions() {
+fn the_condition_reasons_of_each_release_still_exist() {
     let now = ConditionType::ALL.into_iter().flat_map(|condition| {
         reasons(condition).into_iter().map(move |reason| format!("{} {reason}", condition.as_str()))
     });

@@ -7,7 +7,7 @@ use super::every_directory::not_poisoned::{State, ends_at_once};
 use super::every_directory::setting;
 
 #[test]
-fn wrong_password_52e() {
+fn sub_code_52e_is_remembered_as_a_wrong_password() {
     let Some((samba, proxy)) = setting() else { return };
     let dn = samba.add_user("wrong", "right");
     let answer = cached(samba, &proxy.endpoint(), &dn, "wrong");
@@ -67,7 +67,7 @@ fn password_expired_532_and_renewed() {
 
 /// Samba counts a bind with an empty password; Active Directory takes it for anonymous. Either way the directory says it.
 #[test]
-fn empty_password() {
+fn an_empty_password_does_not_keep_the_right_one_out() {
     let Some((samba, proxy)) = setting() else { return };
     let dn = samba.add_user("empty", "right");
     for expected in 1..=2 {

@@ -7,9 +7,9 @@ use bindproxy_codec::search::Entry;
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
-use super::sight::VisibleEntry;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, UnknownStatus, Unreadable};
 use super::time::DirectoryTime;
+use super::visible_entry::VisibleEntry;
 
 /// The two names are only compared with the name of the bind.
 pub(super) const STATE: &[&str] = &[
@@ -72,12 +72,12 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change,
-        version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
+        key_version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure,
         failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
         lock,
-        standing: standing(entry, flags.unwrap_or(0), change, now),
+        status: status(entry, flags.unwrap_or(0), change, now),
     })
 }
 
@@ -93,7 +93,7 @@ fn count(sight: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
     }
 }
 
-fn standing(entry: &Entry, flags: u32, change: PasswordChange, now: DirectoryTime) -> AccountStatus {
+fn status(entry: &Entry, flags: u32, change: PasswordChange, now: DirectoryTime) -> AccountStatus {
     let control: Option<u32> = entry.text("userAccountControl").and_then(|text| text.parse().ok());
     let has = |flag: u32| control.is_some_and(|control| control & flag != 0);
     let expires = entry.text("accountExpires");

@@ -30,7 +30,7 @@ impl RetryDecision {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RememberedFailure {
     /// The state of the account under which the password failed.
-    pub credential: PasswordVersion,
+    pub password_version: PasswordVersion,
     /// True if the TTL has passed that the failure got at first.
     pub expired: bool,
     /// False if it has ended, by its TTL or early. Each [`RetryDecision::StillWrong`] moves that end.
@@ -44,8 +44,8 @@ pub struct RememberedFailure {
 /// What a read says about the failures that are remembered for a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CurrentVersion {
-    mark: PasswordVersion,
-    /// The mark of this account before its first change.
+    version: PasswordVersion,
+    /// The password version of this account before its first change.
     unchanged: PasswordVersion,
     shows_changes: bool,
     failures: u32,
@@ -56,19 +56,19 @@ pub struct CurrentVersion {
 /// A password may be kept where no attribute shows its change, and nothing has given that away yet.
 const RETRY_INTERVAL: Duration = Duration::from_secs(86_400);
 
-/// The upper bits of a mark under which a failure holds for its TTL at most.
+/// The upper bits of a password version under which a failure holds for its TTL at most.
 const FOR_TTL: u64 = 0xFFFF << 48;
 
-/// Returns the mark of a failure that ends with its TTL, or earlier when the account leaves the state `mark`.
+/// Returns the version to store with a failure that ends with its TTL, or earlier when `version` changes.
 #[must_use]
-pub fn for_ttl(mark: PasswordVersion) -> PasswordVersion {
-    PasswordVersion::from_bits(mark.bits() | FOR_TTL).unwrap_or(mark)
+pub fn for_ttl(version: PasswordVersion) -> PasswordVersion {
+    PasswordVersion::from_bits(version.bits() | FOR_TTL).unwrap_or(version)
 }
 
 impl CurrentVersion {
     /// The directory has no account of the name. It may have one at the next read.
     pub const NOBODY: Self = Self {
-        mark: PasswordVersion::NO_ACCOUNT,
+        version: PasswordVersion::NO_ACCOUNT,
         unchanged: PasswordVersion::NO_ACCOUNT,
         shows_changes: false,
         failures: 0,
@@ -86,7 +86,7 @@ impl CurrentVersion {
         };
         let failures = state.failures.unwrap_or(0);
         Self {
-            mark: state.credential,
+            version: state.password_version,
             unchanged: PasswordVersion::of(state.account, PasswordChange::Never),
             shows_changes: shows_changes && !changes_unseen,
             failures,
@@ -94,12 +94,12 @@ impl CurrentVersion {
         }
     }
 
-    /// Returns whether a failure under `mark` holds, or `None` if its TTL decides.
+    /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
     #[must_use]
-    pub fn holds(self, mark: PasswordVersion) -> Option<bool> {
-        if mark == self.mark && self.shows_changes {
+    pub fn holds(self, version: PasswordVersion) -> Option<bool> {
+        if version == self.version && self.shows_changes {
             Some(true)
-        } else if mark == self.mark || mark == for_ttl(self.mark) {
+        } else if version == self.version || version == for_ttl(self.version) {
             (!self.may_retry()).then_some(true)
         } else {
             Some(false)
@@ -115,17 +115,18 @@ impl CurrentVersion {
 /// Decides about a password that is remembered as wrong. `present` is `None` if the account cannot be read.
 #[must_use]
 pub fn repeated(remembered: &RememberedFailure, present: Option<CurrentVersion>) -> RetryDecision {
-    let RememberedFailure { credential, expired, is_live, has_failed_again, age } = *remembered;
+    let RememberedFailure { password_version, expired, is_live, has_failed_again, age } = *remembered;
     let Some(present) = present else { return if expired { RetryDecision::Retry } else { RetryDecision::Refuse } };
-    match present.holds(credential) {
-        Some(true) if credential != present.mark || !present.shows_changes => RetryDecision::Refuse,
+    match present.holds(password_version) {
+        Some(true) if password_version != present.version || !present.shows_changes => RetryDecision::Refuse,
         Some(true) if age >= RETRY_INTERVAL && (present.failures == 0 || present.room >= 2) => RetryDecision::NewChance,
         Some(true) => RetryDecision::StillWrong,
         None if is_live => RetryDecision::Refuse,
         None => RetryDecision::Retry,
         Some(false) => {
             // Something may change all the time: a job that writes to every entry, or replicas that disagree.
-            let was_retried_by_ttl = credential == for_ttl(credential) || credential == present.unchanged;
+            let was_retried_by_ttl =
+                password_version == for_ttl(password_version) || password_version == present.unchanged;
             let survived_a_change = has_failed_again && !was_retried_by_ttl;
             if survived_a_change && is_live && !expired { RetryDecision::Refuse } else { RetryDecision::NewChance }
         }
@@ -147,12 +148,12 @@ pub enum Retention {
 }
 
 impl Retention {
-    /// Returns the mark to store with the failure.
+    /// Returns the password version to store with the failure.
     #[must_use]
-    pub fn mark(self) -> Option<PasswordVersion> {
+    pub fn password_version(self) -> Option<PasswordVersion> {
         match self {
-            Self::UntilChange(mark) => Some(mark),
-            Self::ForTtl(mark) => Some(for_ttl(mark)),
+            Self::UntilChange(version) => Some(version),
+            Self::ForTtl(version) => Some(for_ttl(version)),
             Self::Nothing | Self::Briefly | Self::AsWithoutState => None,
         }
     }
@@ -214,7 +215,7 @@ impl Refused<'_> {
     /// Returns true if the password was right until a change that the account shows.
     #[must_use]
     pub fn is_former(&self) -> bool {
-        matches!(self.was_right, WasRight::Yes(Some(mark)) if mark != self.after.credential)
+        matches!(self.was_right, WasRight::Yes(Some(version)) if version != self.after.password_version)
     }
 
     /// OpenLDAP answers every password in the same way while it does not check them, and records no failure then. The
@@ -226,7 +227,7 @@ impl Refused<'_> {
         let checks_nothing = |state: &AccountState| {
             state.lock.is_in_force()
                 || matches!(
-                    state.standing,
+                    state.status,
                     AccountStatus::NotNow | AccountStatus::Expired | AccountStatus::Unsure(UnknownStatus::Idle)
                 )
         };
@@ -248,15 +249,15 @@ impl Refused<'_> {
         }
         // Another bind may have locked the account first, so that this password was not checked.
         let was_locked_meanwhile = hides_locks && after.lock.is_in_force();
-        let has_changed_meanwhile = before.is_some_and(|before| before.credential != after.credential);
+        let has_changed_meanwhile = before.is_some_and(|before| before.password_version != after.password_version);
         // Active Directory gives the same answer for a domain that it does not know. 389 DS may count a moment later.
         let counts_at_once = matches!(after.directory, Kind::OpenLdap | Kind::ActiveDirectory);
         if has_changed_meanwhile || is_settling(after) || was_locked_meanwhile {
             Retention::Briefly
         } else if counts_at_once && !self.was_counted() {
-            Retention::ForTtl(after.credential)
+            Retention::ForTtl(after.password_version)
         } else {
-            Retention::UntilChange(after.credential)
+            Retention::UntilChange(after.password_version)
         }
     }
 }
@@ -282,27 +283,27 @@ pub(crate) mod tests {
         AccountState {
             account,
             dn: "cn=alice".into(),
-            credential: PasswordVersion::of(account, change),
+            password_version: PasswordVersion::of(account, change),
             changed: change,
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             failures_began: None,
             lock,
-            standing: AccountStatus::Usable,
+            status: AccountStatus::Usable,
             directory,
             read_at: at(NOW),
         }
     }
 
     #[test]
-    fn a_remembered_password_comes_again() {
+    fn a_remembered_password_is_refused_until_the_account_changes() {
         use RetryDecision::{NewChance, Refuse, Retry, StillWrong};
         let state = |changed, failures| account(Kind::OpenLdap, changed, failures, Lock::Open);
         let read = |changed, failures| Some(CurrentVersion::of(&state(changed, failures), false));
-        let (known, never) = (state(5, 0).credential, state(0, 0).credential);
-        let remembered = |credential, expired: bool, has_failed_again, hours: u64| RememberedFailure {
-            credential,
+        let (known, never) = (state(5, 0).password_version, state(0, 0).password_version);
+        let remembered = |password_version, expired: bool, has_failed_again, hours: u64| RememberedFailure {
+            password_version,
             expired,
             is_live: !expired,
             has_failed_again,
@@ -341,33 +342,39 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_bare_refusal() {
+    fn the_account_state_decides_how_long_a_bare_49_is_remembered() {
         use Retention::{AsWithoutState, Briefly, ForTtl, Nothing, UntilChange};
         use WasRight::{No, Yes};
         let openldap = |changed, failures, lock| account(Kind::OpenLdap, changed, failures, lock);
         let server_389 = |changed, failures| account(Kind::DirectoryServer389, changed, failures, Lock::Open);
         let active = |failures| account(Kind::ActiveDirectory, 5, failures, Lock::Open);
         let (open, locked) = (Lock::Open, Lock::ForGood);
-        let mark = |changed| openldap(changed, 0, open).credential;
+        let version = |changed| openldap(changed, 0, open).password_version;
         let just_failed = AccountState { last_failure: Some(at(NOW)), ..openldap(5, 1, open) };
-        let not_yet = AccountState { standing: AccountStatus::NotNow, ..openldap(5, 0, open) };
+        let not_yet = AccountState { status: AccountStatus::NotNow, ..openldap(5, 0, open) };
         for (why, before, after, was_right, retention) in [
             ("locked before", Some(openldap(5, 3, locked)), openldap(5, 3, locked), No, Nothing),
             ("not valid yet", Some(not_yet.clone()), not_yet, No, Nothing),
             ("last good, locked now", None, openldap(5, 3, locked), Yes(None), Nothing),
             ("last good, the lock ended just now", None, openldap(5, 3, Lock::Over), Yes(None), Nothing),
-            ("the former password", None, just_failed.clone(), Yes(Some(mark(4))), UntilChange(mark(5))),
-            ("right under the same state", None, just_failed, Yes(Some(mark(5))), AsWithoutState),
-            ("counted", Some(openldap(5, 0, open)), openldap(5, 1, open), No, UntilChange(mark(5))),
-            ("the lock was over", Some(openldap(5, 3, Lock::Over)), openldap(5, 4, open), No, UntilChange(mark(5))),
+            ("the former password", None, just_failed.clone(), Yes(Some(version(4))), UntilChange(version(5))),
+            ("right under the same state", None, just_failed, Yes(Some(version(5))), AsWithoutState),
+            ("counted", Some(openldap(5, 0, open)), openldap(5, 1, open), No, UntilChange(version(5))),
+            ("the lock was over", Some(openldap(5, 3, Lock::Over)), openldap(5, 4, open), No, UntilChange(version(5))),
             ("the lock ended just now", Some(openldap(5, 3, Lock::Over)), openldap(5, 3, Lock::Over), No, Nothing),
             ("locked meanwhile", Some(openldap(5, 2, open)), openldap(5, 3, locked), No, Briefly),
-            ("not counted", Some(openldap(5, 1, open)), openldap(5, 1, open), No, ForTtl(mark(5))),
-            ("a foreign domain", Some(active(1)), active(1), No, ForTtl(mark(5))),
-            ("389 DS counts later", Some(server_389(5, 1)), server_389(5, 1), No, UntilChange(mark(5))),
+            ("not counted", Some(openldap(5, 1, open)), openldap(5, 1, open), No, ForTtl(version(5))),
+            ("a foreign domain", Some(active(1)), active(1), No, ForTtl(version(5))),
+            ("389 DS counts later", Some(server_389(5, 1)), server_389(5, 1), No, UntilChange(version(5))),
             ("changed in between", Some(server_389(5, 0)), server_389(6, 1), No, Briefly),
             ("changed just now", Some(server_389(NOW - 1, 0)), server_389(NOW - 1, 1), No, Briefly),
-            ("changed 2 s ago", Some(server_389(NOW - 2, 0)), server_389(NOW - 2, 1), No, UntilChange(mark(NOW - 2))),
+            (
+                "changed 2 s ago",
+                Some(server_389(NOW - 2, 0)),
+                server_389(NOW - 2, 1),
+                No,
+                UntilChange(version(NOW - 2)),
+            ),
             ("not read before", None, server_389(5, 1), No, AsWithoutState),
         ] {
             let refused = Refused { before: before.as_ref(), after: &after, elapsed: Duration::ZERO, was_right };

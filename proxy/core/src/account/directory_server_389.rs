@@ -7,9 +7,9 @@ use bindproxy_codec::search::Entry;
 use super::directory::Directory;
 use super::lockout::{Lockout, LockoutPolicy, ROUNDING, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
-use super::sight::VisibleEntry;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
+use super::visible_entry::VisibleEntry;
 
 pub(super) const STATE: &[&str] = &[
     "nsUniqueId",
@@ -49,7 +49,7 @@ pub(super) fn facts<'e>(
     let reset = sight.time("retryCountResetTime");
     let counting = reset.is_some_and(|reset| now <= reset.after(ROUNDING));
     let began = |(kept, reset): (LockoutPolicy, _)| kept.earliest_start(count?.saturating_add(1), reset);
-    let standing = match sight.time("passwordExpirationTime") {
+    let status = match sight.time("passwordExpirationTime") {
         _ if sight.entry.has_value("nsAccountLock", "true") => AccountStatus::Disabled,
         // With `passwordMustChange`, an administrator's reset sets it to 1970.
         Some(DirectoryTime(0)) => AccountStatus::MustChangePassword,
@@ -59,12 +59,12 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change: change(sight, policy, directory),
-        version: None,
+        key_version: None,
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure: policy.read.zip(count).and_then(|(read, count)| last_failure(sight, read, count)),
         failures_began: policy.kept.limits().zip(reset).and_then(began),
         lock: lock(sight, policy, count, now),
-        standing,
+        status,
     })
 }
 

@@ -6,9 +6,9 @@ use bindproxy_codec::name::FoldedName;
 use bindproxy_codec::search::{Entry, Filter};
 
 use super::lockout::some_unless_zero;
-use super::sight;
 use super::state::{AccountStatus, UnknownStatus};
 use super::time::DirectoryTime;
+use super::visible_entry;
 
 pub(super) const ATTRIBUTES: &[&str] = &["pwdMaxAge", "pwdMaxIdle"];
 
@@ -21,7 +21,7 @@ pub struct ExpiryPolicy {
 
 /// Matches the policies whose `pwdMaxAge` may be seen, so that a hidden age is not taken for none.
 pub(super) fn filter() -> Filter {
-    Filter::all([Filter::equals("objectClass", "pwdPolicy"), sight::searchable("pwdMaxAge")])
+    Filter::all([Filter::equals("objectClass", "pwdPolicy"), visible_entry::searchable("pwdMaxAge")])
 }
 
 impl ExpiryPolicy {
@@ -37,7 +37,7 @@ impl ExpiryPolicy {
 
 /// Decides by the policy that the entry names. The default one stands in `cn=config` only, so without a name all
 /// policies have to agree.
-pub(super) fn standing(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> AccountStatus {
+pub(super) fn status(entry: &Entry, policies: &[ExpiryPolicy], now: DirectoryTime) -> AccountStatus {
     let time = |name: &str| entry.text(name).and_then(DirectoryTime::from_generalized);
     let named = entry.text("pwdPolicySubentry");
     let possible = || policies.iter().filter(|policy| named.is_none_or(|dn| policy.is_named(dn)));
@@ -92,7 +92,7 @@ mod tests {
             (vec![idle()], vec![changed], AccountStatus::Unsure(UnknownStatus::Idle)),
             (vec![idle()], vec![changed, ("pwdLastSuccess", "19700101000100Z")], AccountStatus::Usable),
         ] {
-            let found = standing(&entry("uid=alice", &attributes), &policies, DirectoryTime::from_unix_seconds(100));
+            let found = status(&entry("uid=alice", &attributes), &policies, DirectoryTime::from_unix_seconds(100));
             assert_eq!(found, expected, "{policies:?} {attributes:?}");
         }
     }

@@ -6,9 +6,9 @@ use bindproxy_codec::search::Entry;
 
 use super::lockout::{AccountPolicy, Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{self, AppliedPolicy, PasswordPolicy};
-use super::sight::VisibleEntry;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
+use super::visible_entry::VisibleEntry;
 
 /// The plugin counts only for entries of this class.
 pub(super) const PRINCIPAL: &str = "krbPrincipalAux";
@@ -51,12 +51,12 @@ pub(super) fn facts(
     Ok(EntryFacts {
         id: id.ok_or(Unreadable::Hidden("ipaUniqueID"))?,
         change,
-        version: None,
+        key_version: None,
         failures: count.map(|count| if counting || lock.is_in_force() { count } else { 0 }),
         last_failure,
         failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
         lock,
-        standing: standing(sight, now),
+        status: status(sight, now),
     })
 }
 
@@ -81,7 +81,7 @@ fn lock(sight: VisibleEntry<'_>, policy: AppliedPolicy, count: u32, now: Directo
     }
 }
 
-fn standing(sight: VisibleEntry<'_>, now: DirectoryTime) -> AccountStatus {
+fn status(sight: VisibleEntry<'_>, now: DirectoryTime) -> AccountStatus {
     let is_past = |name| sight.time(name).is_some_and(|end| end <= now);
     if sight.entry.has_value("nsAccountLock", "true") {
         AccountStatus::Disabled

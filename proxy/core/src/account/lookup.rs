@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn names_by_directory() {
+    fn each_directory_has_its_own_forms_of_bind_names() {
         const SEARCHED: Option<&str> = Some("searched");
         for (name, samba, windows) in [
             ("uid=alice,dc=example", Some("uid=alice,dc=example"), Some("uid=alice,dc=example")),

@@ -20,10 +20,10 @@ pub mod people;
 pub mod policy;
 pub mod read;
 pub mod safety;
-pub mod sight;
 pub mod state;
 pub mod survey;
 pub mod time;
+pub mod visible_entry;
 
 pub use directory::Directory;
 pub use kind::Kind;

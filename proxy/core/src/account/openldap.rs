@@ -8,9 +8,9 @@ use super::directory::Directory;
 use super::expiry;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
 use super::policy::{AppliedPolicy, PasswordPolicy};
-use super::sight::VisibleEntry;
 use super::state::{AccountStatus, EntryFacts, Lock, PasswordChange, Unreadable};
 use super::time::DirectoryTime;
+use super::visible_entry::VisibleEntry;
 
 pub(super) const STATE: &[&str] = &[
     "entryUUID",
@@ -56,12 +56,12 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change,
-        version: None,
+        key_version: None,
         failures: (!sight.hides("pwdFailureTime")).then(|| u32::try_from(counting.count()).unwrap_or(u32::MAX)),
         last_failure: failures.clone().max(),
         failures_began: failures.min(),
         lock: if heeds_locks { lock(sight, lock_time, now) } else { Lock::Open },
-        standing: standing(entry, heeds_locks, directory, now),
+        status: status(entry, heeds_locks, directory, now),
     })
 }
 
@@ -79,7 +79,7 @@ fn lock(sight: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTime
     }
 }
 
-fn standing(entry: &Entry, heeds_locks: bool, directory: &Directory, now: DirectoryTime) -> AccountStatus {
+fn status(entry: &Entry, heeds_locks: bool, directory: &Directory, now: DirectoryTime) -> AccountStatus {
     // A time that cannot be parsed, such as that of `LOCKED_FOR_GOOD`, counts against the account.
     let is = |name: &str, holds: fn(&DirectoryTime, &DirectoryTime) -> bool| {
         entry.text(name).is_some_and(|text| DirectoryTime::from_generalized(text).is_none_or(|time| holds(&time, &now)))
@@ -94,7 +94,7 @@ fn standing(entry: &Entry, heeds_locks: bool, directory: &Directory, now: Direct
     } else if entry.has_value("pwdReset", "TRUE") {
         AccountStatus::MustChangePassword
     } else {
-        expiry::standing(entry, &directory.expiry, now)
+        expiry::status(entry, &directory.expiry, now)
     }
 }
 

@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_login_of_a_bind_name() {
+    fn a_bind_name_yields_its_login() {
         for (name, login) in [
             ("uid=alice,dc=corp", "alice"),
             ("CN = alice , dc=corp", "alice"),

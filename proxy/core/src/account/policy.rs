@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn the_policy_of_an_account() {
+    fn an_account_gets_its_own_policy_or_the_safest_known() {
         use AccountPolicy::{Assumed, Own};
         use PolicyReference::{Hidden, Named};
         let five = DefaultPolicy::Read(after(5).into());

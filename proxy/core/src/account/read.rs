@@ -7,12 +7,12 @@ use super::directory::Directory;
 use super::kind::Kind;
 use super::lockout::{AccountPolicy, Lockout};
 use super::policy::{self, AppliedPolicy, PasswordPolicy, PolicyReference};
-use super::sight::{self, VisibleEntry};
 use super::state::{
     AccountId, AccountState, AccountStatus, EntryFacts, Lock, PasswordChange, PasswordVersion, UnknownStatus,
     Unreadable,
 };
 use super::time::DirectoryTime;
+use super::visible_entry::{self, VisibleEntry};
 use super::{active_directory, directory_server_389, free_ipa, openldap};
 
 /// The state of an account, and the worst that is missing in it.
@@ -81,9 +81,13 @@ pub fn watched(directory: &Directory) -> Vec<&'static str> {
 /// Narrows `filter` to the entries in which nothing is hidden, so that one search is enough for them. Returns `None` if
 /// no filter can tell.
 #[must_use]
-pub fn in_full_sight(filter: &Filter, directory: &Directory) -> Option<Filter> {
+pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
     let is_in_sight = |attribute: &&str| {
-        if directory.shown.contains(attribute) { sight::searchable(attribute) } else { !Filter::present(attribute) }
+        if directory.shown.contains(attribute) {
+            visible_entry::searchable(attribute)
+        } else {
+            !Filter::present(attribute)
+        }
     };
     let watched = watched(directory);
     (!watched.is_empty()).then(|| Filter::all([filter.clone()].into_iter().chain(watched.iter().map(is_in_sight))))
@@ -151,7 +155,7 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
     let is_exempt = directory.kind == Kind::FreeIpa && !sight.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
     let policy = if is_exempt { exempt(directory) } else { applied(sight, directory) };
-    let EntryFacts { id, change, version, failures, last_failure, failures_began, lock, standing } = match kind {
+    let EntryFacts { id, change, key_version, failures, last_failure, failures_began, lock, status } = match kind {
         Kind::OpenLdap => openldap::facts(sight, policy, directory, now),
         Kind::DirectoryServer389 => directory_server_389::facts(sight, policy, directory, now),
         Kind::FreeIpa => free_ipa::facts(sight, policy, now),
@@ -164,23 +168,23 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
         (UnprotectedReason::HiddenChange, change == PasswordChange::Hidden),
     ];
     let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
-    let is_unsure = standing == AccountStatus::Usable && (failures.is_none() || lock == Lock::Hidden);
+    let is_unsure = status == AccountStatus::Usable && (failures.is_none() || lock == Lock::Hidden);
     let account = AccountId::of(id);
     let state = AccountState {
         account,
         dn: sight.entry.dn.as_str().into(),
-        credential: PasswordVersion::of_version(account, change, version),
+        password_version: PasswordVersion::of_version(account, change, key_version),
         changed: change,
         failures,
         last_failure,
         failures_began,
         lock,
-        standing: gap.filter(|_| is_unsure).map_or(standing, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
+        status: gap.filter(|_| is_unsure).map_or(status, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
         policy: policy.kept,
         directory: kind,
         read_at: now,
     };
-    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && standing != AccountStatus::Disabled) })
+    Ok(Reading { state, gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled) })
 }
 
 fn applied(sight: VisibleEntry<'_>, directory: &Directory) -> AppliedPolicy {
@@ -233,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn openldap() {
+    fn the_state_of_an_openldap_entry_is_read() {
         let id: (&str, &[&str]) = ("entryUUID", &["c2f0d0a0-6f9c-103f-8a3c-1f0f6c7b2f11"]);
         let changed: (&str, &[&str]) = ("pwdChangedTime", &["20261217180000Z"]);
         let change = PasswordChange::Password(at(NOW - 3600));
@@ -258,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn directory_server_389() {
+    fn the_state_of_a_389_ds_entry_is_read() {
         let id: (&str, &[&str]) = ("nsUniqueId", &["d2e0b001-1dd211b2-80c6f1e5-5a3b0000"]);
         let changed: (&str, &[&str]) = ("pwdUpdateTime", &["20261217180000Z"]);
         let modified: (&str, &[&str]) = ("modifyTimestamp", &["20261217183000Z"]);
@@ -286,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn active_directory() {
+    fn the_state_of_an_active_directory_entry_is_read() {
         let file_time = |seconds: i64| ((seconds + 11_644_473_600) * 10_000_000).to_string();
         let (set, lately, long_ago) = (file_time(NOW - 3600), file_time(NOW - 60), file_time(NOW - 1802));
         let change = PasswordChange::Password(at(NOW - 3600));
@@ -322,34 +326,34 @@ mod tests {
 
     #[test]
     fn active_directory_is_usable_only_if_it_shows_that() {
-        let standing = |more: &[(&str, &[&str])]| {
+        let status = |more: &[(&str, &[&str])]| {
             let always: [(&str, &[&str]); 4] = [
                 ("objectGUID", &["a"]),
                 ("badPwdCount", &["0"]),
                 ("pwdLastSet", &["1"]),
                 ("msDS-User-Account-Control-Computed", &["0"]),
             ];
-            state(&entry(&[more, &always].concat()), &directory(Kind::ActiveDirectory), at(NOW)).unwrap().standing
+            state(&entry(&[more, &always].concat()), &directory(Kind::ActiveDirectory), at(NOW)).unwrap().status
         };
         let normal: (&str, &[&str]) = ("userAccountControl", &["512"]);
         let never: (&str, &[&str]) = ("accountExpires", &["9223372036854775807"]);
-        assert_eq!(standing(&[normal, never]), AccountStatus::Usable);
-        assert_eq!(standing(&[normal, ("accountExpires", &["0"])]), AccountStatus::Usable);
-        assert_eq!(standing(&[normal, ("accountExpires", &["134420075494971210"])]), AccountStatus::Expired);
-        assert_eq!(standing(&[normal]), AccountStatus::Unsure(UnknownStatus::Hidden("accountExpires")));
-        assert_eq!(standing(&[never]), AccountStatus::Unsure(UnknownStatus::Hidden("userAccountControl")));
+        assert_eq!(status(&[normal, never]), AccountStatus::Usable);
+        assert_eq!(status(&[normal, ("accountExpires", &["0"])]), AccountStatus::Usable);
+        assert_eq!(status(&[normal, ("accountExpires", &["134420075494971210"])]), AccountStatus::Expired);
+        assert_eq!(status(&[normal]), AccountStatus::Unsure(UnknownStatus::Hidden("accountExpires")));
+        assert_eq!(status(&[never]), AccountStatus::Unsure(UnknownStatus::Hidden("userAccountControl")));
         // Thursday at 19:00 is hour 115 of the week: bit 3 of byte 14.
         let hours = |byte: char| format!("{}{byte}{}", "\0".repeat(14), "\0".repeat(6));
-        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x08')])]), AccountStatus::Usable);
-        assert_eq!(standing(&[normal, never, ("logonHours", &[&hours('\x77')])]), AccountStatus::NotNow);
+        assert_eq!(status(&[normal, never, ("logonHours", &[&hours('\x08')])]), AccountStatus::Usable);
+        assert_eq!(status(&[normal, never, ("logonHours", &[&hours('\x77')])]), AccountStatus::NotNow);
     }
 
     #[test]
-    fn only_a_change_of_the_password_changes_the_mark() {
+    fn only_a_change_of_the_password_changes_the_password_version() {
         let mark = |changed: &str, failed: &str| {
             let attributes: [(&str, &[&str]); 3] =
                 [("entryUUID", &["a"]), ("pwdChangedTime", &[changed]), ("pwdFailureTime", &[failed])];
-            state(&entry(&attributes), &directory(Kind::OpenLdap), at(NOW)).unwrap().credential
+            state(&entry(&attributes), &directory(Kind::OpenLdap), at(NOW)).unwrap().password_version
         };
         assert_eq!(mark("20261217180000Z", "20261217182958Z"), mark("20261217180000Z", "20261217182959Z"));
         assert_ne!(mark("20261217180000Z", "20261217182958Z"), mark("20261217180001Z", "20261217182958Z"));

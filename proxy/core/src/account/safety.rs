@@ -54,7 +54,7 @@ mod tests {
     use crate::account::lockout::some_unless_zero;
 
     #[test]
-    fn the_arithmetic() {
+    fn safety_follows_from_threshold_window_and_ttls() {
         let policy = |max_failures, window| {
             let window = some_unless_zero(Duration::from_secs(window));
             Lockout::After(LockoutPolicy { max_failures, window, lockout: None })

@@ -28,12 +28,12 @@ pub(super) struct EntryFacts<'e> {
     pub(super) id: &'e [u8],
     pub(super) change: PasswordChange,
     /// Tells passwords apart whose `change` is the same.
-    pub(super) version: Option<u32>,
+    pub(super) key_version: Option<u32>,
     pub(super) failures: Option<u32>,
     pub(super) last_failure: Option<DirectoryTime>,
     pub(super) failures_began: Option<DirectoryTime>,
     pub(super) lock: Lock,
-    pub(super) standing: AccountStatus,
+    pub(super) status: AccountStatus,
 }
 
 /// The state of an account at one moment.
@@ -43,7 +43,7 @@ pub struct AccountState {
     /// The DN of the entry in which the directory counts.
     pub dn: Arc<str>,
     /// Changes whenever the password may have changed. Failed binds, locks and unlocks do not change it.
-    pub credential: PasswordVersion,
+    pub password_version: PasswordVersion,
     pub changed: PasswordChange,
     /// The failed binds to which the next one would be added. `None`: the counter is hidden.
     pub failures: Option<u32>,
@@ -52,7 +52,7 @@ pub struct AccountState {
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
     pub failures_began: Option<DirectoryTime>,
     pub lock: Lock,
-    pub standing: AccountStatus,
+    pub status: AccountStatus,
     pub policy: AccountPolicy,
     pub directory: Kind,
     /// The time of the read, by the directory's clock.
@@ -75,7 +75,7 @@ pub enum PasswordChange {
     Password(DirectoryTime),
     /// A change of the entry. 389 DS tells no more without `passwordTrackUpdateTime`.
     Entry(DirectoryTime),
-    /// The reading account may not see it, so the mark stays the same whatever happens.
+    /// The reading account may not see it, so the password version stays the same whatever happens.
     Hidden,
 }
 

@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forest_of_windows() {
+    fn the_domains_of_a_windows_forest_are_learned() {
         let root = [
             ("supportedCapabilities", ACTIVE_DIRECTORY),
             ("defaultNamingContext", "DC=corp,DC=example"),

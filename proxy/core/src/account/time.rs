@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_of_every_directory() {
+    fn the_time_formats_of_every_directory_are_read() {
         let seconds = |text: &str| DirectoryTime::from_generalized(text).map(DirectoryTime::unix_seconds);
         for (text, unix) in [
             ("19700101000000Z", 0),

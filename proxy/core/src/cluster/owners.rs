@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_names_of_one_who_went_move() {
+    fn only_the_names_of_a_departed_member_move() {
         let (before, after) = (view(1, &[2, 3, 4], false), view(1, &[2, 4], false));
         for number in 0..2_000 {
             let was = owner(&before, 1, &credential(number));

@@ -1,4 +1,4 @@
-//! The states of accounts that were read lately, and their effect on a remembered failure. Pure.
+//! The states of accounts that were read lately, and their effect on a remembered failure.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -65,12 +65,12 @@ impl Default for Accounts {
 }
 
 impl Accounts {
-    /// Returns whether a failure under `mark` holds by a read of less than `within` ago, or `None` if its TTL decides.
+    /// Returns whether a failure under `version` holds by a read of less than `within` ago, or `None` if its TTL decides.
     #[must_use]
-    pub fn holds(&self, name: &NameKey, mark: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
+    pub fn holds(&self, name: &NameKey, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
         let seen = self.slot(name).lock();
         let fresh = seen.as_ref().filter(|seen| seen.name == *name && (seen.at..seen.at.after(within)).contains(&now));
-        fresh.map_or(Some(false), |seen| seen.present.holds(mark))
+        fresh.map_or(Some(false), |seen| seen.present.holds(version))
     }
 
     /// Returns the account that has this name, if it was read before.
@@ -83,7 +83,7 @@ impl Accounts {
     pub fn note<W>(&self, cache: &BindCache<W>, name: NameKey, read: &Read, now: Tick) -> Option<CurrentVersion> {
         let (account, present) = match &read.found {
             Found::Account(state) => {
-                let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.credential);
+                let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.password_version);
                 (Some(state.account), CurrentVersion::of(state, unseen.is_some()))
             }
             Found::Nobody => (None, CurrentVersion::NOBODY),

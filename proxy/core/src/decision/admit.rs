@@ -89,7 +89,7 @@ pub struct Admit<'a, W> {
     bind: Bind<'a>,
     is_last_good: bool,
     is_account_locked: bool,
-    holder: Option<(RecordKey, PasswordTags)>,
+    record_key: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
     has_waited_for_logins: bool,
@@ -107,7 +107,7 @@ impl<'a, W> Admit<'a, W> {
             bind,
             is_last_good,
             is_account_locked: false,
-            holder: None,
+            record_key: None,
             lock: None,
             locks_taken: 0,
             has_waited_for_logins: false,
@@ -127,20 +127,20 @@ impl<'a, W> Admit<'a, W> {
             Protection::ByName => None,
             _ => recorded().or_else(|| self.accounts.id(&credential.name)),
         };
-        let is_proven = account.map(RecordKey::Account).is_some_and(|holder| {
-            let record = self.cache.record(holder);
-            self.is_proven(&record, self.cache.password_tags(holder, self.bind.password), record.last_mark())
+        let is_known_good = account.map(RecordKey::Account).is_some_and(|record_key| {
+            let record = self.cache.record(record_key);
+            self.is_known_good(&record, self.cache.password_tags(record_key, self.bind.password), record.last_version())
         });
-        (!is_proven && is_sprayed(account)).then(|| AdmitStep::Refuse(self.refusal(None), RefusalReason::Sprayed))
+        (!is_known_good && is_sprayed(account)).then(|| AdmitStep::Refuse(self.refusal(None), RefusalReason::Sprayed))
     }
 
     /// Returns what a refusal says about the password. One that was held back counts as wrong.
     #[must_use]
-    pub fn tried(&self, refusal: RefusalReason) -> Option<SprayEvidence> {
+    pub fn spray_evidence(&self, refusal: RefusalReason) -> Option<SprayEvidence> {
         let counts = matches!(refusal, RefusalReason::HeldBack { .. })
             && !self.is_account_locked
             && !self.cache.was_right(&self.bind.credential);
-        counts.then(|| SprayEvidence::Guess(self.holder.and_then(|(holder, _)| holder.account())))
+        counts.then(|| SprayEvidence::Guess(self.record_key.and_then(|(record_key, _)| record_key.account())))
     }
 
     /// Returns the first step.
@@ -150,19 +150,21 @@ impl<'a, W> Admit<'a, W> {
         }
         let known = self.cache.record_of(&self.bind.credential);
         let is_usual = |(_, record): &(RecordKey, Arc<Record>)| {
-            record.is_calm() && record.changed_since_login().is_none() && !self.has_other_logins(record)
+            record.has_no_attempts_since_success()
+                && record.changed_since_login().is_none()
+                && !self.has_other_logins(record)
         };
         if self.is_last_good && known.as_ref().is_none_or(is_usual) {
             return AdmitStep::Send(self.forwarded(None, now));
         }
         let seen = || Some(RecordKey::Account(self.accounts.id(&self.bind.credential.name)?));
-        let Some(holder) = known.map(|(holder, _)| holder).or_else(seen) else { return AdmitStep::Read };
-        let (password, record) = (self.turn_to(holder), self.cache.record(holder));
-        let is_proven = self.is_proven(&record, password, record.last_mark());
+        let Some(record_key) = known.map(|(record_key, _)| record_key).or_else(seen) else { return AdmitStep::Read };
+        let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
+        let is_known_good = self.is_known_good(&record, password, record.last_version());
         // After a change, the former password would otherwise fail under all of its names at the same moment.
-        let may_race = self.has_other_logins(&record) && !self.cache.was_right_a_moment_ago(&self.bind.credential, now);
-        match self.lock_for(holder, password, is_proven) {
-            Some(lock) if may_race || !(is_proven && self.is_last_good) => self.wait_for(lock),
+        let may_race = self.has_other_logins(&record) && !self.cache.has_just_succeeded(&self.bind.credential, now);
+        match self.lock_for(record_key, password, is_known_good) {
+            Some(lock) if may_race || !(is_known_good && self.is_last_good) => self.wait_for(lock),
             Some(_) | None => self.locked(now),
         }
     }
@@ -170,9 +172,9 @@ impl<'a, W> Admit<'a, W> {
     /// Continues with the lock that was asked for.
     pub fn locked(&mut self, now: Tick) -> AdmitStep {
         let is_trusted = self.is_last_good
-            && self.holder.is_some_and(|(holder, password)| {
-                let record = self.cache.record(holder);
-                self.is_proven(&record, password, record.last_mark())
+            && self.record_key.is_some_and(|(record_key, password)| {
+                let record = self.cache.record(record_key);
+                self.is_known_good(&record, password, record.last_version())
             });
         if is_trusted { AdmitStep::Send(self.forwarded(None, now)) } else { AdmitStep::Read }
     }
@@ -182,15 +184,17 @@ impl<'a, W> Admit<'a, W> {
         let name = self.bind.credential.name;
         let present = self.accounts.note(self.cache, name, &read, now);
         self.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
-        let holder = match &read.found {
+        let record_key = match &read.found {
             Found::Account(state) => RecordKey::Account(state.account),
             Found::Nobody => RecordKey::Name(name),
-            Found::Unreadable | Found::Late => self.holder.map_or(RecordKey::Name(name), |(holder, _)| holder),
+            Found::Unreadable | Found::Late => {
+                self.record_key.map_or(RecordKey::Name(name), |(record_key, _)| record_key)
+            }
         };
-        let password = self.turn_to(holder);
-        self.note_shown_failures(holder, &read);
-        self.note_change(holder, &read, now);
-        let record = self.cache.record(holder);
+        let password = self.select_record(record_key);
+        self.note_shown_failures(record_key, &read);
+        self.note_change(record_key, &read, now);
+        let record = self.cache.record(record_key);
         if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present, now)) {
             return match self.protection {
                 Protection::Shadow => {
@@ -199,14 +203,17 @@ impl<'a, W> Admit<'a, W> {
                 _ => AdmitStep::Refuse(verdict, RefusalReason::StillWrong),
             };
         }
-        let is_proven = self.is_proven(&record, password, read.state().map(|state| state.credential));
+        let is_known_good = self.is_known_good(&record, password, read.state().map(|state| state.password_version));
         let soft_lockout = match (&self.protection, &read.found) {
-            (Protection::SoftLockout(_), Found::Late) if !is_proven => return AdmitStep::Busy,
-            (Protection::SoftLockout(settings), _) if !is_proven => Some(settings.clone()),
+            (Protection::SoftLockout(_), Found::Late) if !is_known_good => return AdmitStep::Busy,
+            (Protection::SoftLockout(settings), _) if !is_known_good => Some(settings.clone()),
             _ => None,
         };
-        let lock = self.lock_for(holder, password, is_proven).filter(|_| soft_lockout.is_some() || present.is_some());
-        if let Some(lock) = lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(holder))].contains(&self.lock)) {
+        let lock =
+            self.lock_for(record_key, password, is_known_good).filter(|_| soft_lockout.is_some() || present.is_some());
+        if let Some(lock) =
+            lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(record_key))].contains(&self.lock))
+        {
             return self.wait_for(lock);
         }
         if let Some(pause) = self.wait_for_logins(&record, password, &read, now).filter(|_| lock.is_some()) {
@@ -214,7 +221,7 @@ impl<'a, W> Admit<'a, W> {
             return AdmitStep::ReadAfter(pause);
         }
         match soft_lockout {
-            Some(settings) => self.spend(&settings, holder, record, read, now),
+            Some(settings) => self.apply_soft_lockout(&settings, record_key, record, read, now),
             None => AdmitStep::Send(self.forwarded(Some(read), now)),
         }
     }
@@ -222,7 +229,7 @@ impl<'a, W> Admit<'a, W> {
     /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
     #[must_use]
     pub fn counted_account(&self) -> Option<AccountId> {
-        match (&self.protection, self.holder) {
+        match (&self.protection, self.record_key) {
             (Protection::SoftLockout(_), Some((RecordKey::Account(account), _))) => Some(account),
             _ => None,
         }
@@ -233,10 +240,10 @@ impl<'a, W> Admit<'a, W> {
         std::mem::take(&mut self.effects)
     }
 
-    fn turn_to(&mut self, holder: RecordKey) -> PasswordTags {
-        let known = self.holder.filter(|(known, _)| *known == holder);
-        let password = known.map_or_else(|| self.cache.password_tags(holder, self.bind.password), |(_, tags)| tags);
-        self.holder = Some((holder, password));
+    fn select_record(&mut self, record_key: RecordKey) -> PasswordTags {
+        let known = self.record_key.filter(|(known, _)| *known == record_key);
+        let password = known.map_or_else(|| self.cache.password_tags(record_key, self.bind.password), |(_, tags)| tags);
+        self.record_key = Some((record_key, password));
         password
     }
 
@@ -245,18 +252,18 @@ impl<'a, W> Admit<'a, W> {
     }
 
     /// Returns true if the password was right, and nothing says that it has been changed.
-    fn is_proven(&self, record: &Record, password: PasswordTags, mark: Option<PasswordVersion>) -> bool {
-        match record.right(password) {
-            Some(right) => right.mark.zip(mark).is_none_or(|(then, now)| then == now),
-            None => self.is_last_good && record.wrong(password).is_none(),
+    fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
+        match record.good_password(password) {
+            Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
+            None => self.is_last_good && record.failure(password).is_none(),
         }
     }
 
-    fn lock_for(&self, holder: RecordKey, password: PasswordTags, is_proven: bool) -> Option<AccountLock> {
-        match (&self.protection, holder) {
-            (Protection::SoftLockout(_), _) if !is_proven => Some(AccountLock::Budget(holder)),
+    fn lock_for(&self, record_key: RecordKey, password: PasswordTags, is_known_good: bool) -> Option<AccountLock> {
+        match (&self.protection, record_key) {
+            (Protection::SoftLockout(_), _) if !is_known_good => Some(AccountLock::Budget(record_key)),
             (Protection::ByName | Protection::Shadow, _) | (_, RecordKey::Name(_)) => None,
-            (_, RecordKey::Account(_)) => Some(AccountLock::Password(holder, password.current)),
+            (_, RecordKey::Account(_)) => Some(AccountLock::Password(record_key, password.current)),
         }
     }
 
@@ -266,27 +273,28 @@ impl<'a, W> Admit<'a, W> {
         if self.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
     }
 
-    /// From now on this server's counter alone speaks for these failures, so that an unlock there ends them.
-    fn note_shown_failures(&mut self, holder: RecordKey, read: &Read) {
+    /// Marks the failures that this server's counter includes, so that they stop counting when it is reset.
+    fn note_shown_failures(&mut self, record_key: RecordKey, read: &Read) {
         let Some(counter) = read.state().and_then(|state| state.failures) else { return };
         let is_shown =
             |(_, wrong): &(Tick, FailedAttempt)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
-        let shown: Vec<_> = self.cache.record(holder).failures().filter(is_shown).collect();
+        let shown: Vec<_> = self.cache.record(record_key).failures().filter(is_shown).collect();
         for (at, wrong) in shown {
-            self.effects.extend(self.cache.note(
-                holder,
-                EventKind::Wrong(FailedAttempt { shown_by: Some(read.server), ..wrong }),
+            self.effects.extend(self.cache.add_event(
+                record_key,
+                EventKind::Failed(FailedAttempt { shown_by: Some(read.server), ..wrong }),
                 at,
             ));
         }
     }
 
-    /// From now on the former password takes the lock too, at all members.
-    fn note_change(&mut self, holder: RecordKey, read: &Read, now: Tick) {
-        let Some(mark) = read.state().map(|state| state.credential) else { return };
-        let known = Some(self.cache.record(holder)).and_then(|record| record.last_success().and(record.last_mark()));
-        if known.is_some_and(|known| known != mark) {
-            self.effects.extend(self.cache.note(holder, EventKind::Changed(mark), now));
+    /// Records a change of the password, so that binds with the former one take the account lock at all members.
+    fn note_change(&mut self, record_key: RecordKey, read: &Read, now: Tick) {
+        let Some(version) = read.state().map(|state| state.password_version) else { return };
+        let known =
+            Some(self.cache.record(record_key)).and_then(|record| record.last_success().and(record.last_version()));
+        if known.is_some_and(|known| known != version) {
+            self.effects.extend(self.cache.add_event(record_key, EventKind::Changed(version), now));
         }
     }
 
@@ -296,7 +304,7 @@ impl<'a, W> Admit<'a, W> {
         let (state, pause) = (read.state()?, now.until(record.changed_since_login()?.after(LOGIN_ENDS)));
         let failures = state.failures.unwrap_or_else(|| record.failures().count() as u32);
         let is_close = state.policy.limits().is_some_and(|policy| failures.saturating_add(2) >= policy.max_failures);
-        let matters = is_close || record.right(password).is_some();
+        let matters = is_close || record.good_password(password).is_some();
         (matters && !pause.is_zero() && !self.has_waited_for_logins).then(|| pause.min(LOGIN_ENDS))
     }
 
@@ -313,32 +321,32 @@ impl<'a, W> Admit<'a, W> {
         // The first decision may rest on another server, to which a change came earlier.
         if let Some(remembered) = self.cache.remembered(credential, now)
             && decide::repeated(&remembered.failure, Some(present)).refuses()
-            && record.right(password).is_none_or(|right| now.since(right.at) > remembered.failure.age)
+            && record.good_password(password).is_none_or(|right| now.since(right.at) > remembered.failure.age)
         {
             return Some(remembered.verdict);
         }
         let state = read.state()?;
-        let (at, wrong) = record.wrong_under(password, state.credential)?;
-        let pardoned = record.pardoned().max(self.cache.flushed_all().tick());
-        let is_void = pardoned >= Some(at) || record.changed_unseen(state.credential) > Some(at);
+        let (at, wrong) = record.failure_under(password, state.password_version)?;
+        let failures_forgotten_at = record.failures_forgotten_at().max(self.cache.flushed_all().tick());
+        let is_void = failures_forgotten_at >= Some(at) || record.changed_unseen(state.password_version) > Some(at);
         // A second change would have cleared the counter, or made another password right.
-        let has_settled =
-            !decide::is_settling(state) && (state.failures > Some(0) || record.has_success_under(state.credential, at));
-        let mark = match wrong.holds {
+        let has_settled = !decide::is_settling(state)
+            && (state.failures > Some(0) || record.has_success_under(state.password_version, at));
+        let version = match wrong.validity {
             _ if is_void => return None,
-            Validity::UntilChange => state.credential,
-            Validity::Settling if has_settled => state.credential,
-            Validity::Settling if decide::is_settling(state) => decide::for_ttl(state.credential),
+            Validity::UntilChange => state.password_version,
+            Validity::Settling if has_settled => state.password_version,
+            Validity::Settling if decide::is_settling(state) => decide::for_ttl(state.password_version),
             Validity::Settling | Validity::ForTtl
                 if now < wrong.until || decide::is_retry_too_risky(state, now.since(at)) =>
             {
-                decide::for_ttl(state.credential)
+                decide::for_ttl(state.password_version)
             }
-            Validity::Settling | Validity::ForTtl | Validity::NotAtAll => return None,
+            Validity::Settling | Validity::ForTtl | Validity::ThisNameOnly => return None,
         };
-        let is_live = now < wrong.until || (wrong.holds == Validity::Settling && decide::is_settling(state));
+        let is_live = now < wrong.until || (wrong.validity == Validity::Settling && decide::is_settling(state));
         let failure = decide::RememberedFailure {
-            credential: mark,
+            password_version: version,
             expired: !is_live,
             is_live,
             has_failed_again: false,
@@ -348,23 +356,23 @@ impl<'a, W> Admit<'a, W> {
             return None;
         }
         let verdict = self.refusal(read.kind);
-        let mark = Some(mark).filter(|_| wrong.holds != Validity::Settling || has_settled);
-        self.effects.extend(self.cache.adopt(credential, (at, wrong), mark, &verdict, now));
-        self.effects.extend(self.cache.note_names(credential.name, state, now));
+        let version = Some(version).filter(|_| wrong.validity != Validity::Settling || has_settled);
+        self.effects.extend(self.cache.copy_failure_to_name(credential, (at, wrong), version, &verdict, now));
+        self.effects.extend(self.cache.link_names(credential.name, state, now));
         Some(verdict)
     }
 
     /// Applies the soft lockout.
-    fn spend(
+    fn apply_soft_lockout(
         &mut self,
         settings: &SoftLockout,
-        holder: RecordKey,
+        record_key: RecordKey,
         record: Arc<Record>,
         read: Read,
         now: Tick,
     ) -> AdmitStep {
         let &SoftLockout { reserve, unresolved_names } = settings;
-        let (password, state) = (self.turn_to(holder), read.state());
+        let (password, state) = (self.select_record(record_key), read.state());
         if matches!(read.found, Found::Nobody) && unresolved_names == UnresolvedNames::Refuse {
             return AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at: None });
         }
@@ -376,25 +384,27 @@ impl<'a, W> Admit<'a, W> {
         let Some(policy) = lockout.and_then(Lockout::policy) else {
             return AdmitStep::Send(Forwarded { unprotected, ..self.forwarded(Some(read), now) });
         };
-        let pardoned = match holder {
-            RecordKey::Account(_) => record.pardoned(),
+        let failures_forgotten_at = match record_key {
+            RecordKey::Account(_) => record.failures_forgotten_at(),
             RecordKey::Name(name) => self.cache.purged_at(&name),
         };
-        let budget = Budget { policy, reserve, record: &record, state, server: read.server, pardoned, now };
-        let mark = state.map(|state| state.credential);
-        let (source, is_old, spent) = (self.bind.source.tag(), record.is_old(password, mark), budget.spent());
-        let was_right = record.right(password).is_some();
-        if budget.allows(&Candidate { password, source, was_right, is_old }) {
+        let budget =
+            Budget { policy, reserve, record: &record, state, server: read.server, failures_forgotten_at, now };
+        let version = state.map(|state| state.password_version);
+        let (source, is_stale, spent) = (self.bind.source.tag(), record.is_stale(password, version), budget.spent());
+        let was_right = record.good_password(password).is_some();
+        if budget.allows(&Candidate { password, source, was_right, is_stale }) {
             return AdmitStep::Send(Forwarded { unprotected, spent: Some(spent), ..self.forwarded(Some(read), now) });
         }
         let began_at = record.hold_began(spent).is_none().then_some(spent);
         // A record that somebody holds is copied when it changes.
         drop(record);
-        let held_back = EventKind::HeldBack(PresentedPassword { password: password.current, source, mark, is_old });
+        let held_back =
+            EventKind::HeldBack(PresentedPassword { password: password.current, source, version, is_stale });
         let events = began_at.map(|spent| EventKind::HoldBegan { spent }).into_iter().chain([held_back]);
-        self.effects.extend(events.filter_map(|what| self.cache.note(holder, what, now)));
+        self.effects.extend(events.filter_map(|kind| self.cache.add_event(record_key, kind, now)));
         self.effects
-            .extend(state.into_iter().flat_map(|state| self.cache.note_names(self.bind.credential.name, state, now)));
+            .extend(state.into_iter().flat_map(|state| self.cache.link_names(self.bind.credential.name, state, now)));
         AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at })
     }
 
@@ -412,7 +422,7 @@ impl<'a, W> Admit<'a, W> {
             was_last_good: self.is_last_good,
             was_known_wrong: false,
             unprotected: None,
-            holder: self.holder.map(|(holder, _)| holder),
+            record_key: self.record_key.map(|(record_key, _)| record_key),
             spent: None,
             before: before.map(Box::new),
             sent_at: now,

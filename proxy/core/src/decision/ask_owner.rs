@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_for_an_owner_that_goes_away_asks_the_next_one() {
+    fn a_waiter_asks_the_next_owner_when_its_owner_goes_away() {
         for gone in [Permission::Unable, Permission::AskAgain] {
             let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
             assert_eq!(attempt.told(Permission::Waiting, Tick(1)), AskOwnerStep::Await);

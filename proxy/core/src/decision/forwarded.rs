@@ -1,4 +1,4 @@
-//! What the answer to a bind says about its account. Pure.
+//! What the answer to a bind says about its account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub struct Forwarded {
     pub(super) reads_accounts: bool,
     pub(super) was_last_good: bool,
     /// `None` for the usual login, whose success changes no record.
-    pub(super) holder: Option<RecordKey>,
+    pub(super) record_key: Option<RecordKey>,
     /// The failures before this attempt. Set if the soft lockout has counted them.
     pub(super) spent: Option<u32>,
     pub(super) before: Option<Box<Read>>,
@@ -61,7 +61,7 @@ pub struct Answered<'a, W> {
 
 /// The record that an answer goes into.
 struct Subject {
-    holder: RecordKey,
+    record_key: RecordKey,
     record: Arc<Record>,
     password: PasswordTags,
 }
@@ -88,7 +88,7 @@ impl Forwarded {
     /// Returns true if a success changes no record, so that [`Answered::password`] is not needed for it.
     #[must_use]
     pub fn is_usual(&self) -> bool {
-        self.holder.is_none()
+        self.record_key.is_none()
     }
 
     /// Returns true if the account was open before the bind, and is locked now.
@@ -119,20 +119,23 @@ impl Forwarded {
     ) -> Vec<StoreEffect> {
         let is_right = matches!(class, Some(VerdictClass::Success | VerdictClass::PasswordWasRight));
         let is_wrong = matches!(class, Some(VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort));
-        let subject = if (is_right && self.holder.is_some()) || is_wrong { self.subject(answered) } else { None };
+        let subject = if (is_right && self.record_key.is_some()) || is_wrong { self.subject(answered) } else { None };
         let Some(subject) = subject else { return Vec::new() };
-        let events =
-            if is_right { self.right(answered, &subject) } else { self.wrong(answered, &subject, retention, learned) };
+        let events = if is_right {
+            self.success_events(answered, &subject)
+        } else {
+            self.failure_events(answered, &subject, retention, learned)
+        };
         let Answered { cache, accounts, credential, after, now, .. } = answered;
-        let Subject { holder, record, password } = subject;
-        let has_failed = is_right && record.wrong(password).is_some();
+        let Subject { record_key, record, password } = subject;
+        let has_failed = is_right && record.failure(password).is_some();
         let others = record.names().filter(|name| has_failed && !credential.name_keys().has(*name));
         let mut effects: Vec<StoreEffect> = others.map(|name| cache.end_failures(&name, self.sent_at)).collect();
         // A record that somebody holds is copied when it changes.
         drop(record);
-        effects.extend(events.into_iter().filter_map(|(what, at)| cache.note(holder, what, at)));
+        effects.extend(events.into_iter().filter_map(|(kind, at)| cache.add_event(record_key, kind, at)));
         if let Some(state) = after.as_ref().and_then(Read::state).or(self.before()).filter(|_| is_wrong) {
-            effects.extend(cache.note_names(credential.name, state, *now));
+            effects.extend(cache.link_names(credential.name, state, *now));
         }
         if let Some(after) = after {
             accounts.note(cache, credential.name, after, *now);
@@ -143,14 +146,14 @@ impl Forwarded {
     /// Returns what the answer says about the password. One that was right for the name before is no guess: a whole class
     /// may have had it. A locked account may refuse every password.
     #[must_use]
-    pub fn tried<W>(&self, answered: &Answered<'_, W>, class: VerdictClass) -> Option<SprayEvidence> {
+    pub fn spray_evidence<W>(&self, answered: &Answered<'_, W>, class: VerdictClass) -> Option<SprayEvidence> {
         match class {
             VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
             VerdictClass::NotAboutPassword => None,
             VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 let is_locked = self.before().is_some_and(|state| state.lock.is_in_force());
                 let counts = !is_locked && !answered.cache.was_right(&answered.credential);
-                counts.then(|| SprayEvidence::Guess(self.holder.and_then(RecordKey::account)))
+                counts.then(|| SprayEvidence::Guess(self.record_key.and_then(RecordKey::account)))
             }
         }
     }
@@ -163,75 +166,80 @@ impl Forwarded {
         let Answered { cache, credential, password, after, .. } = answered;
         let read = after.as_ref().and_then(Read::state).map(|state| RecordKey::Account(state.account));
         let known = || Some(cache.record_of(credential).filter(|_| self.reads_accounts)?.0);
-        let holder = read.or(self.holder).or_else(known)?;
-        let record = cache.record(holder);
+        let record_key = read.or(self.record_key).or_else(known)?;
+        let record = cache.record(record_key);
         // Only the soft lockout needs the record of a name.
-        let is_needed = matches!(holder, RecordKey::Account(_)) || self.spent.is_some() || !record.is_calm();
-        is_needed.then(|| Subject { holder, record, password: cache.password_tags(holder, password) })
+        let is_needed = matches!(record_key, RecordKey::Account(_))
+            || self.spent.is_some()
+            || !record.has_no_attempts_since_success();
+        is_needed.then(|| Subject { record_key, record, password: cache.password_tags(record_key, password) })
     }
 
     fn refused<'a, W>(&'a self, answered: &'a Answered<'_, W>, subject: &Subject) -> Option<Refused<'a>> {
         let after = answered.after.as_ref()?;
-        let was_right = match subject.record.right(subject.password) {
-            Some(right) => WasRight::Yes(right.mark),
-            None if self.was_last_good && subject.record.wrong(subject.password).is_none() => WasRight::Yes(None),
+        let was_right = match subject.record.good_password(subject.password) {
+            Some(right) => WasRight::Yes(right.version),
+            None if self.was_last_good && subject.record.failure(subject.password).is_none() => WasRight::Yes(None),
             None => WasRight::No,
         };
         let before = self.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
         Some(Refused { before, after: after.state()?, elapsed: answered.now.since(self.sent_at), was_right })
     }
 
-    fn right<W>(
+    fn success_events<W>(
         &self,
         answered: &Answered<'_, W>,
-        Subject { holder, record, password }: &Subject,
+        Subject { record_key, record, password }: &Subject,
     ) -> Vec<(EventKind, Tick)> {
-        let read = self.before().map(|state| state.credential);
-        let known = record.right(*password);
+        let read = self.before().map(|state| state.password_version);
+        let known = record.good_password(*password);
         if read.is_none()
             && known.is_some()
-            && record.is_calm()
+            && record.has_no_attempts_since_success()
             && record.logins().any(|name| name == answered.credential.name)
         {
             return Vec::new();
         }
         // A failure that was answered meanwhile may have come after it, and must keep counting.
-        let failed = record.wrong(*password);
+        let failed = record.failure(*password);
         let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(ONE_TICK);
-        let mark = read.or_else(|| known?.mark);
-        let mut events = vec![(EventKind::Right { password: password.current, mark }, at)];
-        if matches!(holder, RecordKey::Account(_)) {
+        let version = read.or_else(|| known?.version);
+        let mut events = vec![(EventKind::Succeeded { password: password.current, version }, at)];
+        if matches!(record_key, RecordKey::Account(_)) {
             events.push((EventKind::LoggedInAs(answered.credential.name), at));
         }
-        let was_tied =
-            |(_, wrong): (Tick, FailedAttempt)| wrong.holds == Validity::UntilChange && wrong.presented.mark == read;
-        events.extend(read.filter(|_| failed.is_some_and(was_tied)).map(|mark| (EventKind::ChangedUnseen(mark), at)));
+        let was_tied = |(_, wrong): (Tick, FailedAttempt)| {
+            wrong.validity == Validity::UntilChange && wrong.presented.version == read
+        };
+        events.extend(
+            read.filter(|_| failed.is_some_and(was_tied)).map(|version| (EventKind::ChangedUnseen(version), at)),
+        );
         events
     }
 
-    fn wrong<W>(
+    fn failure_events<W>(
         &self,
         answered: &Answered<'_, W>,
         subject: &Subject,
         retention: Retention,
         learned: &[StoreEffect],
     ) -> Vec<(EventKind, Tick)> {
-        let Subject { holder: _, record, password } = subject;
+        let Subject { record_key: _, record, password } = subject;
         let refused = self.refused(answered, subject);
         let state = refused.map(|refused| refused.after).or(self.before());
-        let mark = state.map(|state| state.credential);
+        let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
         let is_former = refused.is_some_and(|refused| refused.is_former());
         let is_active_directory = state.is_some_and(|state| state.directory == Kind::ActiveDirectory);
-        let ttl = learned.iter().find_map(|effect| match effect {
-            StoreEffect::Learned { life, level, state, .. } => Some((*life, *level, *state)),
+        let learned_ttl = learned.iter().find_map(|effect| match effect {
+            StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),
             _ => None,
         });
-        let holds = match ttl {
-            None => Validity::NotAtAll,
+        let validity = match learned_ttl {
+            None => Validity::ThisNameOnly,
             // Active Directory gives the same answer to a right password with a domain that it does not know.
-            Some(_) if is_active_directory && !was_counted && !is_former => Validity::NotAtAll,
-            Some((_, _, tied)) if tied.is_some() && tied == mark => Validity::UntilChange,
+            Some(_) if is_active_directory && !was_counted && !is_former => Validity::ThisNameOnly,
+            Some((_, _, tied)) if tied.is_some() && tied == version => Validity::UntilChange,
             Some(_) if is_former && state.is_some_and(decide::is_settling) => Validity::Settling,
             Some(_) => Validity::ForTtl,
         };
@@ -243,20 +251,22 @@ impl Forwarded {
         let shown_by = answered.after.as_ref().map(|after| after.server).filter(|_| was_counted);
         // A success that was sent in the same tick must not look like the later one.
         let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
-        let (life, level, _) = ttl.unwrap_or_default();
+        let (ttl, level, _) = learned_ttl.unwrap_or_default();
         let presented = PresentedPassword {
             password: password.current,
             source: answered.source.tag(),
-            mark,
-            is_old: record.is_old(*password, mark),
+            version,
+            is_stale: record.is_stale(*password, version),
         };
-        let wrong = FailedAttempt { presented, holds, until: answered.now.after(life), level, spent, shown_by };
+        let wrong = FailedAttempt { presented, validity, until: answered.now.after(ttl), level, spent, shown_by };
         // Active Directory takes the former password for a while after a change, and then no more.
         let was_changed_unseen = was_counted
             && !is_active_directory
-            && record.right(*password).is_some_and(|right| right.mark == mark && record.pardoned() < Some(right.at));
-        let unseen = mark.filter(|_| was_changed_unseen).map(EventKind::ChangedUnseen);
-        let events = unseen.into_iter().chain([EventKind::Wrong(wrong)]);
-        events.filter(|_| retention != Retention::Nothing).map(|what| (what, at)).collect()
+            && record
+                .good_password(*password)
+                .is_some_and(|right| right.version == version && record.failures_forgotten_at() < Some(right.at));
+        let unseen = version.filter(|_| was_changed_unseen).map(EventKind::ChangedUnseen);
+        let events = unseen.into_iter().chain([EventKind::Failed(wrong)]);
+        events.filter(|_| retention != Retention::Nothing).map(|kind| (kind, at)).collect()
     }
 }

@@ -96,7 +96,7 @@ impl<Waiter> Store<Waiter> {
     }
 
     /// Ends a flight, and returns the searches that wait for it.
-    pub fn land(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
+    pub fn finish(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
         let flight = self.flights.find_entry(key.0 as u64, |flight| flight.id == id);
         flight.map(|flight| flight.remove().0.waiters).unwrap_or_default()
     }

@@ -86,7 +86,7 @@ impl Lockouts {
             && run.reached < policy.max_failures
             && known().is_some_and(|reached| reached < policy.max_failures);
         if is_prevented {
-            run.begin_anew(now.after(duration(policy)));
+            run.restart(now.after(duration(policy)));
         }
         is_prevented
     }
@@ -100,7 +100,7 @@ impl Lockouts {
             return None;
         }
         let is_preventable = run.reached > run.needed && run.needed.max(known) < policy.max_failures;
-        run.begin_anew(now.after(AT_ONCE));
+        run.restart(now.after(AT_ONCE));
         Some(is_preventable)
     }
 
@@ -161,7 +161,7 @@ impl FailureStreak {
         self.sent.push_back(now);
     }
 
-    fn begin_anew(&mut self, locked_until: Tick) {
+    fn restart(&mut self, locked_until: Tick) {
         let Self { name: _, sent, reached, needed, last: _, locked_until: locked } = self;
         sent.clear();
         (*reached, *needed, *locked) = (0, 0, locked_until);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_with_an_old_password() {
+    fn a_stale_device_counts_as_a_prevented_lockout() {
         let every = |minutes: u64, last: u64| {
             (0..=last).step_by(minutes as usize).map(|minute| (minute, if minute == 0 { FORWARDED } else { HERE }))
         };
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_certain_does_not_count() {
+    fn an_uncertain_lockout_is_not_counted() {
         let lockouts = Lockouts::default();
         let fail =
             |known: Option<u32>, minute| lockouts.failed(&ALICE, HERE, &policy(), || known, Tick(minute * MINUTE));
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_in_between_ends_the_run() {
+    fn a_success_ends_the_failure_streak() {
         let lockouts = Lockouts::default();
         let fail = |minute| lockouts.failed(&ALICE, HERE, &policy(), || Some(1), Tick(minute * MINUTE));
         assert!((0..4).all(|minute| !fail(minute)));
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn lockouts_in_shadow_mode() {
+    fn shadow_mode_tells_which_lockouts_enforce_would_prevent() {
         let lock = |avoidable: [bool; 5], known| {
             let lockouts = Lockouts::default();
             for (minute, avoidable) in (0..).zip(avoidable) {

@@ -1,4 +1,4 @@
-//! Counts failed binds for the reports: by device, by day, and the lockouts that they would have caused. Pure. No decision
+//! Counts failed binds for the reports: by device, by day, and the lockouts that they would have caused. No decision
 //! about a bind uses any of it.
 
 pub mod days;

@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_does_not_hide_who_repeats() {
+    fn a_crowd_does_not_hide_a_repeating_device() {
         let mut sketch = Offenders::new(100);
         for now in 0..20_000 {
             record(&mut sketch, 1_000_000 + now as u32, 1, now);
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_off_is_bounded() {
+    fn the_count_of_an_unlisted_pair_is_bounded() {
         let mut sketch = Offenders::new(10);
         for (name, times) in [(1, 7), (2, 5), (3, 3)] {
             (0..times).for_each(|now| record(&mut sketch, name, 1, now));

@@ -16,8 +16,8 @@ use crate::time::Tick;
 impl<W> BindCache<W> {
     /// Returns the record of an account. It is empty if nothing is known.
     #[must_use]
-    pub fn record(&self, holder: RecordKey) -> Arc<Record> {
-        self.records.read().get(holder).cloned().unwrap_or_default()
+    pub fn record(&self, record_key: RecordKey) -> Arc<Record> {
+        self.records.read().get(record_key).cloned().unwrap_or_default()
     }
 
     /// Returns the record to which the name of this attempt has led before.
@@ -25,13 +25,13 @@ impl<W> BindCache<W> {
     pub fn record_of(&self, credential: &Credential) -> Option<(RecordKey, Arc<Record>)> {
         let records = self.records.read();
         let found = credential.name_keys().all().find_map(|name| records.of_name(name));
-        found.map(|(holder, record)| (holder, Arc::clone(record)))
+        found.map(|(record_key, record)| (record_key, Arc::clone(record)))
     }
 
     /// Hashes a password for a record.
     #[must_use]
-    pub fn password_tags(&self, holder: RecordKey, password: &[u8]) -> PasswordTags {
-        match self.policy.load().keys.password_tags(&holder.octets(), password) {
+    pub fn password_tags(&self, record_key: RecordKey, password: &[u8]) -> PasswordTags {
+        match self.policy.load().keys.password_tags(&record_key.octets(), password) {
             PasswordTags { current, previous: Some(previous) } if self.is_by_previous() => {
                 PasswordTags { current: previous, previous: Some(current) }
             }
@@ -40,17 +40,17 @@ impl<W> BindCache<W> {
     }
 
     /// Adds an event to a record. Returns the effect for the other members, unless it was known.
-    pub fn note(&self, holder: RecordKey, what: EventKind, at: Tick) -> Option<StoreEffect> {
-        let fact = AccountFact { holder, event: AccountEvent { at, what } };
+    pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {
+        let fact = AccountFact { record_key, event: AccountEvent { at, kind } };
         self.records.write().add(&fact, at).then_some(StoreEffect::Recorded(fact))
     }
 
     /// Notes that a name and the account's DN lead to it, so that a flush or a new password under one counts for all.
-    pub fn note_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
-        let holder = RecordKey::Account(state.account);
-        let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != holder);
+    pub fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
+        let record_key = RecordKey::Account(state.account);
+        let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != record_key);
         let names = [name, self.name_key(state.dn.as_bytes())].into_iter().filter(is_new);
-        names.filter_map(|name| self.note(holder, EventKind::Named(name), now)).collect()
+        names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
     }
 
     /// Returns the time of the last flush of a name, or of a change of its password through a member.
@@ -66,11 +66,11 @@ impl<W> BindCache<W> {
     }
 
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
-    pub fn adopt(
+    pub fn copy_failure_to_name(
         &self,
         &Credential { name, digest, previous: _, twins: _ }: &Credential,
         (at, wrong): (Tick, FailedAttempt),
-        state: Option<PasswordVersion>,
+        password_version: Option<PasswordVersion>,
         verdict: &Arc<Verdict>,
         now: Tick,
     ) -> Vec<StoreEffect> {
@@ -78,7 +78,8 @@ impl<W> BindCache<W> {
         let stamp =
             Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).after(Duration::from_millis(1)), self.origin());
         let (expires, level, verdict) = (wrong.until, wrong.level, Arc::clone(verdict));
-        self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }), now).effects
+        self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)
+            .effects
     }
 
     /// Returns how a directory has refused a wrong password: for this name, or else for any other.

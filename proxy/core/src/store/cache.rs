@@ -48,7 +48,7 @@ pub struct StorePolicy {
     pub servers: Servers,
     /// How far a purge reaches ahead of this node's clock. It must also cover attempts of peers whose clocks are ahead
     /// by a network delay.
-    pub forgiveness: Duration,
+    pub max_clock_skew: Duration,
     pub rules: VerdictRules,
     pub keys: Keys,
 }
@@ -179,7 +179,7 @@ impl<W> BindCache<W> {
     }
 
     /// Gives an attempt that has outlasted a change of the hashing key its hashes under the new one, so that it sees and
-    /// forgives what was learned since. `hash` must hash its name and password anew. Returns false if it lacked nothing.
+    /// voids the failures that were learned since. `hash` must hash its name and password anew. Returns false if it lacked nothing.
     pub fn rehash(&self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
         let Some(Credential { name, digest, previous: Some(previous), twins: [twin, previous_twin] }) =
             self.policy.load().keys.has_previous().then(hash).flatten()
@@ -301,7 +301,7 @@ impl<W> BindCache<W> {
         Some(CachedFailure {
             verdict: fact.verdict,
             failure: decide::RememberedFailure {
-                credential: fact.state?,
+                password_version: fact.password_version?,
                 expired: now >= sent.after(ttls.of_level(fact.level)),
                 is_live: now < fact.expires,
                 has_failed_again: fact.level > 1,
@@ -310,9 +310,9 @@ impl<W> BindCache<W> {
         })
     }
 
-    /// Notes that this password is refused once more. If it `is_proven` to be still wrong, its TTL begins anew.
-    pub fn confirm(&self, credential: &Credential, is_proven: bool, now: Tick) {
-        let ttl = if is_proven { self.policy.load().ttl } else { Duration::ZERO };
+    /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.
+    pub fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
+        let ttl = if renew_ttl { self.policy.load().ttl } else { Duration::ZERO };
         self.shard(&credential.name).entries.confirm(&credential.name, &credential.digest, now.after(ttl), now);
     }
 
@@ -348,7 +348,7 @@ impl<W> BindCache<W> {
     /// Returns true if a password of this name was right since it is remembered.
     #[must_use]
     pub fn has_logged_in(&self, name: &NameKey) -> bool {
-        self.shard(name).names.had_a_good_one(name)
+        self.shard(name).names.had_good_password(name)
     }
 
     /// Returns how many failures of this name the members sent to a directory within `window`, as far as they are

@@ -20,11 +20,11 @@ pub enum StoreEffect {
         /// The answer for further binds with this password.
         verdict: Arc<Verdict>,
         /// TTL, starting now.
-        life: Duration,
+        ttl: Duration,
         /// Failures of this password in a row, see [`super::FailureFact::level`].
         level: u8,
         /// See [`super::FailureFact::state`].
-        state: Option<PasswordVersion>,
+        password_version: Option<PasswordVersion>,
     },
     /// The directory reported a wrong password, but the failure was not recorded.
     NotRecorded { name: NameKey, reason: NotRecorded },
@@ -35,9 +35,9 @@ pub enum StoreEffect {
         /// Whether a live failure was removed.
         removed: bool,
         /// Whether to tell peers. False if they already know that this is the last good password.
-        told: bool,
+        replicate: bool,
         /// Time for which the fact must be remembered.
-        life: Duration,
+        ttl: Duration,
     },
     /// The bind failed although the password was right (the account is not usable now). All nodes forget its failure.
     PasswordWasRight {
@@ -46,9 +46,9 @@ pub enum StoreEffect {
         /// Whether a live failure was removed.
         removed: bool,
         /// Whether to tell peers. False if they already know that this is the last good password.
-        told: bool,
+        replicate: bool,
         /// Time for which the fact must be remembered.
-        life: Duration,
+        ttl: Duration,
     },
     /// The record of an account has a new event.
     Recorded(AccountFact),
@@ -76,47 +76,47 @@ pub enum StoreEffect {
         /// Number of live failures removed on this node.
         removed: usize,
         /// Time for which the fact must be remembered.
-        life: Duration,
+        ttl: Duration,
     },
 }
 
-/// How much the other members need an effect.
+/// How an effect is sent to the other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Delivery {
-    Never,
+    LocalOnly,
     /// Any client can cause it, at any rate. A comparison makes up for its loss.
-    IfRoom,
-    /// It forgives, and a member that acknowledges a flush must have received that.
-    Always,
+    BestEffort,
+    /// It voids failures, and a member that acknowledges a flush must have received it.
+    Reliable,
 }
 
 impl StoreEffect {
     #[must_use]
-    pub fn telling(&self) -> Delivery {
+    pub fn delivery(&self) -> Delivery {
         match self {
-            Self::Purged { .. } | Self::LastGoodEnded { .. } => Delivery::Always,
-            Self::Succeeded { told, .. } | Self::PasswordWasRight { told, .. } => {
-                if *told {
-                    Delivery::Always
+            Self::Purged { .. } | Self::LastGoodEnded { .. } => Delivery::Reliable,
+            Self::Succeeded { replicate, .. } | Self::PasswordWasRight { replicate, .. } => {
+                if *replicate {
+                    Delivery::Reliable
                 } else {
-                    Delivery::Never
+                    Delivery::LocalOnly
                 }
             }
-            Self::Recorded(fact) if fact.event.what == EventKind::Pardoned => Delivery::Always,
-            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Always,
-            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Delivery::IfRoom,
+            Self::Recorded(fact) if fact.event.kind == EventKind::FailuresForgotten => Delivery::Reliable,
+            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Reliable,
+            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Delivery::BestEffort,
             Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => {
-                Delivery::Never
+                Delivery::LocalOnly
             }
         }
     }
 
     /// Returns the name whose [`super::BindCache::name_facts`] must be sent to peers because of this effect.
     #[must_use]
-    pub fn name_to_tell(&self) -> Option<NameKey> {
+    pub fn name_to_replicate(&self) -> Option<NameKey> {
         match self {
-            Self::Succeeded { name, told: true, .. }
-            | Self::PasswordWasRight { name, told: true, .. }
+            Self::Succeeded { name, replicate: true, .. }
+            | Self::PasswordWasRight { name, replicate: true, .. }
             | Self::LastGoodEnded { name } => Some(*name),
             Self::Purged { name, .. } => *name,
             Self::Learned { .. }
@@ -125,8 +125,8 @@ impl StoreEffect {
             | Self::Copied(_)
             | Self::UpstreamDistrusted { .. }
             | Self::UpstreamTrusted { .. }
-            | Self::Succeeded { told: false, .. }
-            | Self::PasswordWasRight { told: false, .. } => None,
+            | Self::Succeeded { replicate: false, .. }
+            | Self::PasswordWasRight { replicate: false, .. } => None,
         }
     }
 }

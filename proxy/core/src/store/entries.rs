@@ -35,7 +35,7 @@ pub(super) struct Entry {
     verdict: Arc<Verdict>,
     stamp: Stamp,
     pub(super) expires: Tick,
-    state: Option<PasswordVersion>,
+    password_version: Option<PasswordVersion>,
     recorded: CoarseTick,
     /// Time of the latest hit, or of the recording if there was none.
     pub(super) used: CoarseTick,
@@ -60,7 +60,7 @@ impl Entry {
             stamp: self.stamp,
             expires: self.expires,
             level: self.level,
-            state: self.state,
+            password_version: self.password_version,
             verdict: Arc::clone(&self.verdict),
         }
     }
@@ -72,7 +72,7 @@ impl Entry {
 
     /// Returns the end of the time for which an expired entry is kept.
     fn kept_until(&self, max_ttl: Duration) -> Tick {
-        self.expires.after(if self.state.is_some() { max_ttl.max(KEPT_WITH_STATE) } else { max_ttl })
+        self.expires.after(if self.password_version.is_some() { max_ttl.max(KEPT_WITH_STATE) } else { max_ttl })
     }
 
     pub(super) fn name(&self) -> &NameKey {
@@ -112,7 +112,7 @@ pub(super) struct Failure<'a> {
     pub(super) since: Tick,
     pub(super) expires: Tick,
     pub(super) level: u8,
-    pub(super) state: Option<PasswordVersion>,
+    pub(super) password_version: Option<PasswordVersion>,
     /// The bucket of the source that sent the password.
     pub(super) source: usize,
 }
@@ -130,7 +130,7 @@ pub(super) struct Stored {
 pub(super) struct VoidedFailures {
     pub(super) purged: usize,
     pub(super) ended: usize,
-    pub(super) right: Vec<Digest>,
+    pub(super) succeeded: Vec<Digest>,
 }
 
 /// The failures of one shard.
@@ -145,9 +145,9 @@ pub(super) struct Entries {
     by_name: HashTable<u32>,
     pub(super) quota: usize,
     /// Position of the next eviction.
-    pub(super) hand: Hand,
+    pub(super) eviction_hand: Hand,
     /// Position of the next sweep.
-    broom: Hand,
+    sweep_hand: Hand,
     live: usize,
     pub(super) per_source: Vec<u32>,
     pub(super) evicted: u64,
@@ -160,8 +160,8 @@ impl Entries {
             slab: Slab::new(),
             by_name: HashTable::new(),
             quota,
-            hand: Hand::default(),
-            broom: Hand::default(),
+            eviction_hand: Hand::default(),
+            sweep_hand: Hand::default(),
             live: 0,
             per_source: Vec::new(),
             evicted: 0,
@@ -207,7 +207,7 @@ impl Entries {
     ) -> Option<Arc<Verdict>> {
         let slot = self.find(name, digest)?;
         let entry = self.slab.get_mut(slot)?;
-        if !entry.state.and_then(is_same).unwrap_or(entry.expires > now) {
+        if !entry.password_version.and_then(is_same).unwrap_or(entry.expires > now) {
             return None;
         }
         entry.hit(now);
@@ -263,7 +263,7 @@ impl Entries {
         if self.quota == 0 {
             return false;
         }
-        let &Failure { name, digest, verdict, stamp, since, expires, level, state, source } = failure;
+        let &Failure { name, digest, verdict, stamp, since, expires, level, password_version, source } = failure;
         let live = expires > now;
         if let Some(entry) = self.find(&name, &digest).and_then(|slot| self.slab.get_mut(slot)) {
             entry.verdict = Arc::clone(verdict);
@@ -272,7 +272,7 @@ impl Entries {
             entry.recorded = CoarseTick::of(since);
             entry.used = entry.used.max(entry.recorded);
             entry.level = level;
-            entry.state = state;
+            entry.password_version = password_version;
             self.live -= usize::from(entry.live);
             self.live += usize::from(live);
             entry.live = live;
@@ -292,7 +292,7 @@ impl Entries {
             verdict: Arc::clone(verdict),
             stamp,
             expires,
-            state,
+            password_version,
             recorded: CoarseTick::of(since),
             used: CoarseTick::of(since),
             hits: 0,
@@ -312,33 +312,37 @@ impl Entries {
         }
     }
 
-    /// Applies `cover` to each entry of the name. An entry that has only ended stays dormant and keeps its level,
+    /// Applies `status_of` to each entry of the name. An entry that has only ended stays dormant and keeps its level,
     /// because its password may still be wrong.
-    pub(super) fn forgive(&mut self, name: &NameKey, cover: impl Fn(&Digest, Tick) -> FailureStatus) -> VoidedFailures {
-        let mut forgiven = VoidedFailures::default();
+    pub(super) fn void_failures(
+        &mut self,
+        name: &NameKey,
+        status_of: impl Fn(&Digest, Tick) -> FailureStatus,
+    ) -> VoidedFailures {
+        let mut voided = VoidedFailures::default();
         let mut at = self.head(name);
         while let Some(entry) = self.slab.get_mut(at) {
             let slot = std::mem::replace(&mut at, entry.next);
             let (digest, lived) = (entry.digest, entry.live);
-            match cover(&digest, entry.stamp.at()) {
-                FailureStatus::Open => {}
+            match status_of(&digest, entry.stamp.at()) {
+                FailureStatus::Valid => {}
                 FailureStatus::Ended(tick) => {
                     entry.expires = entry.expires.min(tick);
                     entry.live = false;
                     self.live -= usize::from(lived);
-                    forgiven.ended += usize::from(lived);
+                    voided.ended += usize::from(lived);
                 }
                 FailureStatus::Purged => {
                     self.free(slot);
-                    forgiven.purged += usize::from(lived);
+                    voided.purged += usize::from(lived);
                 }
-                FailureStatus::Right => {
+                FailureStatus::Succeeded => {
                     self.free(slot);
-                    forgiven.right.extend(lived.then_some(digest));
+                    voided.succeeded.extend(lived.then_some(digest));
                 }
             }
         }
-        forgiven
+        voided
     }
 
     /// Removes all entries of a name. Returns the number of live ones, and the latest stamp.
@@ -378,7 +382,7 @@ impl Entries {
     /// exceed a lowered quota are evicted.
     pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
         for _ in 0..slots.min(self.slab.slots() as usize) {
-            let slot = self.broom.advance(&self.slab);
+            let slot = self.sweep_hand.advance(&self.slab);
             let Some(entry) = self.slab.get_mut(slot) else { continue };
             if entry.live && entry.expires <= now {
                 entry.live = false;

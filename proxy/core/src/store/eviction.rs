@@ -88,7 +88,7 @@ impl Entries {
     /// Evicts an entry of `source` without hits, if the clock hand finds one.
     fn evict_own(&mut self, source: usize) -> bool {
         for _ in 0..SOURCE_PROBES.min(self.slab.slots()) {
-            let slot = self.hand.advance(&self.slab);
+            let slot = self.eviction_hand.advance(&self.slab);
             let own = |entry: &Entry| entry.hits == 0 && usize::from(entry.source) == source;
             if self.slab.get(slot).is_some_and(own) {
                 self.free(slot);
@@ -109,7 +109,7 @@ impl Entries {
 
     /// Returns the most dispensable of the next entries.
     fn find_worst(&mut self, now: Tick) -> Option<(Rank, u32)> {
-        self.hand.find_highest(&self.slab, |entry| {
+        self.eviction_hand.find_highest(&self.slab, |entry| {
             let points = u8::from(entry.expires <= now) + u8::from(entry.hits == 0);
             (points, Reverse(entry.used))
         })

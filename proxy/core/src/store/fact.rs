@@ -1,7 +1,7 @@
 //! The facts about binds that peers exchange. They merge in any order and any number of times with the same result.
 //!
 //! Of two failures with the same digest the later one wins. Facts about a name merge by maximum, and void the failures
-//! that they cover and that began no later. All times are cluster time (`crate::cluster::clock`), so ticks of different
+//! that they cover and that began no later. All times are cluster time, so ticks of different
 //! nodes can be compared.
 
 use std::sync::Arc;
@@ -69,8 +69,8 @@ pub struct FailureFact {
     /// Escalation level: it grows by one with each failure in a row, and doubles the TTL. At level 0 the TTL is
     /// `firstTTLSeconds`, because the failure may soon be outdated.
     pub level: u8,
-    /// The state of the account under which the password is wrong, if it is known.
-    pub state: Option<PasswordVersion>,
+    /// The password version under which the password is wrong, if it is known.
+    pub password_version: Option<PasswordVersion>,
     /// The answer for further binds with this password.
     pub verdict: Arc<Verdict>,
 }

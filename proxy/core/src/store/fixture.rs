@@ -15,6 +15,6 @@ pub(crate) fn policy() -> StorePolicy {
         servers: Servers::One,
         rules: VerdictRules::new(&Verdicts::default()),
         keys: Keys::new(&HashKey::from_bytes([3; 32]), None, true),
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
     }
 }

@@ -158,7 +158,7 @@ impl<W> Flights<W> {
     }
 
     /// Ends the attempt of `lease`. Returns `None` if nothing could wait for it, or if it was dropped as lost.
-    pub(super) fn land(&mut self, lease: &Lease) -> Option<Flight<W>> {
+    pub(super) fn finish(&mut self, lease: &Lease) -> Option<Flight<W>> {
         let id = lease.flight?;
         let digest = lease.credential.digest;
         let found = self.table.find_entry(digest.table_hash(), |flight| flight.digest == digest && flight.id == id);

@@ -495,7 +495,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_printed_can_be_tested() {
+    fn debug_output_shows_no_hash_of_a_password() {
         let keys = keys(0x5A, None);
         let credential = keys.credential(LdapVersion::V3, b"cn=a", b"p");
         let printed = format!("{:?} {credential:?} {:?}", keys, HashKey::from_bytes([0x5A; 32]));

@@ -9,13 +9,13 @@ use crate::time::Tick;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FailureStatus {
     /// The failure counts.
-    Open,
+    Valid,
     /// The failure expired at this tick. Its level is kept.
     Ended(Tick),
     /// The failure is void, because the name was purged after the attempt began.
     Purged,
     /// The failure is void, because the same password succeeded later.
-    Right,
+    Succeeded,
 }
 
 impl Success {
@@ -86,15 +86,15 @@ impl NameFacts {
     }
 
     /// Returns how the facts affect a failure of `digest` whose attempt began at `sent`.
-    pub(super) fn cover(&self, digest: &Digest, sent: Tick) -> FailureStatus {
+    pub(super) fn status_of(&self, digest: &Digest, sent: Tick) -> FailureStatus {
         if self.purged.covers(sent) {
             return FailureStatus::Purged;
         }
         let password = digest.password();
         if self.successes.iter().any(|success| success.digest == password && success.at.covers(sent)) {
-            return FailureStatus::Right;
+            return FailureStatus::Succeeded;
         }
-        self.ended_at(digest, sent).map_or(FailureStatus::Open, FailureStatus::Ended)
+        self.ended_at(digest, sent).map_or(FailureStatus::Valid, FailureStatus::Ended)
     }
 
     /// Returns when a purge of the name's other passwords ended such a failure.
@@ -103,7 +103,7 @@ impl NameFacts {
     }
 
     /// Returns the time of the latest fact.
-    pub(super) fn touched(&self) -> EventTime {
+    pub(super) fn updated_at(&self) -> EventTime {
         let Self { name: _, successes, purged, last_good_ended, others_purged, others_except: _ } = self;
         // Successes are sorted, the latest first.
         successes[0].at.max(*purged).max(*last_good_ended).max(*others_purged)

@@ -1,6 +1,6 @@
 //! Decides about each bind: answer it from the cache, let it wait for an identical attempt, or forward it.
 //!
-//! Pure: no tasks, no clock, no randomness. Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded,
+//! Start with [`BindCache`]: [`BindCache::decide`] runs before a bind is forwarded,
 //! [`BindCache::settle`] when its outcome is known. [`rules`] says what a directory's answer means.
 
 mod accounts;

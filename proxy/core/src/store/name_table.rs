@@ -25,12 +25,12 @@ pub(super) struct NameEntry {
 
 impl NameEntry {
     /// Returns the time of the latest fact.
-    fn touched(&self) -> EventTime {
-        self.facts.touched().max(self.refreshed)
+    fn updated_at(&self) -> EventTime {
+        self.facts.updated_at().max(self.refreshed)
     }
 
-    /// Adds the success that was held back, and returns facts that can be sent to peers.
-    fn unfold(&mut self) -> &mut NameFacts {
+    /// Moves `refreshed` into the facts, and returns them for peers.
+    fn apply_refresh(&mut self) -> &mut NameFacts {
         let latest = &mut self.facts.successes[0];
         latest.at = latest.at.max(std::mem::take(&mut self.refreshed));
         &mut self.facts
@@ -42,14 +42,14 @@ impl NameEntry {
         (at > self.facts.last_good_ended).then_some(Success { digest: latest.digest, at })
     }
 
-    fn cover(&self, digest: &Digest, sent: Tick) -> FailureStatus {
-        match self.facts.cover(digest, sent) {
-            FailureStatus::Open | FailureStatus::Ended(_)
+    fn status_of(&self, digest: &Digest, sent: Tick) -> FailureStatus {
+        match self.facts.status_of(digest, sent) {
+            FailureStatus::Valid | FailureStatus::Ended(_)
                 if self.refreshed.covers(sent) && self.facts.successes[0].digest == digest.password() =>
             {
-                FailureStatus::Right
+                FailureStatus::Succeeded
             }
-            cover => cover,
+            status => status,
         }
     }
 }
@@ -67,9 +67,9 @@ pub(super) struct NameTable {
     by_name: HashTable<u32>,
     quota: usize,
     /// Position of the next eviction.
-    hand: Hand,
+    eviction_hand: Hand,
     /// Position of the next sweep.
-    broom: Hand,
+    sweep_hand: Hand,
     /// Time of the last flush of everything. Peers know it too.
     flushed_all: EventTime,
     /// Attempts that began up to this time are void for all names, because the facts about some names were evicted.
@@ -83,8 +83,8 @@ impl NameTable {
             slab: Slab::new(),
             by_name: HashTable::new(),
             quota,
-            hand: Hand::default(),
-            broom: Hand::default(),
+            eviction_hand: Hand::default(),
+            sweep_hand: Hand::default(),
             flushed_all: EventTime::NEVER,
             horizon: EventTime::NEVER,
         }
@@ -108,38 +108,38 @@ impl NameTable {
 
     /// Returns whether an attempt sent at `sent` is outdated by a purge or by a success with the same password.
     pub(super) fn is_late(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
-        self.is_beyond(sent) || self.cover(name, digest, sent) != FailureStatus::Open
+        self.is_void_for_all_names(sent) || self.status_of(name, digest, sent) != FailureStatus::Valid
     }
 
     /// Returns whether an attempt sent at `sent` is outdated by a purge.
     pub(super) fn is_purged(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
-        self.is_beyond(sent)
-            || matches!(self.cover(name, digest, sent), FailureStatus::Purged | FailureStatus::Ended(_))
+        self.is_void_for_all_names(sent)
+            || matches!(self.status_of(name, digest, sent), FailureStatus::Purged | FailureStatus::Ended(_))
     }
 
-    /// Like [`Self::is_purged`], also where a success of the same password hides the purge in [`Self::cover`].
+    /// Like [`Self::is_purged`], also where a success of the same password hides the purge in [`Self::status`].
     pub(super) fn is_closed(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
         self.is_purged(name, digest, sent)
             || self.get(name).is_some_and(|known| known.facts.ended_at(digest, sent).is_some())
     }
 
     /// Returns whether an attempt sent at `sent` is outdated for all names, by a flush or by evicted facts.
-    pub(super) fn is_beyond(&self, sent: Tick) -> bool {
+    pub(super) fn is_void_for_all_names(&self, sent: Tick) -> bool {
         self.flushed_all.max(self.horizon).covers(sent)
     }
 
     /// Returns how the facts about the name affect a failure.
-    pub(super) fn cover(&self, name: &NameKey, digest: &Digest, sent: Tick) -> FailureStatus {
-        self.get(name).map_or(FailureStatus::Open, |known| known.cover(digest, sent))
+    pub(super) fn status_of(&self, name: &NameKey, digest: &Digest, sent: Tick) -> FailureStatus {
+        self.get(name).map_or(FailureStatus::Valid, |known| known.status_of(digest, sent))
     }
 
     /// Records that a password was valid at `now`. Returns whether to tell peers. Repeated successes of the last good
-    /// password are not worth telling, unless `forgives` says that a failure was stored.
+    /// password are not worth telling, unless `voids_failure` says that a failure was stored.
     pub(super) fn succeeded(
         &mut self,
         name: &NameKey,
         digest: PasswordDigest,
-        forgives: bool,
+        voids_failure: bool,
         ttl: Duration,
         now: Tick,
     ) -> bool {
@@ -147,7 +147,7 @@ impl NameTable {
         let Some(known) = self.get_or_insert(name) else { return false };
         let [latest, earlier] = known.facts.successes;
         let at = EventTime::at(now);
-        if !forgives {
+        if !voids_failure {
             let is_last_good = known.last_good().is_some_and(|good| good.digest == digest);
             if is_last_good && latest.at.within(ttl, now) {
                 known.refreshed = known.refreshed.max(at);
@@ -160,7 +160,7 @@ impl NameTable {
                 return false;
             }
         }
-        known.unfold().join_success(Success { digest, at });
+        known.apply_refresh().join_success(Success { digest, at });
         true
     }
 
@@ -181,19 +181,19 @@ impl NameTable {
     /// Records that the last good password failed in an attempt sent at `sent`.
     pub(super) fn last_good_failed(&mut self, name: &NameKey, sent: Tick) {
         if let Some(known) = self.get_mut(name) {
-            let facts = known.unfold();
+            let facts = known.apply_refresh();
             facts.last_good_ended = facts.last_good_ended.max(EventTime::before(sent));
         }
     }
 
     /// Returns whether the name has a good password, or had one less than `time` ago.
-    pub(super) fn had_a_good_one_within(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
+    pub(super) fn had_good_password_within(&self, name: &NameKey, time: Duration, now: Tick) -> bool {
         let is = |known: &NameEntry| known.last_good().is_some() || known.facts.last_good_ended.within(time, now);
         self.get(name).is_some_and(is)
     }
 
     /// Returns whether the name has or had a good password.
-    pub(super) fn had_a_good_one(&self, name: &NameKey) -> bool {
+    pub(super) fn had_good_password(&self, name: &NameKey) -> bool {
         self.get(name).is_some_and(|known| known.facts.successes[0].at != EventTime::NEVER)
     }
 
@@ -208,7 +208,7 @@ impl NameTable {
             self.horizon = self.horizon.max(at);
             return;
         };
-        let facts = known.unfold();
+        let facts = known.apply_refresh();
         facts.purged = facts.purged.max(at);
         if password_changed {
             facts.last_good_ended = facts.last_good_ended.max(at);
@@ -238,25 +238,25 @@ impl NameTable {
     /// Records such a purge.
     pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: EventTime) {
         match self.get_or_insert(name) {
-            Some(known) => known.unfold().join_others(at, except),
+            Some(known) => known.apply_refresh().join_others(at, except),
             None => self.horizon = self.horizon.max(at),
         }
     }
 
     /// Returns the facts about the name that peers know too.
-    pub(super) fn told(&self, name: &NameKey) -> Option<NameFacts> {
+    pub(super) fn replicated_facts(&self, name: &NameKey) -> Option<NameFacts> {
         self.get(name).map(|known| known.facts)
     }
 
     /// Returns all facts about the name for peers, including a success that was held back.
-    pub(super) fn tell(&mut self, name: &NameKey) -> Option<NameFacts> {
-        self.get_mut(name).map(|known| *known.unfold())
+    pub(super) fn facts_to_replicate(&mut self, name: &NameKey) -> Option<NameFacts> {
+        self.get_mut(name).map(|known| *known.apply_refresh())
     }
 
     /// Merges a peer's facts about a name. Returns `None` if there is no room for them.
     pub(super) fn join(&mut self, facts: &NameFacts) -> Option<MergedNameFacts> {
-        if self.slot(&facts.name).is_none() && !self.make_room_for(facts.touched()) {
-            self.horizon = self.horizon.max(facts.touched());
+        if self.slot(&facts.name).is_none() && !self.make_room_for(facts.updated_at()) {
+            self.horizon = self.horizon.max(facts.updated_at());
             return None;
         }
         let known = self.get_or_insert(&facts.name)?;
@@ -266,7 +266,7 @@ impl NameTable {
         if after.successes[0].digest != before.successes[0].digest {
             // The success that was held back belongs to the password that was the latest so far. Add it before the
             // merge.
-            after = *known.unfold();
+            after = *known.apply_refresh();
             after.join(facts);
         }
         known.facts = after;
@@ -294,9 +294,9 @@ impl NameTable {
     /// evicts names that exceed a lowered quota.
     pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
         for _ in 0..slots.min(self.slab.slots() as usize) {
-            let slot = self.broom.advance(&self.slab);
+            let slot = self.sweep_hand.advance(&self.slab);
             let Some(known) = self.slab.get(slot) else { continue };
-            if known.last_good().is_none() && !known.touched().within(max_ttl + EXTRA_RETENTION, now) {
+            if known.last_good().is_none() && !known.updated_at().within(max_ttl + EXTRA_RETENTION, now) {
                 self.free(slot);
             } else if self.slab.len() > self.quota {
                 self.evict();
@@ -363,7 +363,7 @@ impl NameTable {
 
     /// Returns the least recently updated of the next names.
     fn oldest(&mut self) -> Option<(EventTime, u32)> {
-        let oldest = self.hand.find_highest(&self.slab, |known| Reverse(known.touched()));
+        let oldest = self.eviction_hand.find_highest(&self.slab, |known| Reverse(known.updated_at()));
         oldest.map(|(Reverse(at), slot)| (at, slot))
     }
 

@@ -41,10 +41,10 @@ impl<W> BindCache<W> {
             }
             FlushScope::All => {
                 let policy = self.policy.load();
-                let until = EventTime::at(now.after(policy.forgiveness));
+                let until = EventTime::at(now.after(policy.max_clock_skew));
                 let removed = self.shards.iter().map(|shard| shard.lock().purge_all(until)).sum();
-                let life = policy.max_ttl;
-                let effect = StoreEffect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, life };
+                let ttl = policy.max_ttl;
+                let effect = StoreEffect::Purged { name: None, except: None, cause: PurgeCause::Flush, removed, ttl };
                 Flushed { removed, effects: vec![effect] }
             }
         }
@@ -63,17 +63,18 @@ impl<W> BindCache<W> {
     /// Purges the names, and all others of their accounts.
     pub(super) fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
         let policy = self.policy.load();
-        let until = now.after(policy.forgiveness);
+        let until = now.after(policy.max_clock_skew);
         let mut flushed = Flushed { removed: 0, effects: Vec::new() };
         let mut names: Vec<NameKey> = names.into_iter().collect();
         let mut records = self.records.write();
         for place in 0..names.len() {
-            let Some((holder @ RecordKey::Account(_), record)) = records.of_name(names[place]) else { continue };
+            let Some((record_key @ RecordKey::Account(_), record)) = records.of_name(names[place]) else { continue };
             for other in record.names() {
                 names.extend((!names.contains(&other)).then_some(other));
             }
-            let pardon = AccountFact { holder, event: AccountEvent { at: until, what: EventKind::Pardoned } };
-            flushed.effects.extend(records.add(&pardon, now).then_some(StoreEffect::Recorded(pardon)));
+            let event =
+                AccountFact { record_key, event: AccountEvent { at: until, kind: EventKind::FailuresForgotten } };
+            flushed.effects.extend(records.add(&event, now).then_some(StoreEffect::Recorded(event)));
         }
         drop(records);
         for name in names {
@@ -84,7 +85,7 @@ impl<W> BindCache<W> {
                 except: None,
                 cause,
                 removed,
-                life: policy.max_ttl,
+                ttl: policy.max_ttl,
             });
         }
         flushed

@@ -39,7 +39,7 @@ enum StoredFact<'a> {
     Account(&'a AccountFact),
 }
 
-/// The facts that two members compare.
+/// Selects the facts that two members compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ComparedFacts {
     /// Later ones may still be on their way.
@@ -75,8 +75,8 @@ impl<W> BindCache<W> {
                     return Merged { newer, ..Merged::default() };
                 }
                 let removed = self.shards.iter().map(|shard| shard.lock().purge_all(*until)).sum();
-                let (cause, life) = (PurgeCause::Flush, ttls.max_ttl);
-                let effects = vec![StoreEffect::Purged { name: None, except: None, cause, removed, life }];
+                let (cause, ttl) = (PurgeCause::Flush, ttls.max_ttl);
+                let effects = vec![StoreEffect::Purged { name: None, except: None, cause, removed, ttl }];
                 Merged { changed: true, effects, newer: None }
             }
         }
@@ -86,28 +86,29 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn fact_of(&self, effect: &StoreEffect, now: Tick) -> Option<Fact> {
         match *effect {
-            StoreEffect::Learned { name, digest, ref verdict, life, level, stamp, state } => {
-                let (expires, verdict) = (now.after(life), Arc::clone(verdict));
-                Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, state, verdict }))
+            StoreEffect::Learned { name, digest, ref verdict, ttl, level, stamp, password_version } => {
+                let (expires, verdict) = (now.after(ttl), Arc::clone(verdict));
+                Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }))
             }
             StoreEffect::Recorded(fact) => Some(Fact::Account(fact)),
             StoreEffect::Copied(ref fact) => Some(Fact::clone(fact)),
             StoreEffect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
-            ref other => other.name_to_tell().and_then(|name| self.name_facts(&name)).map(Fact::Name),
+            ref other => other.name_to_replicate().and_then(|name| self.name_facts(&name)).map(Fact::Name),
         }
     }
 
     /// Returns all facts about a name except its failures, for peers.
     #[must_use]
     pub fn name_facts(&self, name: &NameKey) -> Option<NameFacts> {
-        self.shard(name).names.tell(name)
+        self.shard(name).names.facts_to_replicate(name)
     }
 
     /// Returns the purges of the last `time` that void attempts of this name.
     #[must_use]
     pub fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
         let shard = self.shard(name);
-        let of_name = shard.names.told(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));
+        let of_name =
+            shard.names.replicated_facts(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));
         let of_all = Some(shard.names.flushed_all()).filter(|flushed| flushed.within(time, now));
         of_name.map(Fact::Name).into_iter().chain(of_all.map(Fact::FlushedAll)).collect()
     }
@@ -128,13 +129,13 @@ impl<W> BindCache<W> {
     /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts from it separately, to
     /// [`Self::merge`].
     pub fn conclude(&self, lease: Lease, conclusion: Conclusion, now: Tick) -> Settled<W> {
-        let released = self.let_go(&lease, &conclusion, now);
+        let released = self.release_waiters(&lease, &conclusion, now);
         Settled { class: None, conclusion, released, effects: Vec::new() }
     }
 
     /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
     #[must_use]
-    pub fn heard_of(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
+    pub fn stored_verdict(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
         let Credential { name, digest, previous, twins: _ } = *credential;
         let heard = |(name, digest)| self.shard(&name).entries.peek(&name, &digest, now);
         heard((name, digest)).or_else(|| previous.and_then(heard))
@@ -146,7 +147,7 @@ impl<W> BindCache<W> {
     /// itself. An older success is not enough: the password may have changed since, and every node that remembers it
     /// would try it once.
     #[must_use]
-    pub fn was_right_a_moment_ago(&self, credential: &Credential, now: Tick) -> bool {
+    pub fn has_just_succeeded(&self, credential: &Credential, now: Tick) -> bool {
         let Credential { name, digest, previous, twins: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, RECENT_SUCCESS, now);
         was((name, digest)) || previous.is_some_and(was)
@@ -231,9 +232,9 @@ impl<W> BindCache<W> {
     /// Adapts the store to a jump of the cluster clock to `now`. Stored times cannot be compared with new ones any
     /// longer, so failures are dropped, and purges count as made now. Last good passwords stay. Returns the number of
     /// live failures that were dropped.
-    pub fn leap(&self, now: Tick) -> usize {
-        self.records.write().leap();
-        self.shards.iter().map(|shard| shard.lock().leap(now)).sum()
+    pub fn after_clock_jump(&self, now: Tick) -> usize {
+        self.records.write().after_clock_jump();
+        self.shards.iter().map(|shard| shard.lock().after_clock_jump(now)).sum()
     }
 
     fn flushed_until(&self, cut: Tick) -> Option<EventTime> {
@@ -252,7 +253,7 @@ impl<W> BindCache<W> {
             let records = self.records.read();
             let facts = (first..first.saturating_add(SLICE)).flat_map(|slot| records.at(slot));
             for fact in facts.filter(|fact| selection.has_event(&fact.event)) {
-                each(tree::leaf_of_record(fact.holder), tree::of_event(&fact), StoredFact::Account(&fact));
+                each(tree::leaf_of_record(fact.record_key), tree::of_event(&fact), StoredFact::Account(&fact));
             }
         }
         let mut place = ExportCursor::of_cursor(0);

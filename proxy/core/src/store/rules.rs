@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn active_directory_sub_codes() {
+    fn active_directory_sub_codes_are_classified() {
         let cases = [
             ("52e", VerdictClass::WrongPassword),
             ("525", VerdictClass::WrongPasswordShort),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_diagnostic_without_a_sign_of_a_lock() {
+    fn a_bare_49_means_a_wrong_password() {
         for preset in
             [VerdictPreset::Auto, VerdictPreset::OpenLdap, VerdictPreset::DirectoryServer389, VerdictPreset::FreeIpa]
         {
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn account_states_in_controls() {
+    fn account_states_in_controls_are_classified() {
         let cases: [(&[u8], VerdictClass); 6] = [
             (&[0x30, 0], VerdictClass::WrongPassword),
             (&[0x30, 3, 0x81, 1, 0], VerdictClass::NotAboutPassword),

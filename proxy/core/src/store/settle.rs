@@ -71,12 +71,12 @@ impl<W> BindCache<W> {
         };
         effects.extend(self.align_twins(&lease.credential, now));
         let conclusion = Conclusion::of(class, verdict);
-        let released = self.let_go(&lease, &conclusion, now);
+        let released = self.release_waiters(&lease, &conclusion, now);
         Settled { class: Some(class), conclusion, released, effects }
     }
 
     /// Releases the binds that wait for an attempt.
-    pub(super) fn let_go(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
+    pub(super) fn release_waiters(&self, lease: &Lease, conclusion: &Conclusion, now: Tick) -> Vec<(W, Release)> {
         match conclusion {
             Conclusion::Verdict(verdict) => self.shard(&lease.name()).release(lease, verdict),
             Conclusion::Success => self.shard(&lease.name()).release_to_bind(lease, now),
@@ -93,18 +93,18 @@ impl<W> BindCache<W> {
         now: Tick,
     ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous, twins: _ } = lease.credential;
-        let effect = |name, digest, RecordedSuccess { removed, told }| match class {
-            VerdictClass::Success => StoreEffect::Succeeded { name, digest, removed, told, life: ttls.max_ttl },
-            _ => StoreEffect::PasswordWasRight { name, digest, removed, told, life: ttls.max_ttl },
+        let effect = |name, digest, RecordedSuccess { removed, replicate }| match class {
+            VerdictClass::Success => StoreEffect::Succeeded { name, digest, removed, replicate, ttl: ttls.max_ttl },
+            _ => StoreEffect::PasswordWasRight { name, digest, removed, replicate, ttl: ttls.max_ttl },
         };
         let mut effects = Vec::new();
         if let Some((name, digest)) = previous {
-            let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
-            if right.removed || right.told {
+            let right = self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now);
+            if right.removed || right.replicate {
                 effects.push(effect(name, digest, right));
             }
         }
-        let right = self.shard(&name).right(&name, &digest, lease.sent_at, ttls, now);
+        let right = self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now);
         effects.push(effect(name, digest, right));
         if let Some(TrustChange::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
             effects.push(StoreEffect::UpstreamTrusted { upstream: Arc::clone(upstream) });
@@ -125,9 +125,15 @@ impl<W> BindCache<W> {
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short =
             class == VerdictClass::WrongPasswordShort || self.upstreams.with(upstream, |trust| trust.is_distrusted());
-        let wrong = NewFailure { verdict, short, state: retention.mark().filter(|_| !short), stamp, ttls };
+        let wrong = NewFailure {
+            verdict,
+            short,
+            password_version: retention.password_version().filter(|_| !short),
+            stamp,
+            ttls,
+        };
         let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
-            self.shard(&name).give_up(&name, &digest, lease.sent_at, &wrong, now)
+            self.shard(&name).take_inherited(&name, &digest, lease.sent_at, &wrong, now)
         });
         let interned = self.verdicts.lock().intern(verdict);
         let mut effects = match &interned {
@@ -143,7 +149,7 @@ impl<W> BindCache<W> {
         }
         // A former password and a used one-time code are refused for a good reason.
         let is_explained = lease.is_one_time || retention.is_explained_by_state();
-        self.judge(upstream, (name, is_explained), &mut effects, ttls, now);
+        self.update_trust(upstream, (name, is_explained), &mut effects, ttls, now);
         effects
     }
 
@@ -159,7 +165,7 @@ impl<W> BindCache<W> {
     }
 
     /// Updates the trust in the upstream. If the upstream becomes distrusted, its recent failures are purged.
-    fn judge(
+    fn update_trust(
         &self,
         upstream: &Arc<str>,
         (name, is_explained): (NameKey, bool),
@@ -170,17 +176,17 @@ impl<W> BindCache<W> {
         let (mut believed, mut was_good) = (false, false);
         for effect in effects.iter() {
             match effect {
-                StoreEffect::Learned { life, .. } => believed = *life > ttls.first_ttl,
+                StoreEffect::Learned { ttl, .. } => believed = *ttl > ttls.first_ttl,
                 StoreEffect::LastGoodEnded { .. } | StoreEffect::Purged { .. } => was_good = !is_explained,
                 _ => {}
             }
         }
         let distrusted = self.upstreams.with(upstream, |trust| {
             if believed {
-                trust.believed(name, now);
+                trust.note_long_lived(name, now);
             }
-            let blows = was_good && trust.refused_a_good_one(name, now) == Some(TrustChange::Distrusted);
-            blows.then(|| trust.take_believed_within(ttls.ttl, now))
+            let became_distrusted = was_good && trust.refused_good_password(name, now) == Some(TrustChange::Distrusted);
+            became_distrusted.then(|| trust.take_long_lived_within(ttls.ttl, now))
         });
         if let Some(names) = distrusted {
             effects.push(StoreEffect::UpstreamDistrusted { upstream: Arc::clone(upstream) });

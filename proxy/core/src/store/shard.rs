@@ -42,21 +42,21 @@ pub(super) struct Shard<W> {
 pub(super) struct Inherited {
     level: Option<u8>,
     pub(super) last_good: bool,
-    had_a_good_one: bool,
+    had_good_password: bool,
     /// Whether the one purge of the other passwords that a TTL allows has happened under that key.
     has_purged_others: bool,
     /// Whether a purge or a success under that key voids the directory's answer.
     late: bool,
 }
 
-/// A wrong password.
+/// A failed bind that is to be stored.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NewFailure<'a> {
     pub(super) verdict: &'a Arc<Verdict>,
     /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
     pub(super) short: bool,
-    /// The state of the account, if the failure is valid for as long as that does not change.
-    pub(super) state: Option<PasswordVersion>,
+    /// The account's password version, if the failure is valid for as long as that does not change.
+    pub(super) password_version: Option<PasswordVersion>,
     pub(super) stamp: Stamp,
     pub(super) ttls: &'a Ttls,
 }
@@ -67,7 +67,7 @@ pub(super) struct RecordedSuccess {
     /// Whether a live failure was removed.
     pub(super) removed: bool,
     /// Whether to tell peers.
-    pub(super) told: bool,
+    pub(super) replicate: bool,
 }
 
 impl<W> Shard<W> {
@@ -96,14 +96,14 @@ impl<W> Shard<W> {
 
     /// Releases the waiters of `lease` with the directory's rejection.
     pub(super) fn release(&mut self, lease: &Lease, verdict: &Arc<Verdict>) -> Vec<(W, Release)> {
-        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(verdict)));
         flight.waiters.into_iter().map(answer).collect()
     }
 
     /// Releases the waiters of `lease` after a success. Each sends its own bind.
     pub(super) fn release_to_bind(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
-        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let forward = |(waiter, source)| {
             let lease = Lease { credential: lease.credential, source, sent_at: now, flight: None, is_one_time: false };
             (waiter, Release::Forward(lease))
@@ -114,7 +114,7 @@ impl<W> Shard<W> {
     /// Continues after a fault of `lease`. If the answer has arrived meanwhile, all waiters get it. Otherwise the next
     /// one forwards its bind.
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
-        let Some(flight) = self.flights.land(lease) else { return Vec::new() };
+        let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let Credential { name, digest, previous: _, twins: _ } = &lease.credential;
         if let Some(verdict) = self.entries.peek(name, digest, now) {
             let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(&verdict)));
@@ -133,7 +133,7 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous: _, twins: _ } = lease.credential;
-        let &NewFailure { verdict, short, state, stamp, ttls } = wrong;
+        let &NewFailure { verdict, short, password_version, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
@@ -148,7 +148,7 @@ impl<W> Shard<W> {
         let last_good = inherited.last_good || self.names.is_last_good(&name, &digest);
         // The user may have changed the password on another server, and this one does not know the new password yet.
         let may_be_new = ttls.servers == Servers::Several
-            && (inherited.had_a_good_one || self.names.had_a_good_one_within(&name, ttls.ttl, now));
+            && (inherited.had_good_password || self.names.had_good_password_within(&name, ttls.ttl, now));
         let level = match stored.map(|stored| stored.level).max(inherited.level) {
             _ if last_good => 0,
             Some(level) if short => level,
@@ -156,15 +156,15 @@ impl<W> Shard<W> {
             None if short || may_be_new => 0,
             None => 1,
         };
-        let life = if short { ttls.first_ttl } else { ttls.of_level(level) };
+        let ttl = if short { ttls.first_ttl } else { ttls.of_level(level) };
         let source = lease.source.bucket(SOURCE_BUCKETS);
-        let expires = now.after(life);
-        let failure = Failure { name, digest, verdict, stamp, since: now, expires, level, state, source };
+        let expires = now.after(ttl);
+        let failure = Failure { name, digest, verdict, stamp, since: now, expires, level, password_version, source };
         if !self.entries.record(&failure, now) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::NoCapacity }];
         }
         let verdict = Arc::clone(verdict);
-        let mut effects = vec![StoreEffect::Learned { name, digest, stamp, verdict, life, level, state }];
+        let mut effects = vec![StoreEffect::Learned { name, digest, stamp, verdict, ttl, level, password_version }];
         if last_good {
             self.names.last_good_failed(&name, lease.sent_at);
             effects.push(if !inherited.has_purged_others && self.names.may_purge_others(&name, ttls.ttl, now) {
@@ -180,13 +180,13 @@ impl<W> Shard<W> {
     /// Failures of later attempts stay, because those reached the directory after the password change.
     pub(super) fn purge_others(&mut self, name: &NameKey, digest: &Digest, sent: Tick, ttls: &Ttls) -> StoreEffect {
         self.names.others_purged(name, digest.password(), EventTime::at(sent));
-        let forgiven = self.forgive(name);
+        let voided = self.apply_name_facts(name);
         StoreEffect::Purged {
             name: Some(*name),
             except: Some(digest.password()),
             cause: PurgeCause::LastGoodFailed,
-            removed: forgiven.purged + forgiven.ended,
-            life: ttls.max_ttl,
+            removed: voided.purged + voided.ended,
+            ttl: ttls.max_ttl,
         }
     }
 
@@ -205,26 +205,26 @@ impl<W> Shard<W> {
     /// Ends the failures of attempts up to `until`. They keep their levels.
     pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> StoreEffect {
         self.names.others_purged(name, PasswordDigest::NONE, EventTime::at(until));
-        let forgiven = self.forgive(name);
+        let voided = self.apply_name_facts(name);
         StoreEffect::Purged {
             name: Some(*name),
             except: None,
             cause: PurgeCause::AccountChanged,
-            removed: forgiven.purged + forgiven.ended,
-            life: ttls.max_ttl,
+            removed: voided.purged + voided.ended,
+            ttl: ttls.max_ttl,
         }
     }
 
     /// Applies the facts about a name to its failures and attempts in flight.
-    pub(super) fn forgive(&mut self, name: &NameKey) -> VoidedFailures {
+    pub(super) fn apply_name_facts(&mut self, name: &NameKey) -> VoidedFailures {
         let Self { entries, names, flights } = self;
         // A success of its password alone does not keep other binds from joining an attempt.
         flights.close(Some(name), |digest, sent| names.is_closed(name, digest, sent));
-        entries.forgive(name, |digest, sent| names.cover(name, digest, sent))
+        entries.void_failures(name, |digest, sent| names.status_of(name, digest, sent))
     }
 
     /// Records that a password was valid in an attempt sent at `sent`.
-    pub(super) fn right(
+    pub(super) fn record_success(
         &mut self,
         name: &NameKey,
         digest: &Digest,
@@ -235,30 +235,30 @@ impl<W> Shard<W> {
         if self.names.is_purged(name, digest, sent) {
             // The password was changed after the attempt was sent. The success is that of the old password, which fails
             // now.
-            return RecordedSuccess { removed: false, told: false };
+            return RecordedSuccess { removed: false, replicate: false };
         }
         let password = digest.password();
-        let (mut removed, mut forgives, mut at) = (false, false, now);
+        let (mut removed, mut voids_failure, mut at) = (false, false, now);
         for digest in password.in_each_version() {
             if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
                 removed |= stored.live;
-                forgives = true;
+                voids_failure = true;
                 // The success must also void a failure from a node whose clock is ahead.
                 at = at.max(stored.stamp.at());
             }
             self.entries.remove(name, &digest);
         }
-        let told = self.names.succeeded(name, password, forgives, ttls.ttl, at);
-        if told {
+        let replicate = self.names.succeeded(name, password, voids_failure, ttls.ttl, at);
+        if replicate {
             // Recording a third password may have turned an earlier success into a purge.
-            self.entries.forgive(name, |digest, sent| self.names.cover(name, digest, sent));
+            self.entries.void_failures(name, |digest, sent| self.names.status_of(name, digest, sent));
         }
-        RecordedSuccess { removed, told }
+        RecordedSuccess { removed, replicate }
     }
 
     /// Removes what is stored about a digest under the previous hashing key, and returns it for the entry under the
     /// current one.
-    pub(super) fn give_up(
+    pub(super) fn take_inherited(
         &mut self,
         name: &NameKey,
         digest: &Digest,
@@ -273,7 +273,7 @@ impl<W> Shard<W> {
             return Inherited { late: true, ..Inherited::default() };
         }
         self.entries.remove(name, digest);
-        let had_a_good_one = self.names.had_a_good_one_within(name, wrong.ttls.ttl, now);
+        let had_good_password = self.names.had_good_password_within(name, wrong.ttls.ttl, now);
         let last_good = self.names.is_last_good(name, digest);
         if last_good {
             self.names.last_good_failed(name, sent_at);
@@ -282,7 +282,7 @@ impl<W> Shard<W> {
         Inherited {
             level: stored.map(|stored| stored.level),
             last_good,
-            had_a_good_one,
+            had_good_password,
             has_purged_others,
             late: false,
         }
@@ -293,7 +293,7 @@ impl<W> Shard<W> {
     pub(super) fn purge(&mut self, name: &NameKey, password_changed: bool, until: Tick) -> usize {
         let (removed, latest) = self.entries.remove_name(name);
         self.names.purged(name, EventTime::at(until.max(latest.at())), password_changed);
-        self.forgive(name);
+        self.apply_name_facts(name);
         removed
     }
 
@@ -305,24 +305,24 @@ impl<W> Shard<W> {
     }
 
     pub(super) fn merge_failure(&mut self, fact: &FailureFact, ttls: &Ttls, now: Tick) -> Merged {
-        let FailureFact { name, digest, stamp, expires, level, state, verdict } = fact;
+        let FailureFact { name, digest, stamp, expires, level, password_version, verdict } = fact;
         let known = |newer| Merged { newer, ..Merged::default() };
         let sent = stamp.at();
         if self.names.flushed_all().covers(sent) {
             return known(Some(Fact::FlushedAll(self.names.flushed_all())));
         }
-        let cover = self.names.cover(name, digest, sent);
-        if matches!(cover, FailureStatus::Purged | FailureStatus::Right) {
-            return known(self.names.tell(name).map(Fact::Name));
+        let status = self.names.status_of(name, digest, sent);
+        if matches!(status, FailureStatus::Purged | FailureStatus::Succeeded) {
+            return known(self.names.facts_to_replicate(name).map(Fact::Name));
         }
-        if self.names.is_beyond(sent) {
+        if self.names.is_void_for_all_names(sent) {
             return known(None);
         }
-        let ended = match cover {
+        let ended = match status {
             FailureStatus::Ended(tick) => Some(tick),
-            FailureStatus::Open | FailureStatus::Purged | FailureStatus::Right => None,
+            FailureStatus::Valid | FailureStatus::Purged | FailureStatus::Succeeded => None,
         };
-        let newer = ended.and_then(|_| self.names.tell(name)).map(Fact::Name);
+        let newer = ended.and_then(|_| self.names.facts_to_replicate(name)).map(Fact::Name);
         let stored = self.entries.stored(name, digest, ttls.max_ttl, now).map(|stored| stored.stamp);
         if let Some(stored) = stored.filter(|stored| stored >= stamp) {
             let fact = || self.entries.fact(name, digest, ttls.max_ttl, now).map(Fact::Failure);
@@ -337,7 +337,7 @@ impl<W> Shard<W> {
             since: sent,
             expires,
             level: *level,
-            state: *state,
+            password_version: *password_version,
             source: PEERS,
         };
         if expires.after(ttls.max_ttl) <= now || !self.entries.record(&failure, now) {
@@ -348,9 +348,9 @@ impl<W> Shard<W> {
             digest: *digest,
             stamp: *stamp,
             verdict: Arc::clone(verdict),
-            life: now.until(expires),
+            ttl: now.until(expires),
             level: *level,
-            state: *state,
+            password_version: *password_version,
         };
         Merged { changed: true, effects: if expires > now { vec![learned] } else { Vec::new() }, newer }
     }
@@ -362,26 +362,26 @@ impl<W> Shard<W> {
         if after == before {
             return Merged { newer, ..Merged::default() };
         }
-        let life = ttls.max_ttl;
-        let VoidedFailures { purged, ended, right } = self.forgive(&name);
+        let ttl = ttls.max_ttl;
+        let VoidedFailures { purged, ended, succeeded: right } = self.apply_name_facts(&name);
         let mut effects: Vec<StoreEffect> = right
             .into_iter()
-            .map(|digest| StoreEffect::Succeeded { name, digest, removed: true, told: false, life })
+            .map(|digest| StoreEffect::Succeeded { name, digest, removed: true, replicate: false, ttl })
             .collect();
         if purged > 0 {
             let changed = after.last_good_ended > before.last_good_ended;
             let cause = if changed { PurgeCause::PasswordChanged } else { PurgeCause::Flush };
-            effects.push(StoreEffect::Purged { name: Some(name), except: None, cause, removed: purged, life });
+            effects.push(StoreEffect::Purged { name: Some(name), except: None, cause, removed: purged, ttl });
         }
         if ended > 0 {
             let (except, cause) = (Some(after.others_except), PurgeCause::LastGoodFailed);
-            effects.push(StoreEffect::Purged { name: Some(name), except, cause, removed: ended, life });
+            effects.push(StoreEffect::Purged { name: Some(name), except, cause, removed: ended, ttl });
         }
         Merged { changed: true, effects, newer }
     }
 
     /// Removes all failures, and treats every purge as made at `now`. Returns the number of live failures.
-    pub(super) fn leap(&mut self, now: Tick) -> usize {
+    pub(super) fn after_clock_jump(&mut self, now: Tick) -> usize {
         self.names.restamp(now);
         self.flights.close(None, |_, _| true);
         self.flights.restamp(now);

@@ -85,7 +85,7 @@ pub struct Hit {
     pub told: Tick,
 }
 
-/// Something for the audit output.
+/// An event for the audit output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SprayEvent {
     Sprayed(Spray),
@@ -202,7 +202,7 @@ impl Sprays {
         let spray = Spray { number: self.latest_number, names, refused: 0, source: login.source, first, last: now };
         let mut sprayed = Sprayed { spray, accounts: Box::new([0; _]) };
         earlier.iter().map(|&(other, _)| other).chain([account]).for_each(|account| sprayed.add(account));
-        self.tell(SprayEvent::Sprayed(spray), MAX_SPRAYED);
+        self.push_event(SprayEvent::Sprayed(spray), MAX_SPRAYED);
         self.latest = self.latest.max(Some(now));
         self.sprayed.insert(hash, sprayed);
         match remove_oldest(&mut self.sprayed, MAX_SPRAYED, |sprayed| sprayed.spray.last) {
@@ -243,7 +243,7 @@ impl Sprays {
         if self.interval.is_some_and(|interval| hit.count == 1 || now.since(hit.told) >= interval) {
             hit.told = now;
             let news = SprayEvent::Hit(hit.clone());
-            self.tell(news, MAX_NEWS);
+            self.push_event(news, MAX_NEWS);
         }
         remove_oldest(&mut self.hits, MAX_HITS, |hit| hit.last);
         true
@@ -272,7 +272,7 @@ impl Sprays {
     }
 
     /// Returns the news since the last call, and how much more there was than could be kept.
-    pub fn take_news(&mut self) -> (Vec<SprayEvent>, u64) {
+    pub fn take_events(&mut self) -> (Vec<SprayEvent>, u64) {
         (mem::take(&mut self.news), mem::take(&mut self.lost_news))
     }
 
@@ -290,7 +290,7 @@ impl Sprays {
         Some(&mut sprayed.spray)
     }
 
-    fn tell(&mut self, news: SprayEvent, most: usize) {
+    fn push_event(&mut self, news: SprayEvent, most: usize) {
         match self.interval {
             Some(_) if self.news.len() < most => self.news.push(news),
             Some(_) => self.lost_news += 1,

@@ -70,8 +70,8 @@ pub(super) fn leaf_of(name: &NameKey) -> u16 {
     u16::from_be_bytes([name.0[4], name.0[5]])
 }
 
-pub(super) fn leaf_of_record(holder: RecordKey) -> u16 {
-    leaf_of(&NameKey(holder.octets()))
+pub(super) fn leaf_of_record(record_key: RecordKey) -> u16 {
+    leaf_of(&NameKey(record_key.octets()))
 }
 
 /// Selects the facts that every node still has if it ever received them.
@@ -89,13 +89,13 @@ impl Selection {
     }
 
     /// Passwords that were held back are many, and matter for a moment only.
-    pub(super) fn has_event(&self, AccountEvent { at, what }: &AccountEvent) -> bool {
-        let stays = what.lasts() || self.now.after(FORGOTTEN_SOON) < at.after(EVENT_RETENTION);
-        *at <= self.cut && stays && !what.is_held_back()
+    pub(super) fn has_event(&self, AccountEvent { at, kind }: &AccountEvent) -> bool {
+        let stays = kind.never_expires() || self.now.after(FORGOTTEN_SOON) < at.after(EVENT_RETENTION);
+        *at <= self.cut && stays && !kind.is_held_back()
     }
 
     pub(super) fn has_name(&self, facts: &NameFacts) -> bool {
-        let touched = facts.touched();
+        let touched = facts.updated_at();
         touched.tick().is_some_and(|tick| tick <= self.cut)
             && touched.within((self.max_ttl + EXTRA_RETENTION).saturating_sub(FORGOTTEN_SOON), self.now)
     }
@@ -121,21 +121,21 @@ pub(super) fn of_name(facts: &NameFacts) -> u64 {
 }
 
 /// Returns the fingerprint of an event. Its kind, subject and time identify it; only who has shown it is added later.
-pub(super) fn of_event(AccountFact { holder, event }: &AccountFact) -> u64 {
-    let (kind, subject) = match event.what {
+pub(super) fn of_event(AccountFact { record_key, event }: &AccountFact) -> u64 {
+    let (kind, subject) = match event.kind {
         EventKind::LoggedInAs(name) => (1, name.table_hash()),
         EventKind::Named(name) => (2, name.table_hash()),
-        EventKind::Right { password, mark: _ } => (3, password.0),
-        EventKind::Wrong(wrong) => {
+        EventKind::Succeeded { password, version: _ } => (3, password.0),
+        EventKind::Failed(wrong) => {
             (4 | u64::from(wrong.shown_by.map_or(0, |server| server.0)) << 8, wrong.presented.password.0)
         }
         EventKind::HeldBack(presented) => (5, presented.password.0),
         EventKind::HoldBegan { spent } => (6, spent.into()),
-        EventKind::ChangedUnseen(mark) => (7, mark.bits()),
-        EventKind::Pardoned => (8, 0),
-        EventKind::Changed(mark) => (9, mark.bits()),
+        EventKind::ChangedUnseen(version) => (7, version.bits()),
+        EventKind::FailuresForgotten => (8, 0),
+        EventKind::Changed(version) => (9, version.bits()),
     };
-    let mix = absorb(EVENTS ^ kind, &holder.octets());
+    let mix = absorb(EVENTS ^ kind, &record_key.octets());
     fold(fold(mix ^ subject, NEXT) ^ event.at.0, LAST)
 }
 

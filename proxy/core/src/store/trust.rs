@@ -1,4 +1,4 @@
-//! Decides whether an upstream's "wrong password" can be believed.
+//! Decides whether an upstream's "wrong password" can be trusted.
 //!
 //! A directory may let another service check passwords (slapd with `{SASL}` and saslauthd). While that service is down,
 //! the directory rejects everyone with the same bare 49. The answer alone does not show this, but the rejected names
@@ -53,14 +53,14 @@ struct RecentResult {
 ///   minute. Three people might change their passwords in the same minute, and none of them log in with the new one.
 ///   That is rarer, and costs only additional attempts.
 ///
-/// The distrust has no time limit, so that the failures of an outage at night are not believed in the morning. It ends
+/// The distrust has no time limit, so that the failures of an outage at night do not get the full TTL in the morning. It ends
 /// when the accepted names outnumber the rejected ones, or fewer than [`MANY`] rejected names are left.
 #[derive(Debug, Default)]
 pub(super) struct Trust {
     distrusted: bool,
     /// The latest result for each name. A name moves to the end when its result changes.
-    heard: VecDeque<RecentResult>,
-    believed: VecDeque<(NameKey, Tick)>,
+    recent: VecDeque<RecentResult>,
+    long_lived: VecDeque<(NameKey, Tick)>,
 }
 
 impl Trust {
@@ -70,19 +70,19 @@ impl Trust {
 
     /// Records that the upstream accepted a password of the name.
     pub(super) fn accepted(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
-        self.hear(RecentResult { name, at: now, refused: false });
+        self.add_result(RecentResult { name, at: now, refused: false });
         if !self.distrusted || self.refuses_many() {
             return None;
         }
         self.distrusted = false;
         // The old rejections are no evidence for the next outage.
-        self.heard.clear();
+        self.recent.clear();
         Some(TrustChange::Trusted)
     }
 
     /// Records that the upstream rejected a password of the name that was known to be good.
-    pub(super) fn refused_a_good_one(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
-        self.hear(RecentResult { name, at: now, refused: true });
+    pub(super) fn refused_good_password(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
+        self.add_result(RecentResult { name, at: now, refused: true });
         if self.distrusted || !self.refuses_many() {
             return None;
         }
@@ -91,39 +91,39 @@ impl Trust {
     }
 
     /// Records that a failure of the name is remembered for longer than `firstTTLSeconds`.
-    pub(super) fn believed(&mut self, name: NameKey, now: Tick) {
-        self.believed.retain(|(other, _)| *other != name);
-        if self.believed.len() >= MAX_LONG_LIVED {
-            self.believed.pop_front();
+    pub(super) fn note_long_lived(&mut self, name: NameKey, now: Tick) {
+        self.long_lived.retain(|(other, _)| *other != name);
+        if self.long_lived.len() >= MAX_LONG_LIVED {
+            self.long_lived.pop_front();
         }
-        self.believed.push_back((name, now));
+        self.long_lived.push_back((name, now));
     }
 
     /// Returns the names with a long-lived failure recorded within `time`, and clears the list.
-    pub(super) fn take_believed_within(&mut self, time: Duration, now: Tick) -> Vec<NameKey> {
-        self.believed.drain(..).filter(|(_, at)| now < at.after(time)).map(|(name, _)| name).collect()
+    pub(super) fn take_long_lived_within(&mut self, time: Duration, now: Tick) -> Vec<NameKey> {
+        self.long_lived.drain(..).filter(|(_, at)| now < at.after(time)).map(|(name, _)| name).collect()
     }
 
-    fn hear(&mut self, new: RecentResult) {
+    fn add_result(&mut self, new: RecentResult) {
         if !self.distrusted {
-            self.heard.retain(|heard| new.at < heard.at.after(OUTAGE_WINDOW));
+            self.recent.retain(|result| new.at < result.at.after(OUTAGE_WINDOW));
         }
-        if let Some(known) = self.heard.iter_mut().find(|heard| heard.name == new.name) {
+        if let Some(known) = self.recent.iter_mut().find(|result| result.name == new.name) {
             if known.refused == new.refused {
                 known.at = new.at;
                 return;
             }
-            self.heard.retain(|heard| heard.name != new.name);
+            self.recent.retain(|result| result.name != new.name);
         }
-        if self.heard.len() >= MAX_RECENT_RESULTS {
-            self.heard.pop_front();
+        if self.recent.len() >= MAX_RECENT_RESULTS {
+            self.recent.pop_front();
         }
-        self.heard.push_back(new);
+        self.recent.push_back(new);
     }
 
     fn refuses_many(&self) -> bool {
-        let refused = self.heard.iter().filter(|heard| heard.refused).count();
-        refused >= OUTAGE_NAMES && 2 * refused >= self.heard.len()
+        let refused = self.recent.iter().filter(|result| result.refused).count();
+        refused >= OUTAGE_NAMES && 2 * refused >= self.recent.len()
     }
 }
 
@@ -169,57 +169,57 @@ mod tests {
     }
 
     /// Feeds results to `trust` and returns the time at which the upstream first became distrusted.
-    fn blows(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
-        let mut blows = None;
+    fn distrusted_at(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
+        let mut distrusted_at = None;
         for (at, who, refused) in events {
             let turn = if refused {
-                trust.refused_a_good_one(name(who), seconds(at))
+                trust.refused_good_password(name(who), seconds(at))
             } else {
                 trust.accepted(name(who), seconds(at))
             };
-            blows = blows.or((turn == Some(TrustChange::Distrusted)).then_some(at));
+            distrusted_at = distrusted_at.or((turn == Some(TrustChange::Distrusted)).then_some(at));
         }
-        blows
+        distrusted_at
     }
 
     #[test]
-    fn three_names_of_a_small_site_are_enough() {
+    fn three_refused_names_of_a_small_site_cause_distrust() {
         // Eight people whose devices log in every few minutes, and two services whose binds always succeed.
         let mut trust = Trust::default();
         let logins = (0..8).map(|who| (who * 20, who as u32, false));
-        assert_eq!(blows(&mut trust, logins), None);
+        assert_eq!(distrusted_at(&mut trust, logins), None);
         let outage = (0..8).flat_map(|who| {
             let at = 200 + who * 20;
             [(at, 100, false), (at, 101, false), (at, who as u32, true)]
         });
-        assert_eq!(blows(&mut trust, outage), Some(240));
+        assert_eq!(distrusted_at(&mut trust, outage), Some(240));
         assert!(trust.is_distrusted());
     }
 
     #[test]
-    fn a_large_site_shows_it_at_once() {
+    fn an_outage_at_a_large_site_is_noticed_at_once() {
         let mut trust = Trust::default();
         let before = (0..5_000).map(|who| (who / 100, who as u32, false));
         let outage = (0..5_000).map(|who| (50 + who / 100, who as u32, true));
-        assert_eq!(blows(&mut trust, before.chain(outage)), Some(50));
+        assert_eq!(distrusted_at(&mut trust, before.chain(outage)), Some(50));
     }
 
     #[test]
-    fn names_that_are_refused_further_apart_are_none_of_these() {
+    fn refusals_far_apart_cause_no_distrust() {
         let mut trust = Trust::default();
-        assert_eq!(blows(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
+        assert_eq!(distrusted_at(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
     }
 
     #[test]
-    fn one_name_is_one_however_often_it_is_refused() {
+    fn a_name_counts_once_however_often_it_is_refused() {
         let mut trust = Trust::default();
-        assert_eq!(blows(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
+        assert_eq!(distrusted_at(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
     }
 
     /// Within one morning everyone's password is changed elsewhere, and an old device of each person fails. Each person
     /// also logs in about every five minutes with the new password.
     #[test]
-    fn a_morning_of_changed_passwords_blows_nothing() {
+    fn a_morning_of_changed_passwords_causes_no_distrust() {
         for people in [5, 20, 200, 5_000_u32] {
             let mut trust = Trust::default();
             // A multiplicative hash, so that events do not come at even intervals.
@@ -231,32 +231,32 @@ mod tests {
                     (changes || comes).then_some((minute * 60, who, changes))
                 })
             });
-            assert_eq!(blows(&mut trust, morning), None, "{people} people");
+            assert_eq!(distrusted_at(&mut trust, morning), None, "{people} people");
         }
     }
 
     #[test]
-    fn it_holds_over_a_quiet_night_and_ends_when_people_get_in() {
+    fn distrust_lasts_over_a_quiet_night_and_ends_when_people_log_in() {
         let mut trust = Trust::default();
-        assert!(blows(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
+        assert!(distrusted_at(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
         let morning = 10 * 3600;
         assert_eq!(trust.accepted(name(100), seconds(morning)), None, "a service");
-        assert_eq!(trust.refused_a_good_one(name(1), seconds(morning)), None);
+        assert_eq!(trust.refused_good_password(name(1), seconds(morning)), None);
         assert_eq!(trust.accepted(name(0), seconds(morning + 1)), None);
         assert_eq!(trust.accepted(name(1), seconds(morning + 2)), None);
         assert_eq!(trust.accepted(name(2), seconds(morning + 3)), Some(TrustChange::Trusted));
         assert!(!trust.is_distrusted());
-        assert_eq!(trust.refused_a_good_one(name(1), seconds(morning + 4)), None, "it starts anew");
+        assert_eq!(trust.refused_good_password(name(1), seconds(morning + 4)), None, "it starts anew");
     }
 
     #[test]
-    fn what_was_believed_just_before_is_told_once() {
+    fn recent_long_lived_failures_are_returned_once() {
         let mut trust = Trust::default();
-        (0..MAX_LONG_LIVED as u32 + 10).for_each(|who| trust.believed(name(who % 300), seconds(u64::from(who))));
-        trust.believed(name(20), seconds(400));
+        (0..MAX_LONG_LIVED as u32 + 10).for_each(|who| trust.note_long_lived(name(who % 300), seconds(u64::from(who))));
+        trust.note_long_lived(name(20), seconds(400));
         let ttl = Duration::from_secs(300);
-        let names = trust.take_believed_within(ttl, seconds(400));
+        let names = trust.take_long_lived_within(ttl, seconds(400));
         assert_eq!((names.len(), names.last()), (165 + 1, Some(&name(20))));
-        assert_eq!(trust.take_believed_within(ttl, seconds(400)), []);
+        assert_eq!(trust.take_long_lived_within(ttl, seconds(400)), []);
     }
 }

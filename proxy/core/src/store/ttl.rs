@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lives_double_up_to_the_ceiling() {
+    fn ttls_double_up_to_the_maximum() {
         let ttls = Ttls {
             ttl: Duration::from_secs(900),
             max_ttl: Duration::from_secs(86_400),
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn attempts_of_one_password_within_a_window() {
+    fn attempts_within_a_window_follow_from_the_level() {
         let [ttl, max_ttl, first_ttl] = [900, 86_400, 10].map(Duration::from_secs);
         let ttls = Ttls { ttl, max_ttl, first_ttl, servers: Servers::One };
         let within = |level, minutes: Option<u64>| {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_past_covers_what_was_sent_before_it() {
+    fn an_event_covers_attempts_that_were_sent_before_it() {
         assert!(!EventTime::NEVER.covers(Tick(0)));
         assert!(EventTime::at(Tick(0)).covers(Tick(0)));
         assert!(EventTime::at(Tick(5)).covers(Tick(5)) && !EventTime::at(Tick(5)).covers(Tick(6)));

@@ -39,10 +39,10 @@ impl<W> BindCache<W> {
     }
 
     fn align(&self, one: Hashes, other: Hashes, now: Tick, effects: &mut Vec<StoreEffect>) {
-        // What forgives comes first, so that no forgiven failure is copied.
+        // The facts about the name come first, so that no failure that they void is copied.
         for (from, to) in [(one, other), (other, one)] {
             effects.extend(self.copy_name_facts(from, to, now));
-            effects.extend(self.end_forgiven_failure(from, to, now));
+            effects.extend(self.end_voided_failure(from, to, now));
         }
         for (from, to) in [(one, other), (other, one)] {
             effects.extend(self.copy_failure(from, to, now));
@@ -50,7 +50,7 @@ impl<W> BindCache<W> {
     }
 
     fn copy_name_facts(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
-        let facts = self.shard(&from.0).names.told(&from.0)?;
+        let facts = self.shard(&from.0).names.replicated_facts(&from.0)?;
         let copy = translated(&facts, from.1.password(), to);
         if copy == NameFacts::nothing(to.0) {
             return None;
@@ -58,11 +58,11 @@ impl<W> BindCache<W> {
         self.merge_copy(Fact::Name(copy), now)
     }
 
-    /// Ends a failure that is forgiven by a fact about another password, which [`translated`] has to leave out.
-    fn end_forgiven_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
+    /// Ends a failure that is voided by a fact about another password, which [`translated`] has to leave out.
+    fn end_voided_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
         let counts =
-            |(name, digest): Hashes| self.shard(&name).names.cover(&name, &digest, sent) == FailureStatus::Open;
+            |(name, digest): Hashes| self.shard(&name).names.status_of(&name, &digest, sent) == FailureStatus::Valid;
         (!counts(from) && counts(to)).then(|| self.end_failures(&to.0, sent))
     }
 

@@ -110,7 +110,7 @@ impl Verdict {
 
     /// Returns whether a peer would accept the answer in [`Self::from_octets`].
     #[must_use]
-    pub fn travels(&self) -> bool {
+    pub fn fits_in_message(&self) -> bool {
         self.octets.len() <= MAX_OCTETS && self.is_refusal()
     }
 
@@ -282,7 +282,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_policy_control_goes_only_to_who_asked() {
+    fn the_policy_control_goes_only_to_clients_that_asked() {
         let policy = control(oid::PASSWORD_POLICY, &[0x30, 0]);
         let other = control(b"1.2.3", b"x");
         let verdict = verdict_with(49, b"", &[policy.clone(), other.clone()]);
@@ -323,17 +323,17 @@ pub(crate) mod tests {
         assert!(matches!(Verdict::from_octets(&with_rest), Err(VerdictError::Element(_))));
         for code in [SUCCESS, SASL_BIND_IN_PROGRESS] {
             let verdict = verdict(code as u8, b"");
-            assert!(!verdict.travels());
+            assert!(!verdict.fits_in_message());
             assert_eq!(Verdict::from_octets(verdict.octets()), Err(VerdictError::NoRefusal));
         }
         let long = verdict(49, &[b'x'; MAX_OCTETS]);
-        assert!(!long.travels());
+        assert!(!long.fits_in_message());
         assert_eq!(Verdict::from_octets(long.octets()), Err(VerdictError::TooLong));
-        assert!(verdict(49, &[b'x'; MAX_OCTETS - 20]).travels());
+        assert!(verdict(49, &[b'x'; MAX_OCTETS - 20]).fits_in_message());
     }
 
     #[test]
-    fn policy_errors_as_the_directories_write_them() {
+    fn policy_errors_are_read_as_the_directories_write_them() {
         let error =
             |value: &[u8]| verdict_with(49, b"", &[control(oid::PASSWORD_POLICY, value)]).password_policy_error();
         assert_eq!(error(&[0x30, 0]), None);

@@ -29,7 +29,7 @@ fn the_store_never_holds_more_than_its_bound() {
 }
 
 #[test]
-fn a_spray_of_random_names_does_not_push_out_who_answers() {
+fn random_names_do_not_evict_entries_with_hits() {
     let mut world = World::with_capacity(4096);
     world.fail("cn=alice", "stale");
     for number in 0..40_000_u32 {
@@ -79,7 +79,7 @@ fn a_name_has_at_most_sixteen_entries_and_keeps_those_that_answer() {
 }
 
 #[test]
-fn what_is_remembered_of_names_is_bounded_too_and_what_it_forbade_stays_forbidden() {
+fn name_facts_are_bounded_and_evicted_ones_still_void_failures() {
     let mut world = World::with_capacity(64);
     let late = world.lead("cn=a", "p");
     world.tick();
@@ -105,7 +105,7 @@ fn last_good_digests_do_not_push_out_entries() {
 }
 
 #[test]
-fn sweeping_each_second_empties_the_store_soon_after_the_lives_end() {
+fn sweeping_each_second_empties_the_store_soon_after_the_ttls_end() {
     let mut world = World::with_capacity(100_000);
     for number in 0..50_000_u32 {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));

@@ -1,4 +1,4 @@
-//! What is believed of directories that may be behind, or have nobody to ask about passwords.
+//! The TTL of failures at directories that may be behind, or cannot reach the service that checks passwords.
 
 use bindproxy_core::store::{Decision, Outcome, PurgeCause, Servers, StoreEffect, StorePolicy};
 
@@ -11,14 +11,14 @@ fn two_servers() -> World {
 }
 
 #[test]
-fn the_first_failure_of_what_may_be_the_new_password_is_believed_shortly() {
+fn a_password_that_may_be_new_first_gets_the_short_ttl() {
     let mut world = two_servers();
     world.succeed("cn=a", "old");
     let mut lives = Vec::new();
     for _ in 0..3 {
-        let life = world.life_after_failure("cn=a", "new");
-        lives.push(life);
-        world.pass(life);
+        let ttl = world.life_after_failure("cn=a", "new");
+        lives.push(ttl);
+        world.pass(ttl);
     }
     assert_eq!(lives, [FIRST_TTL, TTL, 2 * TTL]);
     assert_eq!(world.life_after_failure("cn=b", "new"), TTL, "nobody knows a good one of this name");
@@ -26,7 +26,7 @@ fn the_first_failure_of_what_may_be_the_new_password_is_believed_shortly() {
 
 /// An old device is often quicker than its owner.
 #[test]
-fn also_when_the_old_one_has_just_failed_or_a_change_has_passed_through() {
+fn the_short_ttl_also_follows_a_failed_good_password_or_a_change() {
     let mut world = two_servers();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "old");
@@ -38,7 +38,7 @@ fn also_when_the_old_one_has_just_failed_or_a_change_has_passed_through() {
 }
 
 #[test]
-fn one_server_is_believed_at_once() {
+fn with_one_server_a_failure_gets_the_full_ttl_at_once() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     assert_eq!(world.life_after_failure("cn=a", "new"), TTL);
@@ -53,9 +53,9 @@ fn asks(world: &mut World, upstream: &str, name: &str, password: &str, code: u32
     world.cache.settle(lease, outcome, world.now).effects
 }
 
-fn life(effects: &[StoreEffect]) -> Option<u64> {
+fn ttl(effects: &[StoreEffect]) -> Option<u64> {
     effects.iter().find_map(|effect| match effect {
-        StoreEffect::Learned { life, .. } => Some(life.as_secs()),
+        StoreEffect::Learned { ttl, .. } => Some(ttl.as_secs()),
         _ => None,
     })
 }
@@ -63,15 +63,15 @@ fn life(effects: &[StoreEffect]) -> Option<u64> {
 const NAMES: [&str; 4] = ["cn=a", "cn=b", "cn=c", "cn=d"];
 
 #[test]
-fn an_upstream_that_refuses_everybody_is_not_believed() {
+fn an_upstream_that_refuses_everybody_is_distrusted() {
     let mut world = World::new();
     for name in NAMES {
         asks(&mut world, "dc1", name, "right", 0);
     }
     world.pass(60);
     // Before anybody can tell.
-    assert_eq!(life(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(TTL));
-    assert_eq!(life(&asks(&mut world, "dc2", "cn=d", "stale", 49)), Some(TTL));
+    assert_eq!(ttl(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(TTL));
+    assert_eq!(ttl(&asks(&mut world, "dc2", "cn=d", "stale", 49)), Some(TTL));
     let mut turns = Vec::new();
     for name in &NAMES[..3] {
         let effects = asks(&mut world, "dc1", name, "right", 49);
@@ -88,15 +88,15 @@ fn an_upstream_that_refuses_everybody_is_not_believed() {
     assert_eq!(turns, [false, false, true]);
     // From now on nothing lives long, however often it fails; the other upstream is believed as before.
     for _ in 0..3 {
-        assert_eq!(life(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(FIRST_TTL));
+        assert_eq!(ttl(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(FIRST_TTL));
         world.pass(FIRST_TTL);
     }
-    assert_eq!(life(&asks(&mut world, "dc2", "cn=e", "stale", 49)), Some(TTL));
+    assert_eq!(ttl(&asks(&mut world, "dc2", "cn=e", "stale", 49)), Some(TTL));
 
     let back = StoreEffect::UpstreamTrusted { upstream: "dc1".into() };
     assert!(asks(&mut world, "dc1", "cn=a", "right", 0).contains(&back));
-    assert_eq!(life(&asks(&mut world, "dc1", "cn=f", "stale", 49)), Some(TTL));
-    assert_eq!(life(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(TTL), "as if it had never failed");
+    assert_eq!(ttl(&asks(&mut world, "dc1", "cn=f", "stale", 49)), Some(TTL));
+    assert_eq!(ttl(&asks(&mut world, "dc1", "cn=d", "next", 49)), Some(TTL), "as if it had never failed");
 }
 
 /// One old device for each of many people, who log in with their new passwords.

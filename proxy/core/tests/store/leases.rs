@@ -5,7 +5,7 @@ use bindproxy_core::store::{Conclusion, Decision, LdapVersion, Lease, NameQuery,
 use super::world::{LOCKED, MUST_CHANGE, Seen, WRONG, World, host, released};
 
 #[test]
-fn an_answer_about_the_password_or_the_account_is_everybodys() {
+fn an_answer_about_the_password_or_the_account_goes_to_all_waiters() {
     for (code, text, class) in [
         (49, WRONG, VerdictClass::WrongPassword),
         (49, MUST_CHANGE, VerdictClass::PasswordWasRight),
@@ -89,7 +89,7 @@ fn the_two_versions_of_ldap_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn after_a_success_everybody_binds_for_himself() {
+fn after_a_success_each_waiter_sends_its_own_bind() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     for number in 2..4 {
@@ -167,7 +167,7 @@ fn after_a_purge_and_a_fault_what_was_learned_meanwhile_answers() {
 }
 
 #[test]
-fn two_attempts_let_go_by_a_purge_count_as_one_failure() {
+fn two_attempts_released_by_a_purge_count_as_one_failure() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     for _ in 0..2 {
@@ -201,11 +201,11 @@ fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
 }
 
 #[test]
-fn only_what_was_right_a_moment_ago_needs_nobodys_leave() {
+fn only_a_password_that_has_just_succeeded_needs_no_lease() {
     let mut world = World::new();
     let asks_nobody = |world: &World, password: &str| {
         let credential = world.cache.credential(LdapVersion::V3, b"cn=a", password.as_bytes());
-        world.cache.was_right_a_moment_ago(&credential, world.now)
+        world.cache.has_just_succeeded(&credential, world.now)
     };
     assert!(!asks_nobody(&world, "p"), "nothing is known of it");
     world.succeed("cn=a", "p");

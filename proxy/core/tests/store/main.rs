@@ -5,7 +5,6 @@
 mod bounds;
 mod distrust;
 mod leases;
-mod lives;
 mod merging;
 mod model;
 mod names;
@@ -13,6 +12,7 @@ mod peers;
 mod purges;
 mod rotation;
 mod threads;
+mod ttls;
 mod twins;
 mod versions;
 mod world;

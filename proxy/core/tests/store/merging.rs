@@ -31,7 +31,7 @@ fn past(at: Option<u64>) -> EventTime {
 
 /// What a stamp says about an attempt is the same wherever it is told.
 fn failure(name_of: u8, password: u8, at: u64, origin: u64) -> Fact {
-    let life = match (at + origin) % 4 {
+    let ttl = match (at + origin) % 4 {
         0 => -60_000,
         1 => 60_000,
         _ => TTL as i64 * 1000,
@@ -40,9 +40,9 @@ fn failure(name_of: u8, password: u8, at: u64, origin: u64) -> Fact {
         name: name(name_of),
         digest: digest(password),
         stamp: Stamp::new(Tick(NOW.0 - SPAN + at), Origin::new(origin)),
-        expires: Tick(NOW.0.saturating_add_signed(life)),
+        expires: Tick(NOW.0.saturating_add_signed(ttl)),
         level: (at + 2 * origin) as u8,
-        state: None,
+        password_version: None,
         verdict: Arc::new(verdict(49, WRONG)),
     })
 }
@@ -124,7 +124,7 @@ type Shown = ([u8; 16], [u8; 16], u64, u8, Option<Tick>);
 
 fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
     let failure = |fact: Fact| match fact {
-        Fact::Failure(FailureFact { name, digest, stamp, expires, level, state: _, verdict: _ }) => {
+        Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version: _, verdict: _ }) => {
             Some((name.0, digest.0, stamp.bits(), level, Some(expires).filter(|&expires| expires > now)))
         }
         Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
@@ -175,7 +175,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_forgiven_never_lives((facts, shuffled) in facts_in_two_orders()) {
+    fn a_voided_failure_is_never_live((facts, shuffled) in facts_in_two_orders()) {
         let cache = empty();
         for fact in &shuffled {
             let _ = cache.merge(fact, NOW);
@@ -203,7 +203,7 @@ proptest! {
     }
 
     #[test]
-    fn guards_that_tell_each_other_everything_are_the_same(
+    fn stores_that_exchange_all_facts_are_equal(
         facts in prop::collection::vec((a_fact(), any::<bool>()), 1..24),
     ) {
         let part = |half| facts.iter().filter(|(_, to)| *to == half).map(|(fact, _)| fact.clone()).collect::<Vec<_>>();
@@ -216,7 +216,7 @@ proptest! {
     }
 
     #[test]
-    fn whoever_tells_what_is_forgiven_hears_what_forgives_it(
+    fn the_sender_of_a_voided_failure_gets_the_fact_that_voids_it(
         known in prop::collection::vec(a_fact(), 1..16), fact in a_fact(),
     ) {
         let cache = merged(&known);
@@ -350,7 +350,7 @@ impl Pair {
                 bindproxy_core::store::StoreEffect::Learned { name, digest, .. } => {
                     self.caches[at].failure(name, digest, self.now).map(Fact::Failure)
                 }
-                effect => effect.name_to_tell().and_then(|name| self.caches[at].name_facts(&name)).map(Fact::Name),
+                effect => effect.name_to_replicate().and_then(|name| self.caches[at].name_facts(&name)).map(Fact::Name),
             };
             if let Some(fact) = fact {
                 self.known[at].push(fact.clone());
@@ -390,7 +390,7 @@ fn all_on_leaves(cache: &BindCache<u64>, now: Tick) -> Vec<(u16, u64, Fact)> {
 
 proptest! {
     #[test]
-    fn two_members_never_answer_what_they_know_to_be_forgiven_and_agree_in_the_end(
+    fn two_members_never_answer_with_a_voided_failure_and_agree_in_the_end(
         steps in prop::collection::vec(a_step(), 1..150),
     ) {
         let mut pair = Pair::new();

@@ -123,12 +123,12 @@ impl Model {
             Some(belief) => belief.level + 1,
             None => u32::from(!short),
         };
-        let life = match level {
+        let ttl = match level {
             _ if short => FIRST_TTL,
             0 => FIRST_TTL,
             level => (TTL << (level - 1)).min(MAX_TTL),
         };
-        self.beliefs.insert(pair, Belief { until: now + life * 1000, level, sent });
+        self.beliefs.insert(pair, Belief { until: now + ttl * 1000, level, sent });
         if was_good {
             self.last_good.remove(&name);
             let last = self.others_purged.get(&name).copied();

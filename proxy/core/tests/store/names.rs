@@ -12,7 +12,7 @@ fn same(one: &str, other: &str) -> bool {
 }
 
 #[test]
-fn spellings_of_one_dn() {
+fn spellings_of_one_dn_fold_alike() {
     let plain = "uid=alice,ou=people,dc=example,dc=org";
     for other in [
         "UID=Alice,OU=People,DC=Example,DC=Org",

@@ -31,7 +31,7 @@ fn told(number: u64, now: Tick) -> FailureFact {
         stamp: Stamp::new(now, Origin::new(9)),
         expires: now.after(Duration::from_secs(TTL)),
         level: 1,
-        state: None,
+        password_version: None,
         verdict: Arc::new(verdict(49, WRONG)),
     }
 }
@@ -60,7 +60,7 @@ fn answered(cache: &BindCache<u64>, fact: &FailureFact, now: Tick) -> bool {
 }
 
 #[test]
-fn peers_are_not_one_source_that_hammers() {
+fn failures_from_peers_have_no_source_quota() {
     let (now, capacity) = (Tick(50_000_000), 4096);
     let cache: BindCache<u64> = BindCache::new(capacity, policy());
     for number in 0..20_000_u64 {
@@ -84,7 +84,7 @@ fn peers_are_not_one_source_that_hammers() {
 }
 
 #[test]
-fn what_peers_tell_does_not_push_out_who_answers() {
+fn failures_from_peers_do_not_evict_entries_with_hits() {
     let mut world = World::with_capacity(4096);
     world.fail("cn=alice", "stale");
     for number in 0..40_000 {
@@ -136,11 +136,11 @@ fn a_name_keeps_its_latest_sixteen_from_peers_too() {
 }
 
 #[test]
-fn no_life_is_longer_than_the_own_ceiling_and_a_past_one_is_only_a_level() {
+fn a_peers_ttl_is_capped_and_an_expired_one_keeps_only_its_level() {
     let (cache, now) = (empty(), Tick(500_000_000));
     let fact = FailureFact { expires: now.after(Duration::from_secs(10 * MAX_TTL)), ..told(1, now) };
     let merged = cache.merge(&Fact::Failure(fact.clone()), now);
-    assert!(matches!(merged.effects[..], [StoreEffect::Learned { life, .. }] if life == Duration::from_secs(MAX_TTL)));
+    assert!(matches!(merged.effects[..], [StoreEffect::Learned { ttl, .. }] if ttl == Duration::from_secs(MAX_TTL)));
     assert!(answered(&cache, &fact, Tick(now.0 + MAX_TTL * 1000 - 1)));
     assert!(!answered(&cache, &fact, Tick(now.0 + MAX_TTL * 1000)));
 
@@ -177,7 +177,7 @@ fn an_attempt_that_began_before_the_one_that_is_known_is_not_recorded() {
 }
 
 #[test]
-fn whoever_waits_goes_on_waiting_and_gets_the_verdict_of_the_attempt() {
+fn a_waiter_keeps_waiting_through_a_merge_and_gets_the_verdict() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -229,7 +229,7 @@ fn hears(world: &mut World, name: &str, password: &str, code: u32, words: &str) 
     let lease = world.lead(name, password);
     world.tick();
     let settled = world.answer(lease, code, words);
-    settled.effects.iter().filter_map(StoreEffect::name_to_tell).collect()
+    settled.effects.iter().filter_map(StoreEffect::name_to_replicate).collect()
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn peers_do_not_hear_of_every_success_of_the_last_good_password() {
 }
 
 #[test]
-fn a_success_that_nobody_was_told_of_still_forgives_and_is_told_then() {
+fn an_unreplicated_success_voids_a_failure_and_is_replicated_then() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
@@ -273,7 +273,7 @@ fn a_success_that_nobody_was_told_of_still_forgives_and_is_told_then() {
 }
 
 #[test]
-fn what_was_kept_back_is_not_lost_when_another_password_comes() {
+fn an_unreplicated_success_survives_the_success_of_another_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
@@ -284,7 +284,7 @@ fn what_was_kept_back_is_not_lost_when_another_password_comes() {
     let facts = NameFacts { successes: [other, known(name(0)).successes[0]], ..known(credential.name) };
     let merged = world.cache.merge(&Fact::Name(facts), world.now);
     assert!(merged.changed && merged.newer.is_some());
-    assert!(world.cache.was_right_a_moment_ago(&credential, world.now), "it was right later than the other");
+    assert!(world.cache.has_just_succeeded(&credential, world.now), "it was right later than the other");
     let late = FailureFact { name: credential.name, digest: credential.digest, ..told(1, between) };
     assert!(!world.cache.merge(&Fact::Failure(late), world.now).changed);
 }
@@ -306,24 +306,24 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 fn a_last_good_password_is_known_until_it_fails_or_changes() {
     let mut world = World::new();
     let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
-    assert!(!world.cache.was_right_a_moment_ago(&credential, world.now));
+    assert!(!world.cache.has_just_succeeded(&credential, world.now));
     world.succeed("cn=a", "p");
-    assert!(world.cache.was_right_a_moment_ago(&credential, world.now));
+    assert!(world.cache.has_just_succeeded(&credential, world.now));
     world.fail("cn=a", "p");
-    assert!(!world.cache.was_right_a_moment_ago(&credential, world.now));
+    assert!(!world.cache.has_just_succeeded(&credential, world.now));
     world.pass(FIRST_TTL);
     world.succeed("cn=a", "p");
-    assert!(world.cache.was_right_a_moment_ago(&credential, world.now));
+    assert!(world.cache.has_just_succeeded(&credential, world.now));
     world.tick();
     let changed = NameFacts { last_good_ended: EventTime::at(world.now), ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(changed), world.now).changed);
-    assert!(!world.cache.was_right_a_moment_ago(&credential, world.now));
+    assert!(!world.cache.has_just_succeeded(&credential, world.now));
 }
 
 #[test]
 fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
     let mut world = World::new();
-    world.cache.set_policy(StorePolicy { forgiveness: Duration::from_millis(10), ..policy() });
+    world.cache.set_policy(StorePolicy { max_clock_skew: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
     let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
     let ahead =
@@ -337,14 +337,14 @@ fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
 }
 
 #[test]
-fn after_a_leap_of_the_clock_there_are_no_failures_and_purges_are_of_now() {
+fn a_clock_jump_drops_failures_and_dates_purges_anew() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
     world.cache.password_changed(b"cn=c", world.now);
     let lease = world.lead("cn=a", "q");
     world.pass(1_000_000);
-    assert_eq!(world.cache.leap(world.now), 1);
+    assert_eq!(world.cache.after_clock_jump(world.now), 1);
     assert_eq!(world.cache.stats().live, 0);
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
@@ -366,19 +366,19 @@ fn while_a_key_rolls_failures_have_one_key_and_names_two() {
     world.tick();
     let lease = world.lead("cn=a", "p");
     let new = *lease.credential();
-    assert!(world.cache.was_right_a_moment_ago(&new, world.now));
+    assert!(world.cache.has_just_succeeded(&new, world.now));
     let settled = world.answer(lease, 49, WRONG);
     let learned = settled.effects.iter().find_map(|effect| match effect {
         StoreEffect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
         _ => None,
     });
     assert_eq!(learned, Some((new.name, new.digest, world.now)));
-    let mut hear: Vec<NameKey> = settled.effects.iter().filter_map(StoreEffect::name_to_tell).collect();
+    let mut hear: Vec<NameKey> = settled.effects.iter().filter_map(StoreEffect::name_to_replicate).collect();
     let mut both = vec![old.name, new.name];
     hear.sort_unstable();
     both.sort_unstable();
     assert_eq!(hear, both);
-    assert!(!world.cache.was_right_a_moment_ago(&new, world.now));
+    assert!(!world.cache.has_just_succeeded(&new, world.now));
     world.pass(FIRST_TTL);
     let mut hear = hears(&mut world, "cn=a", "p", 0, "");
     hear.sort_unstable();

@@ -48,7 +48,7 @@ fn failures_and_good_passwords_pass_in_both_directions() {
 }
 
 #[test]
-fn what_forgives_at_one_release_forgives_at_the_other() {
+fn a_purge_at_one_release_voids_failures_at_the_other() {
     let pardons: [fn(&mut World, &str); 4] = [
         |world, name| drop(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now)),
         |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),

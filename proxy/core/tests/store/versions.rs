@@ -20,7 +20,7 @@ fn present(world: &mut World, version: LdapVersion, password: &str, code: u32) -
 const BOTH: [LdapVersion; 2] = [LdapVersion::V2, LdapVersion::V3];
 
 #[test]
-fn a_failure_is_that_of_one_version() {
+fn a_failure_belongs_to_one_ldap_version() {
     let mut world = World::new();
     for seen in [Seen::Upstream, Seen::Cached] {
         for version in BOTH {
@@ -30,7 +30,7 @@ fn a_failure_is_that_of_one_version() {
 }
 
 #[test]
-fn a_success_forgives_both() {
+fn a_success_voids_the_failures_of_both_ldap_versions() {
     for version in BOTH {
         let mut world = World::new();
         BOTH.iter().for_each(|version| drop(present(&mut world, *version, "p", 49)));
@@ -42,7 +42,7 @@ fn a_success_forgives_both() {
 
 /// Two clients that log in all the time by different versions are no two passwords that displace a third.
 #[test]
-fn the_same_right_password_in_both_purges_nothing() {
+fn one_right_password_in_both_ldap_versions_purges_nothing() {
     let mut world = World::new();
     present(&mut world, LdapVersion::V3, "before", 0);
     present(&mut world, LdapVersion::V3, "stale", 49);
@@ -50,7 +50,7 @@ fn the_same_right_password_in_both_purges_nothing() {
         world.pass(TTL / 5);
         for version in BOTH {
             let (_, effects) = present(&mut world, version, "p", 0);
-            let news = effects.iter().any(|effect| effect.name_to_tell().is_some());
+            let news = effects.iter().any(|effect| effect.name_to_replicate().is_some());
             assert_eq!(news, round == 0 && version == BOTH[0], "{effects:?}");
         }
         assert_eq!(present(&mut world, LdapVersion::V3, "stale", 49).0, Seen::Cached);
@@ -64,7 +64,7 @@ fn the_last_good_password_fails_in_the_other_version() {
     present(&mut world, LdapVersion::V2, "p", 0);
     let lives = |effects: &[StoreEffect]| {
         effects.iter().find_map(|effect| match effect {
-            StoreEffect::Learned { life, .. } => Some(life.as_secs()),
+            StoreEffect::Learned { ttl, .. } => Some(ttl.as_secs()),
             _ => None,
         })
     };

@@ -34,7 +34,7 @@ pub(crate) fn policy() -> StorePolicy {
         max_ttl: Duration::from_secs(MAX_TTL),
         first_ttl: Duration::from_secs(FIRST_TTL),
         servers: Servers::One,
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
         rules: VerdictRules::new(&Verdicts::default()),
         keys: Keys::new(&HashKey::from_bytes([1; 32]), None, true),
     }
@@ -146,7 +146,7 @@ impl World {
     /// The life in seconds and the level of the entry that the answer made.
     pub(crate) fn learned(settled: &Settled<u64>) -> Option<(u64, u8)> {
         settled.effects.iter().find_map(|effect| match effect {
-            StoreEffect::Learned { life, level, .. } => Some((life.as_secs(), *level)),
+            StoreEffect::Learned { ttl, level, .. } => Some((ttl.as_secs(), *level)),
             _ => None,
         })
     }

@@ -108,15 +108,17 @@ impl Protection {
     #[must_use]
     pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
         let Some(policy) = state.policy.limits() else { return Self::default() };
-        let (server, pardoned) = (ServerTag::of(server), record.pardoned());
-        let budget = Budget { policy, reserve, record, state: Some(state), server, pardoned, now };
+        let (server, pardoned) = (ServerTag::of(server), record.failures_forgotten_at());
+        let budget =
+            Budget { policy, reserve, record, state: Some(state), server, failures_forgotten_at: pardoned, now };
         // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
-        let has_guesses = record.unproven().any(|presented| !presented.is_old) || !budget.welcomes_newcomers();
+        let has_guesses =
+            record.attempts_since_success().any(|presented| !presented.is_stale) || !budget.welcomes_newcomers();
         let is_known =
-            record.last_success().is_some_and(|at| record.held_back().all(|(held, it)| held < at || it.is_old));
+            record.last_success().is_some_and(|at| record.held_back().all(|(held, it)| held < at || it.is_stale));
         let held_back = match budget.left() {
             AttemptsLeft::Free => None,
-            AttemptsLeft::Kept => (has_guesses && !is_known).then_some(HeldBack::Repeated),
+            AttemptsLeft::Reserved => (has_guesses && !is_known).then_some(HeldBack::Repeated),
             AttemptsLeft::Nothing => Some(HeldBack::Unproven),
         };
         Self { held_back_from: Some(budget.limit()), held_back }
@@ -154,7 +156,7 @@ impl AccountReport {
             last_failure_seconds_ago: state.last_failure.map(age),
             ..Self::default()
         };
-        match state.standing {
+        match state.status {
             AccountStatus::Usable => usable,
             AccountStatus::MustChangePassword => Self { must_change_password: true, ..usable },
             AccountStatus::PasswordExpired => Self { must_change_password: true, password_expired: true, ..usable },

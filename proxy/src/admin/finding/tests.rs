@@ -51,7 +51,7 @@ fn sentence(account: &Account, failed: &Failures) -> String {
 }
 
 #[test]
-fn an_open_account() {
+fn the_sentence_about_an_open_account_names_its_failures() {
     const NOTHING: &str = "Alice can log in. Nothing is wrong here.";
     const OLD: &str = "Alice can log in. One device still sends an old password.";
     const GUESSES: &str = "Somebody tries different passwords for Alice. The account is not locked.";

@@ -28,7 +28,7 @@ pub enum Failure {
     /// No connection, or no complete greeting.
     Unreachable,
     /// The process that answers is no member of this cluster.
-    Stranger,
+    NotAMember,
     /// A member answers, but one side cannot read the other's messages.
     Incompatible,
     /// This process itself answers.
@@ -173,7 +173,7 @@ impl DialPlan {
         let Some(place) = self.places.get_mut(&address) else { return };
         let longest = match failure {
             Failure::Unreachable => FIRST_BACKOFF.saturating_mul(1 << place.failures.min(16)).min(LONGEST_BACKOFF),
-            Failure::Stranger | Failure::Incompatible | Failure::Myself | Failure::Alias => OUT_OF_PLACE_BACKOFF,
+            Failure::NotAMember | Failure::Incompatible | Failure::Myself | Failure::Alias => OUT_OF_PLACE_BACKOFF,
         };
         // Half of the delay is random, so that members that were lost together are not all dialled together.
         let wait = longest.mul_f64(random.random_range(0.5..1.0));
@@ -208,7 +208,7 @@ impl DialPlan {
     pub fn hurry(&mut self, now: Tick) {
         for place in self.places.values_mut() {
             if let State::Waiting(at) = place.state
-                && matches!(place.failure, None | Some(Failure::Unreachable | Failure::Stranger))
+                && matches!(place.failure, None | Some(Failure::Unreachable | Failure::NotAMember))
             {
                 place.state = State::Waiting(at.min(now));
             }
@@ -228,7 +228,7 @@ impl DialPlan {
         let leads_to_one = |place: &&Place| match place.failure {
             None => place.listed || place.calls > 0,
             Some(Failure::Unreachable | Failure::Incompatible) => place.listed,
-            Some(Failure::Stranger | Failure::Myself | Failure::Alias) => false,
+            Some(Failure::NotAMember | Failure::Myself | Failure::Alias) => false,
         };
         self.places.values().filter(leads_to_one).count()
     }
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn strangers_and_the_process_itself_are_no_others_and_are_left_alone_for_long() {
-        for failure in [Failure::Stranger, Failure::Myself, Failure::Alias] {
+        for failure in [Failure::NotAMember, Failure::Myself, Failure::Alias] {
             let mut plan = DialPlan::default();
             plan.learn(&found([1, 2]), Tick(0));
             plan.due(Tick(0));
@@ -314,7 +314,7 @@ mod tests {
         plan.learn(&found([1, 2]), Tick(0));
         plan.due(Tick(0));
         plan.failed(address(1), Failure::Unreachable, Tick(0), &mut random());
-        plan.failed(address(2), Failure::Stranger, Tick(0), &mut random());
+        plan.failed(address(2), Failure::NotAMember, Tick(0), &mut random());
         assert!(plan.due(Tick(1)).is_empty());
         plan.hurry(Tick(1));
         assert_eq!(plan.due(Tick(1)), [address(1), address(2)]);

@@ -171,7 +171,7 @@ async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) {
         Err(error) => {
             let failure = error.failure();
             match failure {
-                Failure::Stranger => {
+                Failure::NotAMember => {
                     if let Some(rejection) = error.rejection() {
                         mesh.metrics().rejected(rejection);
                     }

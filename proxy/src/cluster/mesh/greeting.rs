@@ -62,7 +62,7 @@ impl GreetingError {
     pub(super) fn failure(&self) -> Failure {
         match self {
             Self::Tls(_) | Self::Malformed(_) | Self::NoGreeting | Self::Refused(HelloRefusal::OtherCluster) => {
-                Failure::Stranger
+                Failure::NotAMember
             }
             Self::Refused(HelloRefusal::Protocol) => Failure::Incompatible,
             Self::Connect(_)

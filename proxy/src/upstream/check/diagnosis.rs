@@ -179,7 +179,7 @@ mod tests {
             tls: None,
             upstream: "dc1".into(),
             has_own_identity: false,
-            proven_harmless: AtomicBool::new(false),
+            own_identity_checked: AtomicBool::new(false),
             hides_login: AtomicBool::new(false),
             metrics: Metrics::new(&[], &["dc1".to_owned()]).upstream("dc1"),
             state: TargetState::new(&UpstreamPolicy::default()),

@@ -65,13 +65,13 @@ pub async fn shed(connection: &mut UpstreamConnection, limit: Duration) -> Resul
     }
     // If the directory refuses anonymous binds, the connection can still serve binds.
     connection.become_anonymous(limit).await?;
-    let is_checked = target.is_proven_harmless();
+    let is_checked = target.is_own_identity_checked();
     if !is_checked || target.hides_login() {
         target.set_hides_login(!shows_no_login(connection, limit).await?);
     }
     if !is_checked {
         prove_password_check(connection, limit).await?;
-        target.set_proven_harmless();
+        target.set_own_identity_checked();
     }
     Ok(())
 }

@@ -70,7 +70,7 @@ pub struct UpstreamConnection {
     bound_as: BoundAs,
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
-    pub(super) traces: ServerState,
+    pub(super) server_state: ServerState,
     clock: Clock,
     last_answer: Tick,
     state: PoolState,
@@ -95,7 +95,7 @@ impl UpstreamConnection {
             unread: Vec::new(),
             slot: None,
             bound_as,
-            traces: ServerState::None,
+            server_state: ServerState::None,
             clock,
             last_answer: clock.now(),
             state: PoolState::Busy,
@@ -108,7 +108,7 @@ impl UpstreamConnection {
     /// Returns whether another session may use the connection.
     #[must_use]
     pub fn is_reusable(&self) -> bool {
-        self.traces == ServerState::None && self.is_in_step()
+        self.server_state == ServerState::None && self.is_in_step()
     }
 
     /// Returns whether the identity is known, the next answer will be that to the next request, and the connection does

@@ -114,7 +114,7 @@ impl Endpoints {
             upstream: self.configured.name.as_str().into(),
             hash: UpstreamHash::of(name),
             has_own_identity: self.configured.has_own_identity(),
-            proven_harmless: AtomicBool::new(false),
+            own_identity_checked: AtomicBool::new(false),
             hides_login: AtomicBool::new(false),
             endpoint,
             tls: self.tls_to(host)?,

@@ -124,7 +124,7 @@ impl Pool {
         drop(closing);
     }
 
-    /// Closes the idle connections to `target` that have rested for `least` or longer, and returns for how long they had.
+    /// Closes the idle connections to `target` that have been idle for `least` or longer, and returns for how long they had.
     pub(super) fn close_rested(&self, target: &Target, least: Duration) -> Vec<Duration> {
         let now = self.now();
         let mut closing = Vec::new();

@@ -21,13 +21,13 @@ enum Granted {
 }
 
 impl Pool {
-    /// Lends a connection to `target`. Waits up to `patience` while all are in use, then up to `limit` for the server.
+    /// Lends a connection to `target`. Waits up to `queue_timeout` while all are in use, then up to `limit` for the server.
     pub(super) async fn lend(
         &self,
         target: &Arc<Target>,
         need: Need,
         slot: Option<SessionSlot>,
-        patience: Duration,
+        queue_timeout: Duration,
         limit: Duration,
     ) -> Result<UpstreamConnection, Failure> {
         let deadline = self.now().after(limit);
@@ -46,7 +46,7 @@ impl Pool {
             let granted = match target.state.permits.try_take() {
                 Some(permit) => Granted::Permit(permit),
                 None if self.shed(&target.name) => continue,
-                None => self.wait(target, patience.min(left())).await?,
+                None => self.wait(target, queue_timeout.min(left())).await?,
             };
             match granted {
                 Granted::Permit(permit) => break self.open(target, permit, !silent.is_empty(), left()).await?,
@@ -59,8 +59,8 @@ impl Pool {
                 }
             }
         };
-        // The server answers, so something on the way to it forgets connections that rest.
-        silent.into_iter().for_each(|rested| target.state.observe_idle_close(rested));
+        // The server answers, so something on the way to it drops idle connections.
+        silent.into_iter().for_each(|idle| target.state.observe_idle_close(idle));
         connection.is_dedicated = is_dedicated;
         let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
         connection.slot = slot;
@@ -74,10 +74,10 @@ impl Pool {
     }
 
     /// Returns whether the connection has answered lately, or does now: a bind that is lost on it cannot be sent again.
-    /// If it is silent, all idle ones that have rested as long are closed, and their times are added to `silent`.
+    /// If it is silent, all that have been idle as long are closed, and their times are added to `silent`.
     async fn answers(&self, connection: &mut UpstreamConnection, left: Duration, silent: &mut Vec<Duration>) -> bool {
-        let rested = connection.idle_for(self.now());
-        if rested < PROBE_AFTER_IDLE {
+        let idle = connection.idle_for(self.now());
+        if idle < PROBE_AFTER_IDLE {
             return true;
         }
         let began = self.now();
@@ -85,15 +85,15 @@ impl Pool {
             Ok(()) => return connection.is_in_step(),
             Err(ExchangeError::Timeout(_)) => {
                 let waited = self.now().since(began);
-                let others = self.close_rested(&connection.target, rested);
-                silent.push(rested);
+                let others = self.close_rested(&connection.target, idle);
+                silent.push(idle);
                 silent.extend(others.into_iter().map(|other| other.saturating_sub(waited)));
             }
             Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {
-                connection.target.state.observe_idle_close(rested);
+                connection.target.state.observe_idle_close(idle);
             }
         }
-        tracing::debug!(upstream = %connection.target.name, ?rested, "a connection that had rested does not answer");
+        tracing::debug!(upstream = %connection.target.name, ?idle, "a connection that had rested does not answer");
         false
     }
 
@@ -129,7 +129,7 @@ impl Pool {
         }
         let place = target.state.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
         let _waiting = Waiting::for_connection(self, target);
-        (self.plead)(ReclaimRequest::ShedIdle(target.name.clone()));
+        (self.reclaim)(ReclaimRequest::ShedIdle(target.name.clone()));
         match tokio::time::timeout(limit, place.granted).await {
             Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
             Ok(Ok(Grant::SetAside)) => {

@@ -46,7 +46,7 @@ impl Need {
     fn slot_kind(self) -> SlotKind {
         match self {
             Self::SimpleBind(_) | Self::OpaqueBind => SlotKind::Bind,
-            Self::Anonymous => SlotKind::Stranger,
+            Self::Anonymous => SlotKind::Unauthenticated,
             Self::Dedicated(_) => SlotKind::Login,
         }
     }
@@ -101,7 +101,7 @@ pub struct Pool {
     dialer: Arc<Dialer>,
     pub(super) metrics: Arc<Metrics>,
     targets: RefCell<Arc<Targets>>,
-    plead: Box<dyn Fn(ReclaimRequest)>,
+    reclaim: Box<dyn Fn(ReclaimRequest)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
@@ -111,21 +111,21 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// `plead` delivers a [`Plea`] to the workers.
+    /// `reclaim` delivers a [`ReclaimRequest`] to the workers.
     #[must_use]
     pub fn new(
         worker: usize,
         dialer: Arc<Dialer>,
         metrics: Arc<Metrics>,
         targets: Arc<Targets>,
-        plead: Box<dyn Fn(ReclaimRequest)>,
+        reclaim: Box<dyn Fn(ReclaimRequest)>,
     ) -> Self {
         Self {
             worker,
             dialer,
             metrics,
             targets: RefCell::new(targets),
-            plead,
+            reclaim,
             idle: RefCell::default(),
             set_aside: RefCell::default(),
             closes_surplus: Cell::new(false),
@@ -218,10 +218,10 @@ impl Pool {
                 self.metrics.failover(&failed.upstream, &target.upstream);
             }
             let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MAX_SHARES);
-            let patience = if targets.len() > 1 { RETURN_GRACE } else { left() };
+            let queue_timeout = if targets.len() > 1 { RETURN_GRACE } else { left() };
             let lent = match self.slot_soon(target, need.slot_kind()).await {
                 None if !waits_if_full || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-                slot => self.lend(target, need, slot, patience, share).await,
+                slot => self.lend(target, need, slot, queue_timeout, share).await,
             };
             match lent {
                 Ok(connection) => return Ok(connection),
@@ -288,9 +288,9 @@ struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
-        // The plea visits every session. Those that become idle later see for themselves that others wait.
+        // The request visits every session. Those that become idle later see for themselves that others wait.
         if target.state.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
-            (pool.plead)(ReclaimRequest::ReturnIdle);
+            (pool.reclaim)(ReclaimRequest::ReturnIdle);
         }
         pool.metrics.pool_queue().waiting.inc();
         pool.shortage.notify_one();

@@ -25,7 +25,7 @@ impl Pool {
     }
 
     /// Like [`Self::keep`], but waits for sessions that are about to share.
-    pub(in crate::upstream) async fn keep_patiently(
+    pub(in crate::upstream) async fn keep_when_slot_is_free(
         &self,
         ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
         kind: SlotKind,
@@ -45,21 +45,21 @@ impl Pool {
 
     /// Takes a slot of `target` if one is free, or if idle anonymous sessions can give one back in time.
     pub(super) async fn slot_soon(&self, target: &Target, kind: SlotKind) -> Option<SessionSlot> {
-        let patience = if target.state.slots.some_can_be_returned() { RETURN_GRACE } else { Duration::ZERO };
-        self.slot(target, kind, patience).await
+        let queue_timeout = if target.state.slots.some_can_be_returned() { RETURN_GRACE } else { Duration::ZERO };
+        self.slot(target, kind, queue_timeout).await
     }
 
-    pub(super) async fn slot(&self, target: &Target, kind: SlotKind, patience: Duration) -> Option<SessionSlot> {
+    pub(super) async fn slot(&self, target: &Target, kind: SlotKind, queue_timeout: Duration) -> Option<SessionSlot> {
         let slots = &target.state.slots;
         if let Some(slot) = slots.try_take(kind) {
             return Some(slot);
         }
-        if patience.is_zero() {
+        if queue_timeout.is_zero() {
             return None;
         }
         let granted = slots.wait(kind).ok()?;
         let _waiting = Waiting::for_connection(self, target);
-        tokio::time::timeout(patience, granted).await.ok()?.ok()
+        tokio::time::timeout(queue_timeout, granted).await.ok()?.ok()
     }
 
     /// Records that a session got no connection to `target`. Returns the reason if clients that stay connected are the

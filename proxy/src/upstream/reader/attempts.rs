@@ -46,7 +46,7 @@ enum Answer {
 pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, Tick)>,
     /// True once any server has accepted it.
-    is_proven: bool,
+    is_known_good: bool,
     /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
     forgotten_after: Option<Duration>,
     /// For each group, how often a refusal that may have counted has ended.
@@ -68,7 +68,7 @@ impl Attempts {
 
     /// A password that was never right is not tried again. One that was may have met a lock or a replica that was behind.
     fn end_forgotten(&mut self, group: Group, now: Tick) {
-        let Some(time) = self.forgotten_after.filter(|_| self.is_proven) else { return };
+        let Some(time) = self.forgotten_after.filter(|_| self.is_known_good) else { return };
         let counted = self.last.values().filter(|(answer, _)| answer.counted_in(group).is_some());
         if counted.map(|(_, at)| *at).max().is_none_or(|latest| now.since(latest) < time) {
             return;
@@ -84,7 +84,7 @@ impl Attempts {
     /// The first attempt is the bare password, as in all releases. No later one is, because a client that shares the account
     /// may be refused with the right password, and that must not end the reads.
     pub(super) fn suffix(&self, group: Group) -> Vec<u8> {
-        if group == Group::Preferred && !self.is_proven {
+        if group == Group::Preferred && !self.is_known_good {
             return Vec::new();
         }
         [&[0, group as u8][..], &self.retries[group as usize].to_le_bytes()].concat()
@@ -96,7 +96,7 @@ impl Attempts {
         if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
             return None;
         }
-        self.is_proven = true;
+        self.is_known_good = true;
         self.note(server, Answer::Accepted, now)
     }
 

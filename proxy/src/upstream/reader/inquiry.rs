@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bindproxy_core::account::lookup::{self, Lookup};
 use bindproxy_core::account::read::{self, Reading};
-use bindproxy_core::account::sight::{self, VisibleEntry};
+use bindproxy_core::account::visible_entry::{self, VisibleEntry};
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
 use bindproxy_core::time::Tick;
 
@@ -59,7 +59,7 @@ impl Inquiry<'_> {
     }
 
     async fn find_entry(&mut self, search: Search) -> Result<Account, ReadError> {
-        let narrow = read::in_full_sight(&search.filter, &self.directory);
+        let narrow = read::fully_visible(&search.filter, &self.directory);
         let mut is_in_doubt = false;
         let mut answer = match narrow.clone() {
             Some(filter) => self.search(Search { filter, ..search.clone() }).await?,
@@ -85,7 +85,7 @@ impl Inquiry<'_> {
 
     /// Finds out which of the attributes that are missing in an account are hidden.
     pub(super) async fn examine(&mut self, entry: Entry) -> Result<Account, ReadError> {
-        let missing = sight::missing(&entry, &read::watched(&self.directory));
+        let missing = visible_entry::missing(&entry, &read::watched(&self.directory));
         let mut hidden = Vec::new();
         if !self.lacks(&entry, &missing).await? {
             for attribute in missing {
@@ -100,7 +100,7 @@ impl Inquiry<'_> {
 
     /// Returns true if the entry really has none of `attributes`.
     async fn lacks(&mut self, entry: &Entry, attributes: &[&str]) -> Result<bool, ReadError> {
-        Ok(attributes.is_empty() || !self.entries(sight::proof_of_absence(entry, attributes)).await?.is_empty())
+        Ok(attributes.is_empty() || !self.entries(visible_entry::proof_of_absence(entry, attributes)).await?.is_empty())
     }
 
     async fn shows(&mut self, entry: &Entry, attribute: &str) -> Result<bool, ReadError> {
@@ -139,7 +139,7 @@ impl Inquiry<'_> {
     pub(super) async fn add_policy(&mut self, dn: &str, entry: Option<&Entry>) -> Result<(), ReadError> {
         let (kind, mut policy) = (self.directory.kind, None);
         if let Some(entry) = entry {
-            let missing = sight::missing(entry, read::policy_attributes(kind));
+            let missing = visible_entry::missing(entry, read::policy_attributes(kind));
             if kind == Kind::ActiveDirectory || self.lacks(entry, &missing).await? {
                 policy = read::policy(entry, kind);
             }

@@ -7,7 +7,7 @@ use bindproxy_core::account::{DirectoryTime, Kind, read, survey};
 use bindproxy_status::UnprotectedReason;
 
 use super::inquiry::{Account, Inquiry};
-use super::witnesses::Finding;
+use super::to_recheck::Finding;
 use super::{MIN_TIME_LIMIT_SECONDS, ReadError};
 use crate::codec::name::FoldedName;
 use crate::codec::search::{Entry, Search};
@@ -37,7 +37,7 @@ impl Inquiry<'_> {
         for search in survey::samples(&self.directory, sample) {
             self.read_sample(search).await?;
         }
-        self.hear_witnesses().await?;
+        self.recheck_accounts().await?;
         if depth == Depth::Full {
             self.follow_references().await?;
         }
@@ -93,7 +93,7 @@ impl Inquiry<'_> {
         let own = FoldedName::new(self.reader.name().as_bytes());
         sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
         sample.iter().for_each(|entry| self.note_shown(entry));
-        let in_sight = match read::in_full_sight(&search.filter, &self.directory).filter(|_| !sample.is_empty()) {
+        let in_sight = match read::fully_visible(&search.filter, &self.directory).filter(|_| !sample.is_empty()) {
             Some(filter) => self.entries(Search { filter, ..search }).await?,
             None => sample.clone(),
         };
@@ -109,9 +109,9 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    async fn hear_witnesses(&mut self) -> Result<(), ReadError> {
-        let (server, witnesses) = (self.connection.target.name.clone(), &self.reader.witnesses);
-        for (finding, dn) in witnesses.of(&server) {
+    async fn recheck_accounts(&mut self) -> Result<(), ReadError> {
+        let (server, to_recheck) = (self.connection.target.name.clone(), &self.reader.to_recheck);
+        for (finding, dn) in to_recheck.of(&server) {
             let now = self.reader.time_of(&self.directory);
             let holds = match self.find(dn.as_bytes()).await {
                 Ok(account) => {
@@ -122,7 +122,7 @@ impl Inquiry<'_> {
                 Err(_) => false,
             };
             if !holds {
-                witnesses.dismiss(&server, finding, &dn);
+                to_recheck.dismiss(&server, finding, &dn);
             }
         }
         Ok(())

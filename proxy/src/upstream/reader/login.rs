@@ -136,7 +136,7 @@ impl Reader {
             code::SUCCESS => {
                 if login.attempts.lock().accepted(&server, login.clock.now()).is_some() {
                     self.surveys.lock().retain(|_, survey| matches!(survey, Survey::Known(_)));
-                    self.witnesses.news.notify_one();
+                    self.to_recheck.news.notify_one();
                 }
                 return if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) };
             }

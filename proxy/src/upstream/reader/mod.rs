@@ -10,7 +10,7 @@ mod login;
 mod refusal;
 pub(crate) mod search;
 mod surveys;
-mod witnesses;
+mod to_recheck;
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -29,7 +29,7 @@ pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 use self::login::Login;
 use self::surveys::Survey;
-use self::witnesses::{AccountsToRecheck, Finding};
+use self::to_recheck::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;
 use crate::clock::Clock;
 use crate::codec::search::{Entry, Search};
@@ -63,7 +63,7 @@ pub struct Reader {
     /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     /// A reload keeps them.
-    witnesses: Arc<AccountsToRecheck>,
+    to_recheck: Arc<AccountsToRecheck>,
     /// One survey at a time.
     surveying: Semaphore,
 }
@@ -97,7 +97,7 @@ impl Reader {
             clock: Clock::start(),
             reads: metrics.account_reads(),
             surveys: Mutex::default(),
-            witnesses: previous.map(|previous| previous.witnesses.clone()).unwrap_or_default(),
+            to_recheck: previous.map(|previous| previous.to_recheck.clone()).unwrap_or_default(),
             surveying: Semaphore::new(1),
         }))
     }
@@ -160,12 +160,12 @@ impl Reader {
             Err(error) => matches!(error, ReadError::NoRights { .. }).then_some(UnprotectedReason::Unreadable),
         };
         if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
-            self.witnesses.note(&server, Finding::Gap(gap), &account.entry.dn);
+            self.to_recheck.note(&server, Finding::Gap(gap), &account.entry.dn);
         }
         let state = reading?.state;
         let surveyed = directory.lockout.unwrap_or(Lockout::Never);
         if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed)) {
-            self.witnesses.note(&server, Finding::StricterPolicy, &state.dn);
+            self.to_recheck.note(&server, Finding::StricterPolicy, &state.dn);
         }
         Ok(state)
     }

@@ -31,7 +31,7 @@ impl Reader {
         if let Some(login) = &self.login {
             login.attempts.lock().retain_servers(&is_kept);
         }
-        self.witnesses.retain_servers(is_kept);
+        self.to_recheck.retain_servers(is_kept);
     }
 
     pub(super) fn kind_of_any_server(&self) -> Option<Kind> {
@@ -43,7 +43,7 @@ impl Reader {
 
     /// Waits until a read has shown something that the next survey should look at.
     pub async fn news(&self) {
-        self.witnesses.news.notified().await;
+        self.to_recheck.news.notified().await;
     }
 
     /// Returns what the last survey found out about an upstream.

@@ -182,7 +182,7 @@ impl SharedConnection {
                 return false;
             }
             // A client may leave while its first page is on the way.
-            open.connection.traces = ServerState::Lasting;
+            open.connection.server_state = ServerState::Lasting;
             let search = build::base_search(1, "", &["1.1"], 0);
             let Ok(Some(peek)) = frame::peek(&search, usize::MAX) else { return false };
             open.multiplexer.clean_up(&paged::ending(&search, &peek, b"").unwrap_or_default(), &mut open.requests);

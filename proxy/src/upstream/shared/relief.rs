@@ -34,7 +34,7 @@ fn ask(resources: &Resources, target: &Target) -> bool {
     let demand = Demand {
         excess: if asks { state.excess() as usize } else { 0 },
         group_connections: limits.connections,
-        least_age: if state.is_waited_for() { Duration::ZERO } else { limits.after },
+        min_age: if state.is_waited_for() { Duration::ZERO } else { limits.after },
     };
     state.candidates.ask(demand, resources.pool.now())
 }

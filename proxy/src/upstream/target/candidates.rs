@@ -62,7 +62,7 @@ pub struct Demand {
     /// A group with no more members than this saves nothing by sharing.
     pub group_connections: usize,
     /// A younger login is not asked yet, and no smaller group is asked in its place.
-    pub least_age: Duration,
+    pub min_age: Duration,
 }
 
 impl Candidates {
@@ -97,7 +97,7 @@ impl Candidates {
             ranked.select_nth_unstable_by_key(demand.excess, |(rank, _)| *rank);
         }
         for (place, (_, entry)) in ranked.iter_mut().enumerate() {
-            if place < demand.excess && now.since(entry.since) >= demand.least_age {
+            if place < demand.excess && now.since(entry.since) >= demand.min_age {
                 entry.ask(now);
             } else {
                 entry.release();
@@ -169,7 +169,7 @@ mod tests {
     }
 
     fn ask(candidates: &Candidates, excess: usize, now: u64) -> bool {
-        candidates.ask(Demand { excess, group_connections: 2, least_age: Duration::from_millis(500) }, Tick(now))
+        candidates.ask(Demand { excess, group_connections: 2, min_age: Duration::from_millis(500) }, Tick(now))
     }
 
     fn asked(group: &[Candidate]) -> Vec<usize> {

@@ -51,7 +51,7 @@ pub struct Target {
     pub has_own_identity: bool,
     /// Set once [`super::connection::implicit_login::shed`] has proved that clients do not inherit that identity. Reset when the
     /// target goes down.
-    pub proven_harmless: AtomicBool,
+    pub own_identity_checked: AtomicBool,
     /// Set while the directory does not tell whether an anonymous bind ends that identity.
     pub hides_login: AtomicBool,
     pub metrics: UpstreamMetrics,
@@ -335,13 +335,13 @@ impl Target {
 
     /// Returns whether clients may use connections that carry the proxy's own identity.
     #[must_use]
-    pub fn is_proven_harmless(&self) -> bool {
-        self.proven_harmless.load(Ordering::Relaxed)
+    pub fn is_own_identity_checked(&self) -> bool {
+        self.own_identity_checked.load(Ordering::Relaxed)
     }
 
     /// Records that an anonymous bind ends the proxy's own identity at the directory.
-    pub fn set_proven_harmless(&self) {
-        self.proven_harmless.store(true, Ordering::Relaxed);
+    pub fn set_own_identity_checked(&self) {
+        self.own_identity_checked.store(true, Ordering::Relaxed);
     }
 
     #[must_use]
@@ -397,7 +397,7 @@ impl Target {
             }
             Some(Transition::Down) => {
                 // The directory may come back with another configuration.
-                self.proven_harmless.store(false, Ordering::Relaxed);
+                self.own_identity_checked.store(false, Ordering::Relaxed);
                 tracing::warn!(upstream = %self.upstream, endpoint = %self.endpoint, error, "upstream is down");
             }
             None => {}

@@ -23,7 +23,7 @@ pub struct HeldByClients {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SlotKind {
     /// A session that can return the connection between two operations: it is anonymous, or can share one.
-    Stranger,
+    Unauthenticated,
     /// A bind in flight, after which the client may stay connected. It is served before anonymous sessions. It may fail,
     /// so a login that has succeeded can take its room.
     Bind,
@@ -49,7 +49,7 @@ pub struct SessionSlots {
 #[derive(Debug)]
 struct Inner {
     limit: u32,
-    strangers: u32,
+    unauthenticated: u32,
     binds: u32,
     logins: u32,
     waiting: VecDeque<Waiter>,
@@ -75,7 +75,7 @@ impl SessionSlots {
         Arc::new(Self {
             inner: Mutex::new(Inner {
                 limit,
-                strangers: 0,
+                unauthenticated: 0,
                 binds: 0,
                 logins: 0,
                 waiting: VecDeque::new(),
@@ -129,7 +129,7 @@ impl SessionSlots {
     /// Returns whether waiting may help, because anonymous sessions can give slots back.
     #[must_use]
     pub fn some_can_be_returned(&self) -> bool {
-        self.inner.lock().strangers > 0
+        self.inner.lock().unauthenticated > 0
     }
 
     /// Records that a session got no slot in time. Returns whether clients that stay connected are the cause.
@@ -173,13 +173,13 @@ impl Inner {
 
     fn has_room_for(&self, kind: SlotKind) -> bool {
         match kind {
-            SlotKind::Stranger | SlotKind::Bind => self.has_room(),
+            SlotKind::Unauthenticated | SlotKind::Bind => self.has_room(),
             SlotKind::Login => self.kept() < self.limit,
         }
     }
 
     fn kept(&self) -> u32 {
-        self.strangers + self.logins
+        self.unauthenticated + self.logins
     }
 
     /// At least a tenth must be free before the shortage counts as over. Otherwise one client that comes and goes would
@@ -194,7 +194,7 @@ impl Inner {
 
     fn count(&mut self, kind: SlotKind) -> &mut u32 {
         match kind {
-            SlotKind::Stranger => &mut self.strangers,
+            SlotKind::Unauthenticated => &mut self.unauthenticated,
             SlotKind::Bind => &mut self.binds,
             SlotKind::Login => &mut self.logins,
         }
@@ -207,7 +207,7 @@ impl Inner {
         }
         forget_closed(&mut self.waiting, |waiter| waiter.grant.is_closed());
         let is_urgent = |waiter: &Waiter| {
-            waiter.kind != SlotKind::Stranger && self.has_room_for(waiter.kind) && !waiter.grant.is_closed()
+            waiter.kind != SlotKind::Unauthenticated && self.has_room_for(waiter.kind) && !waiter.grant.is_closed()
         };
         let due = self.waiting.iter().position(is_urgent).or(self.has_room().then_some(0))?;
         self.waiting.remove(due)
@@ -253,9 +253,9 @@ mod tests {
     #[test]
     fn a_login_is_served_before_a_stranger_that_waits_longer() {
         let slots = SessionSlots::new(1);
-        let held = slots.try_take(SlotKind::Stranger).unwrap();
+        let held = slots.try_take(SlotKind::Unauthenticated).unwrap();
         assert!(slots.try_take(SlotKind::Login).is_none());
-        let mut stranger = slots.wait(SlotKind::Stranger).unwrap();
+        let mut stranger = slots.wait(SlotKind::Unauthenticated).unwrap();
         let mut login = slots.wait(SlotKind::Login).unwrap();
         drop(held);
         assert!(stranger.try_recv().is_err());
@@ -269,14 +269,14 @@ mod tests {
         let slots = SessionSlots::new(1);
         let held = slots.try_take(SlotKind::Login).unwrap();
         drop(slots.wait(SlotKind::Login).unwrap());
-        let mut patient = slots.wait(SlotKind::Stranger).unwrap();
+        let mut patient = slots.wait(SlotKind::Unauthenticated).unwrap();
         drop(held);
         assert!(patient.try_recv().is_ok());
     }
 
     #[test]
     fn who_queues_when_there_is_room_again_is_served_at_once() {
-        assert!(SessionSlots::new(1).wait(SlotKind::Stranger).unwrap().try_recv().is_ok());
+        assert!(SessionSlots::new(1).wait(SlotKind::Unauthenticated).unwrap().try_recv().is_ok());
     }
 
     #[test]
@@ -295,7 +295,7 @@ mod tests {
     #[test]
     fn only_what_strangers_hold_can_be_returned() {
         let slots = SessionSlots::new(1);
-        let slot = slots.try_take(SlotKind::Stranger).unwrap();
+        let slot = slots.try_take(SlotKind::Unauthenticated).unwrap();
         assert!(slots.some_can_be_returned());
         let slot = slot.pass_to(SlotKind::Login).unwrap();
         assert!(!slots.some_can_be_returned());
@@ -349,7 +349,7 @@ mod tests {
         let slots = SessionSlots::new(1);
         let _bind = slots.try_take(SlotKind::Bind).unwrap();
         let held = slots.try_take(SlotKind::Login).unwrap();
-        let mut others = [SlotKind::Stranger, SlotKind::Bind].map(|kind| slots.wait(kind).unwrap());
+        let mut others = [SlotKind::Unauthenticated, SlotKind::Bind].map(|kind| slots.wait(kind).unwrap());
         let mut login = slots.wait(SlotKind::Login).unwrap();
         drop(held);
         drop(login.try_recv().unwrap());

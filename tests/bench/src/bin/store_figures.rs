@@ -27,7 +27,7 @@ fn main() -> Result<()> {
         max_ttl: Duration::from_secs(86_400),
         first_ttl: Duration::from_secs(10),
         servers: Servers::One,
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
         rules: VerdictRules::new(&Verdicts::default()),
         keys,
     };

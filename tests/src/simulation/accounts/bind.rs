@@ -59,7 +59,7 @@ impl World {
             }
         };
         let _owner = self.turn(member, Turn::Password(name, password)).await;
-        if let Some(verdict) = cache.heard_of(&credential, self.now()) {
+        if let Some(verdict) = cache.stored_verdict(&credential, self.now()) {
             self.conclude(member, lease, verdict);
             return Told::Waited;
         }
@@ -145,7 +145,7 @@ impl World {
         let (credential, text, now) = (*lease.credential(), Self::text_of(password), self.now());
         let answered = Answered { cache, accounts, credential, password: text.as_bytes(), source, after, now };
         let retention = match answered.after.as_ref().and_then(Read::state) {
-            Some(after) if self.fault == Some(Fault::NotReadBefore) => Retention::UntilChange(after.credential),
+            Some(after) if self.fault == Some(Fault::NotReadBefore) => Retention::UntilChange(after.password_version),
             _ => forwarded.retention(&answered),
         };
         let outcome = Outcome::Verdict { verdict, upstream: Self::server_name(server).into() };

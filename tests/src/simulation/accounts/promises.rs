@@ -96,7 +96,9 @@ impl World {
             // Another member purged the name meanwhile, or had the same failure.
             _ if !has(|effect| matches!(effect, StoreEffect::Learned { .. })) => Retention::Nothing,
             // What a server says that is not believed is remembered for a short time only.
-            Retention::UntilChange(_) if has(|effect| matches!(effect, StoreEffect::Learned { state: None, .. })) => {
+            Retention::UntilChange(_)
+                if has(|effect| matches!(effect, StoreEffect::Learned { password_version: None, .. })) =>
+            {
                 Retention::Briefly
             }
             retention => retention,

@@ -307,9 +307,9 @@ impl World {
                 // Half the time to a password that a device already sends.
                 let password = if self.pick(2) == 0 { self.pick(4) as u32 } else { self.fresh_password() };
                 self.at_each_server(account, |server, history, at| {
-                    let before = server.read(account, at).credential;
+                    let before = server.read(account, at).password_version;
                     server.change(account, password, now);
-                    if server.read(account, at).credential == before {
+                    if server.read(account, at).password_version == before {
                         history.changed_unseen = at;
                     }
                     history.changed = at;

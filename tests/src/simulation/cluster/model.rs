@@ -86,10 +86,10 @@ impl Pardon {
     }
 
     /// Whether this forgives that attempt for certain.
-    fn forgives(&self, attempt: &Attempt, forgiveness: Micros) -> bool {
+    fn forgives(&self, attempt: &Attempt, max_clock_skew: Micros) -> bool {
         // An attempt that waited for its owner is stamped with the time when it began to wait.
         let purges = self.only.is_none() && self.except.is_none();
-        let until = if purges { self.tick.0 + forgiveness / MILLISECOND } else { self.tick.0 };
+        let until = if purges { self.tick.0 + max_clock_skew / MILLISECOND } else { self.tick.0 };
         // In the same microsecond either may have been first.
         self.concerns(attempt.pair) && attempt.tick.0 <= until && attempt.began < self.at
     }
@@ -117,7 +117,7 @@ pub(super) struct Tolerance {
     /// How far clocks of nodes in touch may be apart, with the time that anything is on its way.
     pub(super) apart: Micros,
     /// How far ahead of its own clock a purge reaches.
-    pub(super) forgiveness: Micros,
+    pub(super) max_clock_skew: Micros,
     /// Whether queues have room for all facts, so that an owner has every failure that it granted.
     pub(super) nothing_is_dropped: bool,
 }
@@ -246,7 +246,7 @@ impl Model {
 
     /// Whether anything may have made an attempt's failure worthless.
     fn may_be_forgiven(&self, attempt: &Attempt) -> bool {
-        let reach = self.tolerance.forgiveness + self.tolerance.apart;
+        let reach = self.tolerance.max_clock_skew + self.tolerance.apart;
         self.pardons.values().filter(|pardon| pardon.concerns(attempt.pair)).any(|pardon| {
             attempt.tick <= Tick(pardon.tick.0 + reach / MILLISECOND + 1) || attempt.began <= pardon.at + reach
         })
@@ -389,8 +389,8 @@ impl Model {
     /// What forgives an attempt and was known to a run before.
     fn forgiven_at(&self, run: Run, attempt: &Attempt, before: Micros) -> Option<&Pardon> {
         let knows = |pardon: &&Pardon| pardon.known.get(&run).is_some_and(|&since| since <= before);
-        let forgiveness = self.tolerance.forgiveness;
-        self.pardons.values().filter(knows).find(|pardon| pardon.forgives(attempt, forgiveness))
+        let max_clock_skew = self.tolerance.max_clock_skew;
+        self.pardons.values().filter(knows).find(|pardon| pardon.forgives(attempt, max_clock_skew))
     }
 
     /// The same for a bind that waited since `parked` for an identical one, of which the owner may have heard late

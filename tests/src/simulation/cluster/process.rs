@@ -273,7 +273,7 @@ pub(super) fn policy(ttls: Ttls, stage: u8) -> StorePolicy {
         max_ttl: ttls.max_ttl,
         first_ttl: ttls.first_ttl,
         servers: ttls.servers,
-        forgiveness: CLOCKS_APART,
+        max_clock_skew: CLOCKS_APART,
         rules: VerdictRules::new(&Verdicts::default()),
         keys,
     }

@@ -125,7 +125,7 @@ impl World {
         let asks = self.plan.coordination != Coordination::Local
             && self.fault != Some(Fault::NobodyAsks)
             && process.node.owners().owner_of(lease.credential()) != Owner::Myself
-            && !process.cache.was_right_a_moment_ago(lease.credential(), tick);
+            && !process.cache.has_just_succeeded(lease.credential(), tick);
         if !asks {
             return self.send(slot, session, lease, None);
         }
@@ -206,7 +206,7 @@ impl World {
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         let pair = process.sessions.get(&session).map(|state| state.pair);
         process.cache.rehash(&mut lease, || pair.map(|pair| credential(process, pair)));
-        let Some(verdict) = process.cache.heard_of(lease.credential(), tick) else {
+        let Some(verdict) = process.cache.stored_verdict(lease.credential(), tick) else {
             return self.send(slot, session, lease, granted);
         };
         let code = verdict.code();
@@ -343,9 +343,9 @@ impl World {
         let mut forgiven = Vec::new();
         for effect in effects {
             match effect {
-                StoreEffect::Learned { life, level, .. } => noticed.learned = Some((*life, *level)),
+                StoreEffect::Learned { ttl: life, level, .. } => noticed.learned = Some((*life, *level)),
                 // Under both keys, where there are two.
-                StoreEffect::Succeeded { told, .. } => successes.push(*told),
+                StoreEffect::Succeeded { replicate: told, .. } => successes.push(*told),
                 StoreEffect::NotRecorded { reason: NotRecorded::Late, .. } => noticed.late = true,
                 StoreEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
                 StoreEffect::Purged { cause: PurgeCause::LastGoodFailed, .. } => others = true,

@@ -161,9 +161,9 @@ impl World {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let plan = Plan::new(seed, &mut random);
         let directory = Directory::new(plan.directory, plan.names);
-        let forgiveness = u64::try_from(CLOCKS_APART.as_micros()).unwrap_or(u64::MAX);
+        let max_clock_skew = u64::try_from(CLOCKS_APART.as_micros()).unwrap_or(u64::MAX);
         let nothing_is_dropped = plan.faults.overflow == 0.0;
-        let tolerance = Tolerance { apart: plan.slowest(), forgiveness, nothing_is_dropped };
+        let tolerance = Tolerance { apart: plan.slowest(), max_clock_skew, nothing_is_dropped };
         let asked_for = std::env::var("BINDPROXY_SIMULATION_EVENTS").ok().and_then(|number| number.parse().ok());
         let mut world = Self {
             seed,

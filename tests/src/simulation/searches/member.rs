@@ -65,7 +65,7 @@ impl Member {
             max_ttl: life,
             first_ttl: life,
             servers: Servers::One,
-            forgiveness: CLOCKS_APART,
+            max_clock_skew: CLOCKS_APART,
             rules: VerdictRules::new(&Verdicts::default()),
             keys: keys(0),
         };

@@ -52,12 +52,12 @@ fn describe(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_sorted_search() {
+fn each_pooled_connection_can_sort() {
     each_connection(|_, connection| vec![fixture::sorted(connection)], &[(SUCCESS, PEOPLE_LISTED)]);
 }
 
 #[test]
-fn a_view() {
+fn each_pooled_connection_can_use_a_view() {
     let controls = [request::sort("cn", true), request::view(3, 5)];
     each_connection(|_, connection| vec![pool::ask(connection, &list(), &controls)], &[(SUCCESS, 5)]);
 }
@@ -71,7 +71,7 @@ fn write_in_transaction(slapd: &Slapd, connection: &mut Connection) -> Answer {
 
 /// The identifier of slapd's transactions is empty.
 #[test]
-fn a_transaction() {
+fn each_pooled_connection_can_commit_a_transaction() {
     let commit = ber::sequence(&[&ber::octets("")]);
     let requests = |slapd: &Slapd, connection: &mut Connection| {
         vec![
@@ -87,7 +87,7 @@ fn a_transaction() {
 }
 
 #[test]
-fn proxied_authorization() {
+fn each_pooled_connection_can_use_proxied_authorization() {
     let controls = [request::control(PROXIED_AUTHORIZATION, true, Some(represented().as_bytes()))];
     let requests = [crowd::read(SUFFIX, "o"), request::extended(request::WHO_AM_I, None)];
     each_connection(
@@ -107,7 +107,7 @@ fn with_control(operation: &[u8], oid: &str, entries: usize) {
 }
 
 #[test]
-fn dir_sync() {
+fn each_pooled_connection_can_send_dir_sync() {
     with_control(&list(), DIR_SYNC, PEOPLE_LISTED);
 }
 
@@ -117,7 +117,7 @@ fn a_write_with_the_policy_hints_of_active_directory() {
 }
 
 #[test]
-fn an_unknown_control() {
+fn each_pooled_connection_can_send_an_unknown_control() {
     with_control(&list(), UNKNOWN, PEOPLE_LISTED);
 }
 

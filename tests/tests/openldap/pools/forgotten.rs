@@ -5,11 +5,10 @@ mod slow {
     use std::time::Duration;
 
     use bindproxy_tests::balancer::{Balancer, Forgotten};
-    use bindproxy_tests::crowd;
     use bindproxy_tests::ldap::{Connection, Endpoint};
     use bindproxy_tests::pool::{self, End, SUCCESS};
-    use bindproxy_tests::request;
     use bindproxy_tests::slapd::{SUFFIX, Slapd};
+    use bindproxy_tests::{crowd, request};
 
     use super::super::fixture;
 
@@ -56,7 +55,7 @@ mod slow {
     }
 
     #[test]
-    fn an_anonymous_search() {
+    fn an_anonymous_search_works_after_a_balancer_dropped_the_connection() {
         works_after_every_rest("rested-anonymous", |_, client, _| {
             pool::ask(client, &crowd::read(SUFFIX, "o"), &[]).end
         });

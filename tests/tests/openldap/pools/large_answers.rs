@@ -75,7 +75,7 @@ fn anonymous(front: &Endpoint) -> Vec<Connection> {
 }
 
 #[test]
-fn photos() {
+fn a_large_answer_of_photos_is_read_whole() {
     photos_are_read_whole("", logged_in);
 }
 

@@ -33,7 +33,7 @@ fn first_sorted_page(connection: &mut Connection) -> Answer {
 }
 
 #[test]
-fn a_view() {
+fn unfinished_views_do_not_keep_later_clients_from_theirs() {
     fourteen_clients("", true, view, pool::unbind);
 }
 

@@ -1,11 +1,10 @@
 //! A connection adds an account and logs in as it. Of two equal servers, only the one that it talks to knows that yet.
 
-use bindproxy_tests::crowd;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::pool::{self, End};
 use bindproxy_tests::proxy::Configuration;
-use bindproxy_tests::request;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::{crowd, request};
 
 /// `between` returns the binds between the two steps for the new account's DN, and `codes` are their results.
 fn finds_its_new_account(between: fn(&str) -> Vec<Vec<u8>>, codes: &[u32]) {
@@ -33,21 +32,21 @@ fn finds_its_new_account(between: fn(&str) -> Vec<Vec<u8>>, codes: &[u32]) {
 }
 
 #[test]
-fn at_once() {
+fn a_connection_logs_in_as_the_account_that_it_has_added() {
     finds_its_new_account(|_| Vec::new(), &[]);
 }
 
 #[test]
-fn after_a_failed_bind() {
+fn a_new_account_is_found_after_a_failed_bind() {
     finds_its_new_account(|dn| vec![request::bind(dn, "wrong")], &[49]);
 }
 
 #[test]
-fn after_a_failed_bind_that_the_cache_answers() {
+fn a_new_account_is_found_after_a_bind_that_the_cache_answers() {
     finds_its_new_account(|dn| vec![request::bind(dn, "wrong"); 2], &[49, 49]);
 }
 
 #[test]
-fn after_an_anonymous_bind() {
+fn a_new_account_is_found_after_an_anonymous_bind() {
     finds_its_new_account(|_| vec![request::bind("", "")], &[0]);
 }

@@ -30,22 +30,22 @@ fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
 }
 
 #[test]
-fn after_a_change_elsewhere() {
+fn an_old_password_costs_one_failure_after_a_change_elsewhere() {
     costs_one_failure(Kind::OpenLdap, "old-one-name", Setup::under(Policy::for_good(10)), 1);
 }
 
 #[test]
-fn under_five_names() {
+fn an_old_password_costs_one_failure_under_five_names() {
     costs_one_failure(Kind::DirectoryServer389, "old-five-names", Setup::under(Policy::for_good(10)), 5);
 }
 
 #[test]
-fn at_a_threshold_of_two_without_the_soft_lockout() {
+fn an_old_password_costs_one_failure_at_a_threshold_of_two() {
     costs_one_failure(Kind::OpenLdap, "old-at-two", Setup { reserve: None, ..Setup::under(Policy::for_good(2)) }, 5);
 }
 
 #[test]
-fn under_the_name_of_the_last_login_and_new_ones_at_once() {
+fn an_old_password_costs_one_failure_under_several_names_at_once() {
     for (user, reserve) in [("old-at-once", None), ("old-at-once-soft", Some(1))] {
         let setup = Setup { reserve, ..Setup::under(Policy::for_good(2)) };
         let Some(fixture) = fixture(Kind::FreeIpa, user, setup) else { return };
@@ -66,6 +66,6 @@ fn under_the_name_of_the_last_login_and_new_ones_at_once() {
 
 /// Each failure changes `modifyTimestamp` there.
 #[test]
-fn at_free_ipa() {
+fn an_old_password_costs_one_failure_at_free_ipa() {
     costs_one_failure(Kind::FreeIpa, "old-at-ipa", Setup::under(Policy::for_good(12)), 2);
 }

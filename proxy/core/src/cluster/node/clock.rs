@@ -33,9 +33,9 @@ impl Node {
         }
         if !adopt && step.now.until(theirs) > MAX_CLOCK_JUMP {
             // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Facts
-            // that forgive stay and count as made now. Failures are dropped, which costs additional attempts but never
+            // that void failures stay and count as made now. Failures are dropped, which costs additional attempts but never
             // refuses a right password.
-            if step.cache.leap(theirs) > 0 {
+            if step.cache.after_clock_jump(theirs) > 0 {
                 step.count(MetricEvent::ClockJumped);
             }
             self.sync_with_everybody();

@@ -70,9 +70,9 @@ impl Joining {
 
 impl Node {
     /// Takes the next step of joining, if one is due.
-    pub(super) fn go_on_joining<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_join<S>(&mut self, step: &mut Step<'_, S>) {
         if let Stage::Together { since, complete } = self.joining.stage {
-            return self.go_on_together(step, since, complete);
+            return self.await_other_joiners(step, since, complete);
         }
         if self.standing != MemberPhase::Joining {
             return;
@@ -124,10 +124,10 @@ impl Node {
         // The snapshot may lack facts that a member learned while it had no connection to this node.
         self.sync_with_everybody();
         self.joining.stage = Stage::Together { since: self.beat, complete };
-        self.go_on_together(step, self.beat, complete);
+        self.await_other_joiners(step, self.beat, complete);
     }
 
-    fn go_on_together<S>(&mut self, step: &mut Step<'_, S>, since: Beat, complete: bool) {
+    fn await_other_joiners<S>(&mut self, step: &mut Step<'_, S>, since: Beat, complete: bool) {
         let keys = self.settings.keys;
         let joins = |member: &Member| member.standing == MemberPhase::Joining && member.channel(&keys).is_some();
         let is_patient = self.beat.since(since) < OTHER_JOINERS_TIMEOUT && self.beat.0 < JOIN_TIMEOUT;
@@ -157,7 +157,7 @@ impl Node {
         let mut next = Some(cursor);
         while let Some(cursor) = next {
             let slice = step.cache.export(cursor, EXPORT_BATCH, step.now);
-            let more: usize = slice.facts.iter().map(reckoned).sum();
+            let more: usize = slice.facts.iter().map(estimated_octets).sum();
             if !facts.is_empty() && octets + more > PART_OCTETS {
                 break;
             }
@@ -171,7 +171,7 @@ impl Node {
 }
 
 /// Estimates how many octets a fact takes on the wire.
-fn reckoned(fact: &Fact) -> usize {
+fn estimated_octets(fact: &Fact) -> usize {
     match fact {
         Fact::Failure(failure) => FACT_OCTETS + failure.verdict.len(),
         Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => FACT_OCTETS,

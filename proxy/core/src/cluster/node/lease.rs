@@ -32,8 +32,8 @@ struct LeaseRequest {
     /// As it was sent to the owner.
     digest: Digest,
     granted: bool,
-    /// A fact known here forgives a failure that the owner holds, so a verdict from the owner's store is outdated.
-    forgiven: bool,
+    /// A fact known here voids a failure that the owner holds, so a verdict from the owner's store is outdated.
+    is_voided: bool,
 }
 
 /// Ordered by member first, so that all grants of one member are found at once.
@@ -46,10 +46,10 @@ struct Grant {
 }
 
 impl Leases {
-    /// Notes that `teller` sent a failure that a fact known here forgives.
-    pub(super) fn forgiven(&mut self, teller: NodeId, digest: &Digest) {
-        for asked in self.asked.values_mut().filter(|asked| asked.owner == teller && asked.digest == *digest) {
-            asked.forgiven = true;
+    /// Notes that `sender` sent a failure that a fact known here voids.
+    pub(super) fn note_voided_failure(&mut self, sender: NodeId, digest: &Digest) {
+        for asked in self.asked.values_mut().filter(|asked| asked.owner == sender && asked.digest == *digest) {
+            asked.is_voided = true;
         }
     }
 
@@ -75,7 +75,7 @@ impl Node {
                 None => Permission::Unable,
                 Some(link) => {
                     let shared = self.owners.shared(credential);
-                    let asked = LeaseRequest { owner, digest: shared.digest, granted: false, forgiven: false };
+                    let asked = LeaseRequest { owner, digest: shared.digest, granted: false, is_voided: false };
                     self.leases.asked.insert(ask, asked);
                     // An owner that has missed a purge would let the session wait for an attempt from before it.
                     let facts = step.cache.recent_purges(&shared.name, self.settings.lease_life, step.now);
@@ -123,7 +123,7 @@ impl Node {
             }
             LeaseAnswer::Waiting => Permission::Waiting,
             LeaseAnswer::Free => Permission::Free,
-            LeaseAnswer::Verdict(_) if asked.forgiven => Permission::AskAgain,
+            LeaseAnswer::Verdict(_) if asked.is_voided => Permission::AskAgain,
             LeaseAnswer::Verdict(verdict) => Permission::Verdict(verdict),
             // A member that is leaving announces it before it answers `Unable`.
             LeaseAnswer::Unable if !self.owners.has(owner) => Permission::AskAgain,
@@ -179,18 +179,18 @@ impl Node {
     }
 
     /// Hands a lease of this node's cache to another member.
-    fn grant(&mut self, holder: GrantKey, lease: Lease) -> LeaseAnswer {
+    fn grant(&mut self, key: GrantKey, lease: Lease) -> LeaseAnswer {
         if !lease.is_shared() {
             return LeaseAnswer::Free;
         }
-        self.leases.granted.insert(holder, Grant { lease, since: self.beat });
+        self.leases.granted.insert(key, Grant { lease, since: self.beat });
         LeaseAnswer::Granted
     }
 
     /// Ends a granted attempt with the outcome that the member reports.
     pub(super) fn conclude<S>(&mut self, step: &mut Step<'_, S>, node: NodeId, ask: AskId, conclusion: Conclusion) {
         if let Some(Grant { lease, since: _ }) = self.leases.granted.remove(&(node, ask)) {
-            self.let_go(step, lease, conclusion);
+            self.release_waiters(step, lease, conclusion);
         }
     }
 
@@ -216,7 +216,7 @@ impl Node {
         let beat = self.beat;
         let overdue = |grant: &Grant| beat.since(grant.since) > beats;
         let holders: Vec<GrantKey> =
-            self.leases.granted.iter().filter(|(_, grant)| overdue(grant)).map(|(&holder, _)| holder).collect();
+            self.leases.granted.iter().filter(|(_, grant)| overdue(grant)).map(|(&key, _)| key).collect();
         for (node, ask) in holders {
             self.conclude(step, node, ask, Conclusion::Fault);
         }
@@ -225,7 +225,7 @@ impl Node {
     /// Tells another member that its waiting attempt has a verdict or its turn.
     pub(super) fn released<S>(&mut self, step: &mut Step<'_, S>, waiter: PeerWaiter, release: Release) {
         if let Some(lease) = self.pass_on(step, waiter, release) {
-            self.let_go(step, lease, Conclusion::Fault);
+            self.release_waiters(step, lease, Conclusion::Fault);
         }
     }
 
@@ -246,7 +246,7 @@ impl Node {
 
     /// Ends an attempt in this node's cache, and releases those that waited for it. Members that wait no longer pass
     /// their turn on, however many they are.
-    fn let_go<S>(&mut self, step: &mut Step<'_, S>, lease: Lease, conclusion: Conclusion) {
+    fn release_waiters<S>(&mut self, step: &mut Step<'_, S>, lease: Lease, conclusion: Conclusion) {
         let mut sessions = Vec::new();
         let mut ended = vec![(lease, conclusion)];
         while let Some((lease, conclusion)) = ended.pop() {

@@ -38,7 +38,7 @@ impl Node {
         self.say(step, links, Message::Barrier { number: BARRIER });
     }
 
-    pub(super) fn go_on_leaving<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_leave<S>(&mut self, step: &mut Step<'_, S>) {
         let Some(since) = self.leaving.since else { return };
         let over = self.leaving.waiting.is_empty() || self.beat.since(since) >= LEAVE_TIMEOUT;
         if over && !std::mem::replace(&mut self.leaving.done, true) {

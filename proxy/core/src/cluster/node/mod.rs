@@ -112,7 +112,7 @@ impl Node {
             NodeEvent::Drained { link } => self.syncs.want(link),
             NodeEvent::Discovered { others } => self.joining.discovered(others),
             NodeEvent::Learned(effects) => self.learned(&mut step, effects),
-            NodeEvent::Searches(update) => self.tell_searches(&mut step, update),
+            NodeEvent::Searches(update) => self.broadcast_search_update(&mut step, update),
             NodeEvent::Overran => self.sync_with_everybody(),
             NodeEvent::Ask { ask, credential } => self.ask(&mut step, ask, &credential),
             NodeEvent::Withdrawn { ask, timed_out } => self.withdrawn(&mut step, ask, timed_out),
@@ -126,16 +126,16 @@ impl Node {
             NodeEvent::Ticked => self.ticked(&mut step, random),
             NodeEvent::Leave => self.leave(&mut step),
         }
-        self.go_on_joining(&mut step);
-        self.go_on_syncing(&mut step);
-        self.go_on_leaving(&mut step);
+        self.advance_join(&mut step);
+        self.advance_sync(&mut step);
+        self.advance_leave(&mut step);
         step.effects
     }
 
     /// Sends the facts that were collected since the last flush.
     pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
         let mut step = Step { cache, now, effects: Vec::new() };
-        self.post(&mut step);
+        self.flush_outbox(&mut step);
         step.effects
     }
 
@@ -227,7 +227,7 @@ impl Node {
             Message::Hello(_) | Message::Refused(_) | Message::Unknown(_) => {}
             Message::Facts { sent, facts } => {
                 self.align(step, standing, sent);
-                self.take_in(step, link, sent, &facts);
+                self.receive_facts(step, link, sent, &facts);
             }
             Message::Searches { sent, update } => {
                 self.align(step, standing, sent);
@@ -353,7 +353,7 @@ impl Node {
 
     /// Sends a message, after all facts that were learned before it.
     fn say<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>, message: Message) {
-        self.post(step);
+        self.flush_outbox(step);
         if !links.is_empty() {
             step.effects.push(NodeEffect::Send { links, message, repairable: false });
         }

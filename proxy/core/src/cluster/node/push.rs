@@ -22,7 +22,7 @@ impl Node {
     }
 
     /// Sends the collected facts to all members that share a hashing key.
-    pub(super) fn post<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn flush_outbox<S>(&mut self, step: &mut Step<'_, S>) {
         if self.outbox.facts.is_empty() {
             return;
         }
@@ -34,7 +34,7 @@ impl Node {
     }
 
     /// Merges pushed facts, and measures how long new ones took to arrive.
-    pub(super) fn take_in<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
+    pub(super) fn receive_facts<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
         let news = self.merge(step, link, facts);
         if news {
             let milliseconds = u64::try_from(step.now.since(sent).as_millis()).unwrap_or(u64::MAX);
@@ -55,7 +55,7 @@ impl Node {
         let mut seen = Vec::new();
         let mut newer = Vec::new();
         for fact in facts {
-            if happened(fact) > latest {
+            if latest_event(fact) > latest {
                 step.count(MetricEvent::RefusedFuture);
                 continue;
             }
@@ -63,7 +63,7 @@ impl Node {
             changed |= merged.changed;
             seen.extend(merged.effects);
             if let (Fact::Failure(failure), Some(_)) = (fact, &merged.newer) {
-                self.leases.forgiven(teller, &failure.digest);
+                self.leases.note_voided_failure(teller, &failure.digest);
             }
             newer.extend(merged.newer);
         }
@@ -78,16 +78,16 @@ impl Node {
     }
 }
 
-/// Sends facts in messages of limited size. Facts that forgive go first, in messages of their own: a full queue may
+/// Sends facts in messages of limited size. Facts that void failures go first, in messages of their own: a full queue may
 /// drop failures, which a comparison brings later, but a flush that was acknowledged must have arrived.
 pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
     let may_be_dropped = |fact: &Fact| match fact {
         Fact::Failure(_) => true,
-        Fact::Account(fact) => fact.event.what != EventKind::Pardoned,
+        Fact::Account(fact) => fact.event.kind != EventKind::FailuresForgotten,
         Fact::Name(_) | Fact::FlushedAll(_) => false,
     };
-    let (failures, pardons): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(may_be_dropped);
-    for (facts, repairable) in [(pardons, false), (failures, true)] {
+    let (failures, purges): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(may_be_dropped);
+    for (facts, repairable) in [(purges, false), (failures, true)] {
         let mut rest = facts.as_slice();
         while !rest.is_empty() {
             let (part, more) = rest.split_at(wire::facts_that_fit(rest, wire::PUSH_OCTETS));
@@ -99,12 +99,18 @@ pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec
 }
 
 /// Returns the time of the latest event that a fact describes.
-fn happened(fact: &Fact) -> Tick {
+fn latest_event(fact: &Fact) -> Tick {
     let latest = |times: &[EventTime]| times.iter().filter_map(|past| past.tick()).max().unwrap_or_default();
     match fact {
-        Fact::Failure(FailureFact { name: _, digest: _, stamp, expires: _, level: _, state: _, verdict: _ }) => {
-            Stamp::at(*stamp)
-        }
+        Fact::Failure(FailureFact {
+            name: _,
+            digest: _,
+            stamp,
+            expires: _,
+            level: _,
+            password_version: _,
+            verdict: _,
+        }) => Stamp::at(*stamp),
         Fact::Name(facts) => {
             let [one, other] = facts.successes;
             latest(&[one.at, other.at, facts.purged, facts.last_good_ended, facts.others_purged])

@@ -10,7 +10,7 @@ use crate::search_cache::update::{Change, SearchUpdate};
 const MAX_SHARING_MEMBERS: usize = 5;
 
 impl Node {
-    pub(super) fn tell_searches<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
+    pub(super) fn broadcast_search_update<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
         let (links, repairable): (Vec<LinkId>, bool) = match &update {
             SearchUpdate::Changed(change) => {
                 self.last_change = self.last_change.max(Some(change.until));

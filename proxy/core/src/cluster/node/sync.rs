@@ -35,7 +35,7 @@ pub(super) struct Syncs {
     wanted: BTreeMap<LinkId, Extent>,
     active: Option<ActiveSync>,
     /// Sums for comparisons that other members began.
-    lent: HashMap<LinkId, ServedTree>,
+    served: HashMap<LinkId, ServedTree>,
     last_id: u32,
     /// The cache's count of evicted entries at the last check.
     evicted: u64,
@@ -78,7 +78,7 @@ impl Syncs {
 
     pub(super) fn forget(&mut self, link: LinkId) {
         self.wanted.remove(&link);
-        self.lent.remove(&link);
+        self.served.remove(&link);
         self.active.take_if(|active| active.link == link);
     }
 
@@ -110,7 +110,7 @@ impl Node {
     pub(super) fn schedule_sync<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
         self.syncs.active.take_if(|active| beat.since(active.since) > SYNC_TIMEOUT);
-        self.syncs.lent.retain(|_, lent| beat.since(lent.since) <= SYNC_TIMEOUT);
+        self.syncs.served.retain(|_, served| beat.since(served.since) <= SYNC_TIMEOUT);
         if !beat.0.is_multiple_of(SYNC_INTERVAL) || self.standing != MemberPhase::Joined {
             return;
         }
@@ -128,7 +128,7 @@ impl Node {
     }
 
     /// Begins the next comparison if none is running.
-    pub(super) fn go_on_syncing<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_sync<S>(&mut self, step: &mut Step<'_, S>) {
         if self.syncs.active.is_some() {
             return;
         }
@@ -174,7 +174,7 @@ impl Node {
         }
         let sums = sums((0..=u8::MAX).map(|branch| (branch, tree.branch(branch))));
         let since = self.beat;
-        self.syncs.lent.insert(link, ServedTree { sync, tree, since });
+        self.syncs.served.insert(link, ServedTree { sync, tree, since });
         self.say(step, vec![link], Message::Branches { sync, sums });
     }
 
@@ -205,8 +205,8 @@ impl Node {
         cut: Tick,
         branches: &[u8],
     ) {
-        let tree = match self.syncs.lent.remove(&link) {
-            Some(ServedTree { sync: lent, tree, since: _ }) if lent == sync => tree,
+        let tree = match self.syncs.served.remove(&link) {
+            Some(ServedTree { sync: served, tree, since: _ }) if served == sync => tree,
             _ => step.cache.tree(self.compared(link, cut), step.now),
         };
         for (place, &branch) in branches.iter().enumerate() {

@@ -55,7 +55,7 @@ struct Network {
 }
 
 pub(super) fn policy() -> StorePolicy {
-    StorePolicy { forgiveness: Duration::from_millis(10), ..crate::store::fixture::policy() }
+    StorePolicy { max_clock_skew: Duration::from_millis(10), ..crate::store::fixture::policy() }
 }
 
 impl Network {
@@ -273,7 +273,7 @@ impl Network {
 }
 
 #[test]
-fn what_one_learns_all_know() {
+fn a_failure_that_one_member_learns_reaches_all() {
     let mut network = Network::of(5);
     network.fails(2, "cn=alice", "old");
     network.run();
@@ -342,7 +342,7 @@ fn the_first_start_of_a_cluster_waits_for_nobody() {
 }
 
 #[test]
-fn nobody_is_waited_for_without_end() {
+fn every_wait_for_a_member_has_a_timeout() {
     let mut network = Network::new();
     network.add("corp-0", 0);
     network.handle(0, NodeEvent::Discovered { others: 4 });
@@ -353,7 +353,7 @@ fn nobody_is_waited_for_without_end() {
 }
 
 #[test]
-fn what_push_lost_a_comparison_finds() {
+fn a_comparison_finds_facts_that_push_lost() {
     let mut network = Network::of(2);
     for number in 0..500 {
         network.fails(number % 2, &format!("cn=both{number}"), "old");
@@ -383,7 +383,7 @@ fn what_push_lost_a_comparison_finds() {
 }
 
 #[test]
-fn a_healed_partition_needs_nobody() {
+fn a_healed_partition_is_repaired_without_an_administrator() {
     let mut network = Network::of(4);
     for (one, other) in [(0, 2), (0, 3), (1, 2), (1, 3)] {
         network.cut(one, other);
@@ -421,7 +421,7 @@ fn a_healed_partition_does_not_wait_for_the_next_comparison_of_all() {
 
 /// A member without a connection to a new one would let its clients' binds go beside the new one's.
 #[test]
-fn who_joins_waits_a_moment_until_it_is_dialled_back() {
+fn a_joiner_waits_a_moment_until_it_is_dialled_back() {
     let mut network = Network::of(1);
     for (number, answers) in [(1, true), (2, false)] {
         network.add(&format!("corp-{number}"), 0);
@@ -488,7 +488,7 @@ fn a_holder_that_hangs_frees_its_lease_too() {
 }
 
 #[test]
-fn an_owner_that_dies_or_hangs_is_done_without() {
+fn binds_go_on_when_an_owner_dies_or_hangs() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     let owner = network.pods[0].node.settings.node;
@@ -516,7 +516,7 @@ fn passes_from_0_to_2(network: &Network) -> Credential {
 }
 
 #[test]
-fn those_who_waited_for_an_owner_that_dies_share_one_attempt() {
+fn waiters_of_an_owner_that_dies_share_one_attempt() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     let _dies = network.lead(0, &credential);
@@ -565,7 +565,7 @@ fn an_owner_that_does_not_know_yet_that_it_is_one_grants_all_the_same() {
 }
 
 #[test]
-fn who_leaves_hands_over_and_leaves_no_ghost() {
+fn a_leaving_member_hands_over_its_facts_and_is_removed() {
     let mut network = Network::of(3);
     network.fails(0, "cn=alice", "old");
     network.handle(0, NodeEvent::Leave);
@@ -583,7 +583,7 @@ fn who_leaves_hands_over_and_leaves_no_ghost() {
 }
 
 #[test]
-fn who_vanishes_is_suspected_and_its_successor_takes_its_place() {
+fn a_vanished_member_is_suspected_and_replaced_by_its_next_run() {
     let mut network = Network::of(2);
     network.cut(0, 1);
     let states = |network: &Network| {
@@ -630,7 +630,7 @@ fn a_flush_is_acknowledged_after_it_was_taken_in() {
 }
 
 #[test]
-fn clusters_an_hour_apart_that_meet_forgive_rather_than_refuse() {
+fn clusters_an_hour_apart_drop_their_failures_when_they_meet() {
     let mut network = Network::new();
     network.add("slow", 0);
     network.add("fast", 3_600_000);

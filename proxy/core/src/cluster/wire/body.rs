@@ -189,13 +189,13 @@ fn put_answer(out: &mut Vec<u8>, ask: AskId, answer: &LeaseAnswer) -> Result<(),
         LeaseAnswer::Granted => 0,
         LeaseAnswer::Free => 1,
         LeaseAnswer::Waiting => 2,
-        LeaseAnswer::Verdict(verdict) if verdict.travels() => 3,
+        LeaseAnswer::Verdict(verdict) if verdict.fits_in_message() => 3,
         LeaseAnswer::Verdict(_) => 1,
         LeaseAnswer::Unable => 4,
     };
     fields(out, &[&ask.0.to_le_bytes(), &[code]])?;
     match answer {
-        LeaseAnswer::Verdict(verdict) if verdict.travels() => put_verdict(out, verdict),
+        LeaseAnswer::Verdict(verdict) if verdict.fits_in_message() => put_verdict(out, verdict),
         LeaseAnswer::Granted
         | LeaseAnswer::Free
         | LeaseAnswer::Waiting
@@ -217,13 +217,13 @@ fn answer(octets: &mut Octets<'_>) -> Result<LeaseAnswer, DecodeError> {
 
 fn put_conclusion(out: &mut Vec<u8>, ask: AskId, conclusion: &Conclusion) -> Result<(), EncodeError> {
     let code = match conclusion {
-        Conclusion::Verdict(verdict) if verdict.travels() => 0,
+        Conclusion::Verdict(verdict) if verdict.fits_in_message() => 0,
         Conclusion::Success => 1,
         Conclusion::Fault | Conclusion::Verdict(_) => 2,
     };
     fields(out, &[&ask.0.to_le_bytes(), &[code]])?;
     match conclusion {
-        Conclusion::Verdict(verdict) if verdict.travels() => put_verdict(out, verdict),
+        Conclusion::Verdict(verdict) if verdict.fits_in_message() => put_verdict(out, verdict),
         Conclusion::Verdict(_) | Conclusion::Success | Conclusion::Fault => Ok(()),
     }
 }

@@ -15,45 +15,45 @@ use crate::time::Tick;
 
 pub(super) const RECORD: usize = 65;
 
-const HOLDS: [Validity; 4] = [Validity::NotAtAll, Validity::ForTtl, Validity::Settling, Validity::UntilChange];
+const VALIDITIES: [Validity; 4] = [Validity::ThisNameOnly, Validity::ForTtl, Validity::Settling, Validity::UntilChange];
 
-pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: AccountEvent { at, what } }: &AccountFact) {
+pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEvent { at, kind } }: &AccountFact) {
     let mut record = [0; RECORD];
     let mut set = |start: usize, octets: &[u8]| record[start..start + octets.len()].copy_from_slice(octets);
-    let bits = |mark: Option<PasswordVersion>| mark.map_or(0, PasswordVersion::bits).to_le_bytes();
-    let kind = match what {
+    let bits = |version: Option<PasswordVersion>| version.map_or(0, PasswordVersion::bits).to_le_bytes();
+    let code = match kind {
         EventKind::LoggedInAs(_) => 1,
         EventKind::Named(_) => 2,
-        EventKind::Right { .. } => 3,
-        EventKind::Wrong(_) => 4,
+        EventKind::Succeeded { .. } => 3,
+        EventKind::Failed(_) => 4,
         EventKind::HeldBack(_) => 5,
         EventKind::HoldBegan { .. } => 6,
         EventKind::ChangedUnseen(_) => 7,
-        EventKind::Pardoned => 8,
+        EventKind::FailuresForgotten => 8,
         EventKind::Changed(_) => 9,
     };
-    set(0, &holder.octets());
-    set(16, &[u8::from(matches!(holder, RecordKey::Name(_))), kind]);
+    set(0, &record_key.octets());
+    set(16, &[u8::from(matches!(record_key, RecordKey::Name(_))), code]);
     set(18, &at.0.to_le_bytes());
-    match what {
+    match kind {
         EventKind::LoggedInAs(name) | EventKind::Named(name) => set(26, &name.0),
-        EventKind::Right { password, mark } => {
+        EventKind::Succeeded { password, version } => {
             set(26, &password.0.to_le_bytes());
-            set(34, &bits(mark));
+            set(34, &bits(version));
         }
-        EventKind::Wrong(FailedAttempt { presented, .. }) | EventKind::HeldBack(presented) => {
-            let PresentedPassword { password, source, mark, is_old } = presented;
+        EventKind::Failed(FailedAttempt { presented, .. }) | EventKind::HeldBack(presented) => {
+            let PresentedPassword { password, source, version, is_stale } = presented;
             set(26, &password.0.to_le_bytes());
-            set(34, &bits(mark));
+            set(34, &bits(version));
             set(42, &source.0.to_le_bytes());
-            set(46, &[u8::from(is_old)]);
+            set(46, &[u8::from(is_stale)]);
         }
         EventKind::HoldBegan { spent } => set(57, &spent.to_le_bytes()),
-        EventKind::ChangedUnseen(mark) | EventKind::Changed(mark) => set(34, &bits(Some(mark))),
-        EventKind::Pardoned => {}
+        EventKind::ChangedUnseen(version) | EventKind::Changed(version) => set(34, &bits(Some(version))),
+        EventKind::FailuresForgotten => {}
     }
-    if let EventKind::Wrong(FailedAttempt { presented: _, holds, until, level, spent, shown_by }) = what {
-        set(47, &[HOLDS.iter().take_while(|known| **known != holds).count() as u8]);
+    if let EventKind::Failed(FailedAttempt { presented: _, validity, until, level, spent, shown_by }) = kind {
+        set(47, &[VALIDITIES.iter().take_while(|known| **known != validity).count() as u8]);
         set(48, &until.0.to_le_bytes());
         set(56, &[level]);
         set(57, &spent.to_le_bytes());
@@ -66,20 +66,20 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { holder, event: AccountEvent 
 pub(super) fn read(record: &[u8; RECORD], tick: fn(u64) -> Tick) -> Option<AccountFact> {
     let long = |start| u64::from_le_bytes(part(record, start));
     let short = |start| u32::from_le_bytes(part(record, start));
-    let holder = match record[16] {
+    let record_key = match record[16] {
         0 => RecordKey::Account(AccountId(part(record, 0))),
         1 => RecordKey::Name(NameKey(part(record, 0))),
         _ => return None,
     };
-    let (password, mark, spent) = (PasswordTag(long(26)), PasswordVersion::from_bits(long(34)), short(57));
-    let presented = PresentedPassword { password, source: SourceTag(short(42)), mark, is_old: record[46] != 0 };
-    let what = match record[17] {
+    let (password, version, spent) = (PasswordTag(long(26)), PasswordVersion::from_bits(long(34)), short(57));
+    let presented = PresentedPassword { password, source: SourceTag(short(42)), version, is_stale: record[46] != 0 };
+    let kind = match record[17] {
         1 => EventKind::LoggedInAs(NameKey(part(record, 26))),
         2 => EventKind::Named(NameKey(part(record, 26))),
-        3 => EventKind::Right { password, mark },
-        4 => EventKind::Wrong(FailedAttempt {
+        3 => EventKind::Succeeded { password, version },
+        4 => EventKind::Failed(FailedAttempt {
             presented,
-            holds: HOLDS.get(usize::from(record[47])).copied().unwrap_or(Validity::NotAtAll),
+            validity: VALIDITIES.get(usize::from(record[47])).copied().unwrap_or(Validity::ThisNameOnly),
             until: tick(long(48)),
             level: record[56],
             spent,
@@ -87,10 +87,10 @@ pub(super) fn read(record: &[u8; RECORD], tick: fn(u64) -> Tick) -> Option<Accou
         }),
         5 => EventKind::HeldBack(presented),
         6 => EventKind::HoldBegan { spent },
-        7 => EventKind::ChangedUnseen(mark?),
-        8 => EventKind::Pardoned,
-        9 => EventKind::Changed(mark?),
+        7 => EventKind::ChangedUnseen(version?),
+        8 => EventKind::FailuresForgotten,
+        9 => EventKind::Changed(version?),
         _ => return None,
     };
-    Some(AccountFact { holder, event: AccountEvent { at: tick(long(18)), what } })
+    Some(AccountFact { record_key, event: AccountEvent { at: tick(long(18)), kind } })
 }

@@ -51,7 +51,7 @@ fn past_number(past: EventTime) -> u64 {
     past.tick().map_or(0, |at| at.0.saturating_add(1))
 }
 
-/// Returns the rest of a life at `sent`; negative if it is over.
+/// Returns the remaining TTL at `sent`; negative if it is over.
 fn remaining(expires: Tick, sent: Tick) -> i64 {
     // Only a bug could give them more than 44 bits. It must not turn into a long life.
     let signed = |tick: Tick| tick.0.min(LATEST) as i64;
@@ -155,7 +155,7 @@ pub(super) fn put(out: &mut Vec<u8>, sent: Tick, facts: &[Fact]) -> Result<(), E
 }
 
 fn put_failure(out: &mut Vec<u8>, sent: Tick, failure: &FailureFact, verdict_index: u16) {
-    let FailureFact { name, digest, stamp, expires, level, state, verdict: _ } = failure;
+    let FailureFact { name, digest, stamp, expires, level, password_version, verdict: _ } = failure;
     let mut record = [0; FAILURE];
     record[..16].copy_from_slice(&name.0);
     record[16..32].copy_from_slice(&digest.0);
@@ -163,7 +163,7 @@ fn put_failure(out: &mut Vec<u8>, sent: Tick, failure: &FailureFact, verdict_ind
     record[40..48].copy_from_slice(&remaining(*expires, sent).to_le_bytes());
     record[48..50].copy_from_slice(&verdict_index.to_le_bytes());
     record[50] = *level;
-    record[51..].copy_from_slice(&state.map_or(0, PasswordVersion::bits).to_le_bytes());
+    record[51..].copy_from_slice(&password_version.map_or(0, PasswordVersion::bits).to_le_bytes());
     out.extend_from_slice(&record);
 }
 
@@ -184,7 +184,7 @@ fn put_name(out: &mut Vec<u8>, facts: &NameFacts) {
 
 /// Appends a verdict, preceded by its length.
 pub(super) fn put_verdict(out: &mut Vec<u8>, verdict: &Verdict) -> Result<(), EncodeError> {
-    if !verdict.travels() {
+    if !verdict.fits_in_message() {
         return Err(EncodeError::Verdict);
     }
     out.extend_from_slice(&short(verdict.len())?.to_le_bytes());
@@ -244,7 +244,7 @@ fn failure(record: &[u8; FAILURE], sent: Tick, verdicts: &[Arc<Verdict>]) -> Res
         stamp: Stamp::from_bits(u64::from_le_bytes(part(record, 32))),
         expires: expires(i64::from_le_bytes(part(record, 40)), sent),
         level: record[50],
-        state: PasswordVersion::from_bits(u64::from_le_bytes(part(record, 51))),
+        password_version: PasswordVersion::from_bits(u64::from_le_bytes(part(record, 51))),
         verdict: Arc::clone(verdicts.get(usize::from(index)).ok_or(DecodeError::Value("verdict index"))?),
     })
 }

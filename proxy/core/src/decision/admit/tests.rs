@@ -153,7 +153,7 @@ fn the_former_password_waits_for_logins_that_may_be_on_their_way() {
 }
 
 #[test]
-fn a_new_password_waits_for_them_only_close_to_a_lock() {
+fn a_new_password_waits_for_logins_in_flight_only_close_to_a_lock() {
     for (failures, steps) in [(2, "password read send"), (3, "password read wait read send")] {
         let mut site = Site::new(Protection::ByAccount);
         site.bind("a", "right");

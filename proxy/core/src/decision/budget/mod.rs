@@ -1,4 +1,4 @@
-//! The soft lockout: how many failures an account has spent, and who gets the attempts that are left. Pure.
+//! The soft lockout: how many failures an account has spent, and who gets the attempts that are left.
 //!
 //! Anybody may try until one attempt is left before the reserve. That one is kept for the owner. Beyond it there is one
 //! more after a flush, after a change of the password, and whenever the directory's own lock would have ended; but never
@@ -37,7 +37,7 @@ pub struct Budget<'a> {
     /// The server that was read.
     pub server: ServerTag,
     /// The last flush, or change of the password through a member.
-    pub pardoned: Option<Tick>,
+    pub failures_forgotten_at: Option<Tick>,
     pub now: Tick,
 }
 
@@ -49,16 +49,16 @@ pub struct Candidate {
     /// True if it was right before the last change of the account, and has not failed since.
     pub was_right: bool,
     /// See [`Record::is_old`].
-    pub is_old: bool,
+    pub is_stale: bool,
 }
 
-/// What is left of a budget.
+/// The attempts that are left in a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttemptsLeft {
     /// Every password is tried.
     Free,
     /// One attempt, for the owner.
-    Kept,
+    Reserved,
     Nothing,
 }
 
@@ -90,10 +90,12 @@ impl Budget<'_> {
             AttemptsLeft::Free
         } else if self.would_lock(spent) {
             // The members' own count misses unlocks and logins elsewhere, so there an administrator knows better.
-            let is_overruled = self.counter().is_none() && self.pardoned >= self.last_failure() && self.is_pardoned();
-            if is_overruled { AttemptsLeft::Kept } else { AttemptsLeft::Nothing }
-        } else if spent < self.limit() || self.is_pardoned() || self.has_held_long_enough(spent) {
-            AttemptsLeft::Kept
+            let is_overruled = self.counter().is_none()
+                && self.failures_forgotten_at >= self.last_failure()
+                && self.has_extra_attempt();
+            if is_overruled { AttemptsLeft::Reserved } else { AttemptsLeft::Nothing }
+        } else if spent < self.limit() || self.has_extra_attempt() || self.has_held_long_enough(spent) {
+            AttemptsLeft::Reserved
         } else {
             AttemptsLeft::Nothing
         }
@@ -101,30 +103,31 @@ impl Budget<'_> {
 
     /// Returns true if the password may be tried.
     #[must_use]
-    pub fn allows(&self, claim: &Candidate) -> bool {
+    pub fn allows(&self, candidate: &Candidate) -> bool {
         let (left, spent) = (self.left(), self.spent());
-        if left == AttemptsLeft::Free || (claim.was_right && !self.would_lock(spent)) {
+        if left == AttemptsLeft::Free || (candidate.was_right && !self.would_lock(spent)) {
             return true;
         }
         if left == AttemptsLeft::Nothing {
             return false;
         }
         let has_waited = self.has_held_long_enough(spent);
-        let is_open = (has_waited || self.is_pardoned()) && self.is_quiet(claim);
-        if claim.is_old {
+        let is_open = (has_waited || self.has_extra_attempt()) && self.is_quiet(candidate);
+        if candidate.is_stale {
             // Most likely a device, which must leave an attempt to the owner.
             let leaves_one = !self.would_lock(spent.saturating_add(1));
             return is_open && (leaves_one || (has_waited && spent < self.limit()));
         }
-        is_open || (self.welcomes_newcomers() && !self.has_been_failing(claim)) || self.is_repeated(claim)
+        is_open || (self.welcomes_newcomers() && !self.has_been_failing(candidate)) || self.is_repeated(candidate)
     }
 
     /// Returns true if the attempt that is kept goes to a source that has not been failing. One that a shrunken reserve has
     /// given up does not, unless only devices have failed: guessers stay within the configured reserve.
     #[must_use]
     pub fn welcomes_newcomers(&self) -> bool {
-        let only_devices = !self.record.is_calm() && self.record.unproven().all(|other| other.is_old);
-        self.policy.reserve(self.reserve) == self.reserve || self.is_pardoned() || only_devices
+        let only_devices = !self.record.has_no_attempts_since_success()
+            && self.record.attempts_since_success().all(|other| other.is_stale);
+        self.policy.reserve(self.reserve) == self.reserve || self.has_extra_attempt() || only_devices
     }
 
     fn counter(&self) -> Option<u32> {
@@ -150,7 +153,8 @@ impl Budget<'_> {
         let Some(state) = self.state else { return !has_succeeded_since };
         let was_cleared = match state.changed {
             PasswordChange::Password(time) if !state.directory.keeps_failures_after_change() => {
-                wrong.presented.mark != Some(state.credential) && self.tick_of(state, time).after(ROUNDING) >= at
+                wrong.presented.version != Some(state.password_version)
+                    && self.tick_of(state, time).after(ROUNDING) >= at
             }
             _ => false,
         };
@@ -169,8 +173,8 @@ impl Budget<'_> {
     }
 
     /// Returns true if a flush or a new password has given an attempt that no new password has used yet.
-    fn is_pardoned(&self) -> bool {
-        let new = || self.record.failures().filter(|(_, wrong)| !wrong.presented.is_old);
+    fn has_extra_attempt(&self) -> bool {
+        let new = || self.record.failures().filter(|(_, wrong)| !wrong.presented.is_stale);
         let is_unused =
             |flushed: Tick| self.now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && new().all(|(at, _)| at <= flushed);
         let has_new_password = |state: &AccountState| {
@@ -179,9 +183,9 @@ impl Budget<'_> {
             // Failures since then are known to be those of old passwords only if they passed here.
             let is_known =
                 state.last_failure <= Some(changed) || self.last_failure() >= Some(self.tick_of(state, changed));
-            is_recent && is_known && new().all(|(_, wrong)| wrong.presented.mark != Some(state.credential))
+            is_recent && is_known && new().all(|(_, wrong)| wrong.presented.version != Some(state.password_version))
         };
-        self.pardoned.is_some_and(is_unused)
+        self.failures_forgotten_at.is_some_and(is_unused)
             || self.state.is_some_and(|state| state.directory.keeps_failures_after_change() && has_new_password(state))
     }
 
@@ -205,21 +209,21 @@ impl Budget<'_> {
     }
 
     /// Returns true if no other new password was held back lately.
-    fn is_quiet(&self, claim: &Candidate) -> bool {
+    fn is_quiet(&self, candidate: &Candidate) -> bool {
         let time = self.policy.lockout.map_or(GUESSING_ENDS_AFTER, |lock| GUESSING_ENDS_AFTER.min(lock / 2));
         let mut lately = self.record.held_back().take_while(|(at, _)| self.now < at.after(time));
-        lately.all(|(_, held)| held.is_old || claim.password.has(held.password))
+        lately.all(|(_, held)| held.is_stale || candidate.password.has(held.password))
     }
 
     /// The old passwords of devices do not count: they often come from the same server as the owner's.
-    fn has_been_failing(&self, claim: &Candidate) -> bool {
-        let mut others = self.record.unproven().filter(|other| !claim.password.has(other.password));
-        others.any(|other| other.source == claim.source && !other.is_old)
+    fn has_been_failing(&self, candidate: &Candidate) -> bool {
+        let mut others = self.record.attempts_since_success().filter(|other| !candidate.password.has(other.password));
+        others.any(|other| other.source == candidate.source && !other.is_stale)
     }
 
-    fn is_repeated(&self, claim: &Candidate) -> bool {
-        let before = self.record.held_back().find(|(_, held)| claim.password.has(held.password));
-        before.is_some_and(|(at, _)| self.now >= at.after(MIN_RETYPE_PAUSE) || self.pardoned >= Some(at))
+    fn is_repeated(&self, candidate: &Candidate) -> bool {
+        let before = self.record.held_back().find(|(_, held)| candidate.password.has(held.password));
+        before.is_some_and(|(at, _)| self.now >= at.after(MIN_RETYPE_PAUSE) || self.failures_forgotten_at >= Some(at))
     }
 }
 

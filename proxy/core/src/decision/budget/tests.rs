@@ -28,8 +28,8 @@ impl Site {
         }
     }
 
-    fn note(&self, what: EventKind) {
-        self.cache.note(RecordKey::Account(self.state.account), what, self.now);
+    fn note(&self, kind: EventKind) {
+        self.cache.add_event(RecordKey::Account(self.state.account), kind, self.now);
     }
 
     fn wait(&mut self, seconds: u64) {
@@ -40,22 +40,23 @@ impl Site {
     /// Presents a wrong password. Returns true if it is tried.
     fn tries(&mut self, source: u32, password: u64) -> bool {
         self.now.0 += 10;
-        let (record, mark) = (self.cache.record(RecordKey::Account(self.state.account)), Some(self.state.credential));
+        let (record, version) =
+            (self.cache.record(RecordKey::Account(self.state.account)), Some(self.state.password_version));
         let Self { policy, now, shown_by, .. } = *self;
-        let (state, pardoned) = (Some(&self.state), record.pardoned());
-        let budget = Budget { policy, reserve: 2, record: &record, state, server: HERE, pardoned, now };
+        let (state, failures_forgotten_at) = (Some(&self.state), record.failures_forgotten_at());
+        let budget = Budget { policy, reserve: 2, record: &record, state, server: HERE, failures_forgotten_at, now };
         let (password, source) = (PasswordTags { current: PasswordTag(password), previous: None }, SourceTag(source));
-        let is_old = record.is_old(password, mark);
+        let is_stale = record.is_stale(password, version);
         let (allows, spent) =
-            (budget.allows(&Candidate { password, source, was_right: false, is_old }), budget.spent() + 1);
-        let presented = PresentedPassword { password: password.current, source, mark, is_old };
+            (budget.allows(&Candidate { password, source, was_right: false, is_stale }), budget.spent() + 1);
+        let presented = PresentedPassword { password: password.current, source, version, is_stale };
         if !allows {
             self.note(EventKind::HeldBack(presented));
             return false;
         }
-        self.note(EventKind::Wrong(FailedAttempt {
+        self.note(EventKind::Failed(FailedAttempt {
             presented,
-            holds: Validity::UntilChange,
+            validity: Validity::UntilChange,
             until: now,
             level: 1,
             spent,
@@ -99,9 +100,9 @@ fn a_flush_gives_the_owner_one_attempt_that_cannot_lock() {
     let mut site = Site::new(Kind::OpenLdap, 5);
     site.guesses(100);
     assert!(site.tries(OWNER, 1));
-    site.note(EventKind::Pardoned);
+    site.note(EventKind::FailuresForgotten);
     assert_eq!((site.guesses(200), site.tries(OWNER + 1, 2), site.tries(OWNER + 2, 3)), (0, true, false));
-    site.note(EventKind::Pardoned);
+    site.note(EventKind::FailuresForgotten);
     assert_eq!((site.state.failures, site.tries(OWNER + 3, 4)), (Some(4), false));
 }
 
@@ -135,14 +136,14 @@ fn failures_count_that_the_server_does_not_show() {
 fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
     let state = AccountState { failures: None, ..account(Kind::OpenLdap, 5, 0, Lock::Open) };
     let mut site = Site { shown_by: None, state, ..Site::new(Kind::OpenLdap, 2) };
-    site.note(EventKind::Right {
+    site.note(EventKind::Succeeded {
         password: PasswordTag(1),
-        mark: Some(account(Kind::OpenLdap, 4, 0, Lock::Open).credential),
+        version: Some(account(Kind::OpenLdap, 4, 0, Lock::Open).password_version),
     });
-    site.note(EventKind::Pardoned);
+    site.note(EventKind::FailuresForgotten);
     assert_eq!((site.tries(OWNER, 1), site.tries(GUESSER, 2)), (true, false), "the former password, and a guess");
     site.wait(20);
-    site.note(EventKind::Pardoned);
+    site.note(EventKind::FailuresForgotten);
     assert!(site.tries(OWNER, 3));
 }
 

@@ -4,7 +4,7 @@ use crate::account::{AccountId, PasswordVersion};
 use crate::store::key::{NameKey, PasswordTag};
 use crate::time::Tick;
 
-/// Whose record it is.
+/// The account or name that a record is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordKey {
     Account(AccountId),
@@ -31,7 +31,7 @@ impl RecordKey {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AccountFact {
-    pub holder: RecordKey,
+    pub record_key: RecordKey,
     pub event: AccountEvent,
 }
 
@@ -39,7 +39,7 @@ pub struct AccountFact {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountEvent {
     pub at: Tick,
-    pub what: EventKind,
+    pub kind: EventKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -48,21 +48,21 @@ pub enum EventKind {
     LoggedInAs(NameKey),
     /// The name leads to the account, and a password has failed since. Guessers cannot displace the names of logins.
     Named(NameKey),
-    Right {
+    Succeeded {
         password: PasswordTag,
-        mark: Option<PasswordVersion>,
+        version: Option<PasswordVersion>,
     },
-    Wrong(FailedAttempt),
+    Failed(FailedAttempt),
     HeldBack(PresentedPassword),
     /// The soft lockout began to hold passwords back, at so many failures.
     HoldBegan {
         spent: u32,
     },
-    /// Another password has become right while the directory showed this same state.
+    /// Another password has become right while the directory showed this same version.
     ChangedUnseen(PasswordVersion),
     /// A flush, or a change of the password through a member.
-    Pardoned,
-    /// A read showed this state for the first time, so the passwords that were right are in doubt.
+    FailuresForgotten,
+    /// A read showed this version for the first time, so the good passwords may be outdated.
     Changed(PasswordVersion),
 }
 
@@ -71,17 +71,17 @@ pub enum EventKind {
 pub struct PresentedPassword {
     pub password: PasswordTag,
     pub source: SourceTag,
-    /// The state of the account at that time, if it was read.
-    pub mark: Option<PasswordVersion>,
+    /// The account's password version at that time, if it was read.
+    pub version: Option<PasswordVersion>,
     /// True if it had failed before, or was in use before the last change. Such a password comes from a device.
-    pub is_old: bool,
+    pub is_stale: bool,
 }
 
 /// A password that a directory refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FailedAttempt {
     pub presented: PresentedPassword,
-    pub holds: Validity,
+    pub validity: Validity,
     /// End of its TTL.
     pub until: Tick,
     /// See [`crate::store::FailureFact::level`].
@@ -96,7 +96,7 @@ pub struct FailedAttempt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Validity {
     /// The name may have been at fault, and not the password.
-    NotAtAll,
+    ThisNameOnly,
     ForTtl,
     /// The former password failed right after a change, and a second change could carry the same time. It holds until
     /// the next change once something shows that there was no second one.
@@ -124,9 +124,9 @@ impl EventKind {
     /// Returns the number of events of this kind that a record keeps.
     pub(super) fn limit(&self) -> usize {
         match self {
-            Self::HoldBegan { .. } | Self::ChangedUnseen(_) | Self::Pardoned | Self::Changed(_) => 1,
-            Self::Right { .. } => 2,
-            Self::LoggedInAs(_) | Self::Wrong(_) => 16,
+            Self::HoldBegan { .. } | Self::ChangedUnseen(_) | Self::FailuresForgotten | Self::Changed(_) => 1,
+            Self::Succeeded { .. } => 2,
+            Self::LoggedInAs(_) | Self::Failed(_) => 16,
             Self::Named(_) => 32,
             // So many guesses may come between two tries of the owner.
             Self::HeldBack(_) => 1024,
@@ -141,9 +141,10 @@ impl EventKind {
     pub(super) fn has_subject_of(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::HeldBack(one), Self::HeldBack(two)) => one.password == two.password,
-            (Self::Wrong(FailedAttempt { presented: one, .. }), Self::Wrong(FailedAttempt { presented: two, .. })) => {
-                (one.password, one.mark) == (two.password, two.mark)
-            }
+            (
+                Self::Failed(FailedAttempt { presented: one, .. }),
+                Self::Failed(FailedAttempt { presented: two, .. }),
+            ) => (one.password, one.version) == (two.password, two.version),
             _ => self.is_of_kind(other) && self.name() == other.name() && self.password() == other.password(),
         }
     }
@@ -152,9 +153,9 @@ impl EventKind {
         matches!(self, Self::HeldBack(_))
     }
 
-    /// Returns true if it stays, however old it is.
-    pub(in crate::store) fn lasts(&self) -> bool {
-        matches!(self, Self::LoggedInAs(_) | Self::Right { .. } | Self::ChangedUnseen(_))
+    /// Returns true for the events that are kept, however old they are.
+    pub(in crate::store) fn never_expires(&self) -> bool {
+        matches!(self, Self::LoggedInAs(_) | Self::Succeeded { .. } | Self::ChangedUnseen(_))
     }
 
     pub(super) fn name(&self) -> Option<NameKey> {
@@ -166,14 +167,14 @@ impl EventKind {
 
     pub(super) fn password(&self) -> Option<PasswordTag> {
         match self {
-            Self::Right { password, .. } => Some(*password),
+            Self::Succeeded { password, .. } => Some(*password),
             other => other.presented().map(|presented| presented.password),
         }
     }
 
     pub(super) fn presented(&self) -> Option<&PresentedPassword> {
         match self {
-            Self::Wrong(FailedAttempt { presented, .. }) | Self::HeldBack(presented) => Some(presented),
+            Self::Failed(FailedAttempt { presented, .. }) | Self::HeldBack(presented) => Some(presented),
             _ => None,
         }
     }

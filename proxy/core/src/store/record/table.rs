@@ -32,9 +32,9 @@ struct RecordTable {
     quota: usize,
     evicted: u64,
     /// Position of the next eviction.
-    hand: Hand,
+    eviction_hand: Hand,
     /// Position of the next sweep.
-    broom: Hand,
+    sweep_hand: Hand,
 }
 
 impl Default for Records {
@@ -44,39 +44,39 @@ impl Default for Records {
 }
 
 impl Records {
-    pub(in crate::store) fn get(&self, holder: RecordKey) -> Option<&Arc<Record>> {
-        let table = if matches!(holder, RecordKey::Account(_)) { &self.accounts } else { &self.names };
-        table.slab.get(*table.by_holder.get(&holder)?).map(|(_, record)| record)
+    pub(in crate::store) fn get(&self, record_key: RecordKey) -> Option<&Arc<Record>> {
+        let table = if matches!(record_key, RecordKey::Account(_)) { &self.accounts } else { &self.names };
+        table.slab.get(*table.by_holder.get(&record_key)?).map(|(_, record)| record)
     }
 
     /// Returns the record of the account that has this name, or else that of the name.
     pub(in crate::store) fn of_name(&self, name: NameKey) -> Option<(RecordKey, &Arc<Record>)> {
         match self.accounts.by_name.get(&name).and_then(|slot| self.accounts.slab.get(*slot)) {
-            Some((holder, record)) => Some((*holder, record)),
+            Some((record_key, record)) => Some((*record_key, record)),
             None => Some((RecordKey::Name(name), self.get(RecordKey::Name(name))?)),
         }
     }
 
     /// Returns false if it was no news.
-    pub(in crate::store) fn add(&mut self, &AccountFact { holder, event }: &AccountFact, now: Tick) -> bool {
-        let table = if matches!(holder, RecordKey::Account(_)) { &mut self.accounts } else { &mut self.names };
-        is_kept(&event, now) && table.add(holder, event)
+    pub(in crate::store) fn add(&mut self, &AccountFact { record_key, event }: &AccountFact, now: Tick) -> bool {
+        let table = if matches!(record_key, RecordKey::Account(_)) { &mut self.accounts } else { &mut self.names };
+        is_kept(&event, now) && table.add(record_key, event)
     }
 
     /// Visits the next `slots` records, and drops their old events.
     pub(in crate::store) fn sweep(&mut self, slots: usize, now: Tick) {
         for table in [&mut self.accounts, &mut self.names] {
             for _ in 0..slots.min(table.slab.slots() as usize) {
-                let slot = table.broom.advance(&table.slab);
+                let slot = table.sweep_hand.advance(&table.slab);
                 table.retain(slot, |event| is_kept(event, now));
             }
         }
     }
 
     /// Drops all events whose time matters, because the clock has jumped.
-    pub(in crate::store) fn leap(&mut self) {
+    pub(in crate::store) fn after_clock_jump(&mut self) {
         for table in [&mut self.accounts, &mut self.names] {
-            (0..table.slab.slots()).for_each(|slot| table.retain(slot, |event| event.what.lasts()));
+            (0..table.slab.slots()).for_each(|slot| table.retain(slot, |event| event.kind.never_expires()));
         }
     }
 
@@ -89,7 +89,9 @@ impl Records {
     pub(in crate::store) fn at(&self, slot: u32) -> impl Iterator<Item = AccountFact> {
         let table = if slot.is_multiple_of(2) { &self.accounts } else { &self.names };
         let record = table.slab.get(slot / 2).into_iter();
-        record.flat_map(|&(holder, ref record)| record.events.iter().map(move |&event| AccountFact { holder, event }))
+        record.flat_map(|&(record_key, ref record)| {
+            record.events.iter().map(move |&event| AccountFact { record_key, event })
+        })
     }
 
     pub(in crate::store) fn evicted(&self) -> u64 {
@@ -98,7 +100,7 @@ impl Records {
 }
 
 fn is_kept(event: &AccountEvent, now: Tick) -> bool {
-    event.what.lasts() || now < event.at.after(EVENT_RETENTION)
+    event.kind.never_expires() || now < event.at.after(EVENT_RETENTION)
 }
 
 impl RecordTable {
@@ -110,15 +112,15 @@ impl RecordTable {
             events: 0,
             quota,
             evicted: 0,
-            hand: Hand::default(),
-            broom: Hand::default(),
+            eviction_hand: Hand::default(),
+            sweep_hand: Hand::default(),
         }
     }
 
-    fn add(&mut self, holder: RecordKey, event: AccountEvent) -> bool {
-        let slot = *self.by_holder.entry(holder).or_insert_with(|| self.slab.insert((holder, Arc::default())));
+    fn add(&mut self, record_key: RecordKey, event: AccountEvent) -> bool {
+        let slot = *self.by_holder.entry(record_key).or_insert_with(|| self.slab.insert((record_key, Arc::default())));
         let is_news = self.edit(slot, |record| record.add(event)) == Some(true);
-        if let Some(name) = event.what.name().filter(|_| is_news) {
+        if let Some(name) = event.kind.name().filter(|_| is_news) {
             self.by_name.insert(name, slot);
         }
         if self.events > self.quota {
@@ -131,19 +133,19 @@ impl RecordTable {
     fn make_room(&mut self, grown: u32) {
         self.evicted += 1;
         let length = |slot| self.slab.get(slot).map_or(0, |(_, record)| record.events.len());
-        let passing = |record: &Record| record.events.iter().filter(|event| !event.what.lasts()).count();
+        let passing = |record: &Record| record.events.iter().filter(|event| !event.kind.never_expires()).count();
         let rank = |(_, record): &(RecordKey, Arc<Record>)| {
             (passing(record).saturating_sub(2), Reverse(record.events.iter().map(|event| event.at).max()))
         };
         let victim = if length(grown) > FAIR_SHARE {
             Some((true, grown))
         } else {
-            self.hand.find_highest(&self.slab, rank).map(|((spare, _), slot)| (spare > 0, slot))
+            self.eviction_hand.find_highest(&self.slab, rank).map(|((spare, _), slot)| (spare > 0, slot))
         };
         let Some((has_spare, slot)) = victim else { return };
         self.edit(slot, |record| {
             // The kind with the highest limit is the one of which a single event matters least.
-            let least = record.events.iter().enumerate().min_by_key(|(_, event)| Reverse(event.what.limit()));
+            let least = record.events.iter().enumerate().min_by_key(|(_, event)| Reverse(event.kind.limit()));
             match least.map(|(place, _)| place).filter(|_| has_spare) {
                 Some(place) => drop(record.events.drain(place..=place)),
                 None => record.events.clear(),
@@ -159,8 +161,8 @@ impl RecordTable {
 
     /// The only way to change a record, so that the count and the indexes follow.
     fn edit<R>(&mut self, slot: u32, change: impl FnOnce(&mut Record) -> R) -> Option<R> {
-        let (holder, record) = self.slab.get_mut(slot)?;
-        let (holder, record) = (*holder, Arc::make_mut(record));
+        let (record_key, record) = self.slab.get_mut(slot)?;
+        let (record_key, record) = (*record_key, Arc::make_mut(record));
         let (length, names) = (record.events.len(), record.names().collect::<Vec<_>>());
         let result = change(record);
         self.events = self.events - length + record.events.len();
@@ -175,7 +177,7 @@ impl RecordTable {
         }
         if record.events.is_empty() {
             self.slab.remove(slot);
-            self.by_holder.remove(&holder);
+            self.by_holder.remove(&record_key);
         }
         Some(result)
     }
@@ -194,15 +196,16 @@ mod tests {
 
     fn guess(number: u64) -> AccountEvent {
         let presented =
-            PresentedPassword { password: PasswordTag(number), source: SourceTag(1), mark: None, is_old: false };
-        AccountEvent { at: Tick(10 + number), what: EventKind::HeldBack(presented) }
+            PresentedPassword { password: PasswordTag(number), source: SourceTag(1), version: None, is_stale: false };
+        AccountEvent { at: Tick(10 + number), kind: EventKind::HeldBack(presented) }
     }
 
     fn log_in(table: &mut RecordTable, number: u64) {
-        for what in
-            [EventKind::LoggedInAs(NameKey(octets(number))), EventKind::Right { password: PasswordTag(0), mark: None }]
-        {
-            table.add(RecordKey::Account(AccountId(octets(number))), AccountEvent { at: Tick(number), what });
+        for kind in [
+            EventKind::LoggedInAs(NameKey(octets(number))),
+            EventKind::Succeeded { password: PasswordTag(0), version: None },
+        ] {
+            table.add(RecordKey::Account(AccountId(octets(number))), AccountEvent { at: Tick(number), kind });
         }
     }
 
@@ -221,8 +224,10 @@ mod tests {
         let mut records = Records { accounts: RecordTable::new(10), names: RecordTable::new(10) };
         log_in(&mut records.accounts, 1);
         for number in 2..1_000 {
-            records
-                .add(&AccountFact { holder: RecordKey::Name(NameKey(octets(number))), event: guess(number) }, Tick(0));
+            records.add(
+                &AccountFact { record_key: RecordKey::Name(NameKey(octets(number))), event: guess(number) },
+                Tick(0),
+            );
         }
         assert_eq!((records.names.events, records.names.by_holder.len()), (10, 10));
         assert!(matches!(records.of_name(NameKey(octets(1))), Some((RecordKey::Account(_), _))));
@@ -240,8 +245,8 @@ mod tests {
     fn only_right_passwords_and_their_names_stay_for_good() {
         let mut records = Records::default();
         log_in(&mut records.accounts, 1);
-        records.add(&AccountFact { holder: RecordKey::Account(AccountId(octets(1))), event: guess(1) }, Tick(0));
-        records.add(&AccountFact { holder: RecordKey::Name(NameKey(octets(2))), event: guess(1) }, Tick(0));
+        records.add(&AccountFact { record_key: RecordKey::Account(AccountId(octets(1))), event: guess(1) }, Tick(0));
+        records.add(&AccountFact { record_key: RecordKey::Name(NameKey(octets(2))), event: guess(1) }, Tick(0));
         records.sweep(10, Tick(11).after(EVENT_RETENTION));
         assert_eq!((0..records.slots()).flat_map(|slot| records.at(slot)).count(), 2);
     }

@@ -89,7 +89,13 @@ fn the_file_of_the_first_release_with_one_opens_whole() {
         facts.iter().find_map(|fact| match fact {
             Fact::Failure(failure) if (failure.name, failure.digest) == (login.name, login.digest) => {
                 let life = failure.expires.since(failure.stamp.at()).as_secs();
-                Some((lately(failure.stamp.at()), life, failure.level, failure.state.is_some(), failure.verdict.code()))
+                Some((
+                    lately(failure.stamp.at()),
+                    life,
+                    failure.level,
+                    failure.password_version.is_some(),
+                    failure.verdict.code(),
+                ))
             }
             Fact::Failure(_) | Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
         })
@@ -116,7 +122,7 @@ fn restored(key: &[u8], contents: &[u8]) -> (BindCache<()>, Vec<Fact>) {
         max_ttl: ttl,
         first_ttl: ttl,
         servers: Servers::One,
-        forgiveness: Duration::ZERO,
+        max_clock_skew: Duration::ZERO,
         rules: VerdictRules::new(&crate::config::Verdicts::default()),
         keys: Keys::new(&HashKey::from_bytes(key), None, true),
     };
@@ -148,12 +154,15 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
                 login
             };
             assert!(cache.is_last_good(&login("right")), "{user}");
-            assert!(cache.heard_of(&login("stale"), RECORDED).is_some(), "{user}");
+            assert!(cache.stored_verdict(&login("stale"), RECORDED).is_some(), "{user}");
             let record = cache.record_of(&login("right"));
             assert_eq!(record.is_some(), has_records, "{user}");
             if let Some((holder, record)) = record {
                 let tags = |password: &str| cache.password_tags(holder, password.as_bytes());
-                assert!(record.right(tags("right")).is_some() && record.wrong(tags("stale")).is_some(), "{user}");
+                assert!(
+                    record.good_password(tags("right")).is_some() && record.failure(tags("stale")).is_some(),
+                    "{user}"
+                );
                 assert!(record.held_back().any(|(_, held)| tags("guess").has(held.password)), "{user}");
             }
         }

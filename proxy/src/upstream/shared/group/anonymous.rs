@@ -28,7 +28,7 @@ pub enum Found {
 }
 
 impl Group {
-    pub fn most_anonymous_connections(&self) -> usize {
+    pub fn max_anonymous_connections(&self) -> usize {
         let targets = self.resources.pool.targets();
         self.resources.limits.get().connections
             * targets.iter().filter(|target| targets.takes_new_clients(target)).count()
@@ -69,7 +69,7 @@ impl Group {
         if self.kind != Kind::Anonymous || best.load.get() == 0 || self.opening.is_growing.replace(true) {
             return;
         }
-        let most = self.most_anonymous_connections().min(self.queues.borrow().len());
+        let most = self.max_anonymous_connections().min(self.queues.borrow().len());
         let may_grow = self.connections.borrow().iter().filter(|shared| shared.is_serving()).count() < most
             && best.target.state.slots.has_room();
         let group = self.clone();

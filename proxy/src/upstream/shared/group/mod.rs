@@ -230,7 +230,7 @@ impl Group {
         let mut newer = newer.iter().filter(|newer| newer.is_serving());
         match self.kind {
             Kind::Anonymous => {
-                shared.is_wanted.get() && newer.count() < self.most_anonymous_connections().min(queues.len())
+                shared.is_wanted.get() && newer.count() < self.max_anonymous_connections().min(queues.len())
             }
             Kind::LoggedIn => {
                 let is_usable = queues.first_key_value().is_some_and(|(oldest, _)| *oldest <= shared.bound);

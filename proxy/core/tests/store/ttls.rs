@@ -3,7 +3,7 @@
 use super::world::{FIRST_TTL, LOCKED, MAX_TTL, MUST_CHANGE, NO_SUCH_USER, Seen, TTL, WRONG, World};
 
 #[test]
-fn a_wrong_password_is_answered_from_the_store_for_its_life_and_no_longer() {
+fn a_wrong_password_is_answered_from_the_store_for_its_ttl_and_no_longer() {
     let mut world = World::new();
     assert_eq!(world.life_after_failure("cn=a", "old"), TTL);
     for _ in 0..TTL - 1 {
@@ -24,13 +24,13 @@ fn other_passwords_and_other_names_are_not_concerned() {
 }
 
 #[test]
-fn the_same_digest_failing_again_lives_twice_as_long_up_to_the_ceiling() {
+fn each_further_failure_doubles_the_ttl_up_to_the_maximum() {
     let mut world = World::new();
     let mut lives = Vec::new();
     for _ in 0..9 {
-        let life = world.life_after_failure("cn=a", "old");
-        lives.push(life);
-        world.pass(life);
+        let ttl = world.life_after_failure("cn=a", "old");
+        lives.push(ttl);
+        world.pass(ttl);
     }
     assert_eq!(lives, [900, 1800, 3600, 7200, 14_400, 28_800, 57_600, MAX_TTL, MAX_TTL]);
 }
@@ -74,9 +74,9 @@ fn the_last_good_digest_starts_short_and_then_grows() {
     world.succeed("cn=a", "p");
     let mut lives = Vec::new();
     for _ in 0..4 {
-        let life = world.life_after_failure("cn=a", "p");
-        lives.push(life);
-        world.pass(life);
+        let ttl = world.life_after_failure("cn=a", "p");
+        lives.push(ttl);
+        world.pass(ttl);
     }
     assert_eq!(lives, [FIRST_TTL, TTL, 2 * TTL, 4 * TTL]);
 }

@@ -14,7 +14,7 @@ const CROWD: u64 = 200;
 const MAX_KIB: u64 = 96;
 
 #[test]
-fn are_told_what_is_too_long() {
+fn unauthenticated_clients_are_told_what_is_too_long() {
     let (_directory, proxy) = fixture();
     assert_eq!(proxy.endpoint().connect().ask(&request::compare(ALICE, "uid", &"x".repeat(260_000))).op(), 0x6F);
     let compare = request::compare(ALICE, "uid", &"x".repeat(270_000));
@@ -71,7 +71,7 @@ fn do_not_keep_the_room_for_large_requests() {
 
 /// The proxy itself keeps the rest waiting while as many requests as allowed are outstanding.
 #[test]
-fn are_not_blamed_for_a_slow_directory() {
+fn unauthenticated_clients_are_not_blamed_for_a_slow_directory() {
     let (directory, proxy) = fixture_with(|c| {
         // Nothing connects to the directory but for this client.
         c.section("limits", "messageTimeoutSeconds: 1, maxPipelinedRequests: 1")
@@ -118,7 +118,7 @@ mod slow {
     }
 
     #[test]
-    fn hold_little() {
+    fn unauthenticated_clients_hold_little_memory() {
         for octets in [1_000_000, 250_000, 65_000] {
             let (_directory, proxy) = fixture();
             let message = unfinished(octets);
