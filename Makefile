@@ -32,6 +32,7 @@ check: ## formatting, lints of Rust and of scripts, documentation, dependency po
 	$(TIMED) "cargo fmt of the fuzz targets" cargo fmt --manifest-path proxy/fuzz/Cargo.toml --check; \
 	$(TIMED) "install shellcheck" .ci/packages <(echo shellcheck); \
 	$(TIMED) "shellcheck" .ci/shellcheck; \
+	$(TIMED) "layers of crates" .ci/layers; \
 	$(TIMED) "cargo clippy" cargo clippy --locked --workspace --all-targets --all-features --keep-going -- -D warnings; \
 	RUSTDOCFLAGS="-D warnings" $(TIMED) "cargo doc" cargo doc --locked --workspace --all-features --no-deps; \
 	$(TIMED) "install cargo-deny" .ci/need cargo-deny; \

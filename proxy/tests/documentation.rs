@@ -29,8 +29,9 @@ fn every_file_that_the_architecture_names_exists() {
     let named: BTreeSet<&str> = quoted(&text).filter(|word| word.ends_with(".rs") || word.ends_with('/')).collect();
     assert!(named.len() > 30, "the life of a bind alone has more files than {}", named.len());
     // The life of a bind is told from the one folder, that of a BindProxy from the other.
-    let exists =
-        |name: &str| ["proxy/src", "operator/src", ""].iter().any(|base| root().join(base).join(name).exists());
+    let exists = |name: &str| {
+        ["proxy/src", "proxy/core/src", "operator/src", ""].iter().any(|base| root().join(base).join(name).exists())
+    };
     let missing: Vec<_> = named.into_iter().filter(|name| !exists(name)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }

@@ -10,13 +10,41 @@ type Module = Vec<String>;
 #[test]
 fn no_file_needs_one_that_needs_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
-    for source in ["proxy/src", "proxy/codec/src", "proxy/directory/src", "operator/src"] {
+    let crates = ["", "codec/", "config/", "core/", "directory/", "process/", "status/", "../operator/"];
+    for source in crates.map(|folder| format!("proxy/{folder}src")) {
         let mut files = BTreeMap::new();
-        read(&root.join(source), &mut Vec::new(), &mut files);
-        assert!(files.len() > 5, "{source} has {} files", files.len());
+        read(&root.join(&source), &mut Vec::new(), &mut files);
+        assert!(files.len() > 2, "{source} has {} files", files.len());
         let circles = circles(&files);
         assert!(circles.is_empty(), "move what both sides of a circle need below them; in {source}:\n{circles:#?}");
     }
+}
+
+#[test]
+fn a_circle_is_found_behind_a_declaration_of_tests_and_not_within_tests() {
+    let circles_with = |text: &str| {
+        let files = [("lower", text), ("upper", "use crate::lower::Item;")];
+        circles(&files.map(|(name, text)| (vec![name.to_owned()], product_code(text))).into()).len()
+    };
+    assert_eq!(circles_with("#[cfg(test)]\nmod tests;\nuse crate::upper::Item;\n"), 2);
+    assert_eq!(circles_with("#[cfg(test)]\nmod tests {\n    use crate::upper::Item;\n}\n"), 0);
+    assert_eq!(circles_with("#[cfg(test)]\nmod tests {\n}\nuse crate::upper::Item;\n"), 2);
+}
+
+#[test]
+fn within_the_core_one_name_means_one_type() {
+    let mut files = BTreeMap::new();
+    read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("core/src"), &mut Vec::new(), &mut files);
+    let mut types = BTreeMap::new();
+    for (module, code) in &files {
+        for line in code.lines().filter(|line| !line.starts_with(' ')) {
+            let words = line.split(|c: char| !c.is_ascii_alphanumeric());
+            let name = words.skip_while(|word| !["struct", "enum", "trait", "type"].contains(word)).nth(1);
+            let other = name.and_then(|name| types.insert(name, module));
+            assert_eq!(other, None, "{module:?} has the same name: {line}");
+        }
+    }
+    assert!(types.len() > 100, "{types:?}");
 }
 
 /// Collects the code of every module below `folder`, without comments and tests.
@@ -33,12 +61,24 @@ fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>
             module.pop();
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = fs::read_to_string(&path).expect("a file");
-            let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
             let own = if name == "mod" { module.clone() } else { [module.clone(), vec![name]].concat() };
-            files.insert(own, lines.collect::<Vec<_>>().join("\n"));
+            files.insert(own, product_code(&text));
         }
     }
+}
+
+/// Returns a whole file but for its comments and its modules of tests.
+fn product_code(text: &str) -> String {
+    let mut code = String::new();
+    let mut lines = text.lines();
+    while let Some(line) = lines.next() {
+        if line.ends_with("mod tests {") {
+            lines.find(|line| *line == "}");
+        } else if !line.trim_start().starts_with("//") {
+            code.extend([line, "\n"]);
+        }
+    }
+    code
 }
 
 /// The modules that `code` names by a path.

@@ -70,7 +70,7 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
     found
 }
 
-/// The fields in `LACKING_IN_RELEASES` in `proxy/src/config/hash.rs`.
+/// The fields in `LACKING_IN_RELEASES` in `proxy/config/src/hash.rs`.
 fn left_out_of_hash(release: Release) -> &'static [&'static str] {
     match release.to_string().as_str() {
         "e53b5ad" => &[".limits.messageTimeoutSeconds: unknown"],

@@ -5,7 +5,7 @@ use serde_json::Value;
 const HOUR: u32 = 3_600;
 const YEAR: u32 = 366 * 86_400;
 
-/// From `proxy/src/config/rules/` of a7f345f.
+/// From `proxy/config/src/rules/` of a7f345f.
 const RANGES: &[(&str, u32, u32)] = &[
     ("upstreamPolicy.connectTimeoutSeconds", 1, HOUR),
     ("upstreamPolicy.requestTimeoutSeconds", 1, HOUR),

@@ -13,7 +13,7 @@ use crate::schema::{inlined, items, refusals};
 
 const CHARTS: [&str; 2] = ["charts/bindproxy-operator", "charts/bindproxy-crds"];
 
-/// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/src/config/brief.rs`, or known to `config/hash.rs`.
+/// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/config/src/brief.rs`, or known to `hash.rs`.
 const IN_THE_CONFIGURATION: &[&str] = &[
     // A corrected result: 64 clients that stayed logged in stopped all logins.
     ".upstreamPolicy.maxConnections: default 64 is now 1000",

@@ -61,13 +61,13 @@ const FOR_TTL: u64 = 0xFFFF << 48;
 
 /// Returns the version to store with a failure that ends with its TTL, or earlier when `version` changes.
 #[must_use]
-pub fn for_ttl(version: PasswordVersion) -> PasswordVersion {
+pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
     PasswordVersion::from_bits(version.bits() | FOR_TTL).unwrap_or(version)
 }
 
 impl CurrentVersion {
     /// The directory has no account of the name. It may have one at the next read.
-    pub const NOBODY: Self = Self {
+    pub(crate) const NOBODY: Self = Self {
         version: PasswordVersion::NO_ACCOUNT,
         unchanged: PasswordVersion::NO_ACCOUNT,
         shows_changes: false,
@@ -160,7 +160,7 @@ impl Retention {
 
     /// Returns true if the refusal of a password that was right is no sign of a fault in the server.
     #[must_use]
-    pub fn is_explained_by_state(self) -> bool {
+    pub(crate) fn is_explained_by_state(self) -> bool {
         self != Self::AsWithoutState
     }
 }
@@ -170,14 +170,14 @@ const SETTLING: Duration = Duration::from_secs(2);
 
 /// Returns true if the password was changed a moment ago.
 #[must_use]
-pub fn is_settling(state: &AccountState) -> bool {
+pub(crate) fn is_settling(state: &AccountState) -> bool {
     state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING)
 }
 
 /// Returns true if a failure of this `age` was remembered briefly only because the account was settling, and a second one
 /// would lock it.
 #[must_use]
-pub fn is_retry_too_risky(state: &AccountState, age: Duration) -> bool {
+pub(crate) fn is_retry_too_risky(state: &AccountState, age: Duration) -> bool {
     let was_settling = state.changed.time().is_some_and(|at| state.read_at.since(at) < age + SETTLING + ROUNDING);
     was_settling && CurrentVersion::of(state, false).room == 0
 }
@@ -203,7 +203,7 @@ pub enum WasRight {
 impl Refused<'_> {
     /// Returns true if the directory is seen to have counted the failure.
     #[must_use]
-    pub fn was_counted(&self) -> bool {
+    pub(crate) fn was_counted(&self) -> bool {
         let after = self.after;
         match (self.before, after.last_failure) {
             (Some(before), _) => after.last_failure > before.last_failure || after.failures > before.failures,
@@ -214,7 +214,7 @@ impl Refused<'_> {
 
     /// Returns true if the password was right until a change that the account shows.
     #[must_use]
-    pub fn is_former(&self) -> bool {
+    pub(crate) fn is_former(&self) -> bool {
         matches!(self.was_right, WasRight::Yes(Some(version)) if version != self.after.password_version)
     }
 

@@ -14,7 +14,7 @@ pub enum Kind {
 impl Kind {
     /// Returns true if a new password leaves the failure counter as it is.
     #[must_use]
-    pub fn keeps_failures_after_change(self) -> bool {
+    pub(crate) fn keeps_failures_after_change(self) -> bool {
         match self {
             Self::ActiveDirectory | Self::FreeIpa => true,
             Self::OpenLdap | Self::DirectoryServer389 => false,

@@ -43,7 +43,7 @@ impl DirectoryTime {
 
     /// Parses a GeneralizedTime in UTC with seconds (RFC 4517 section 3.3.13), as in `20261217185925.123456Z`.
     #[must_use]
-    pub fn from_generalized(text: &str) -> Option<Self> {
+    pub(crate) fn from_generalized(text: &str) -> Option<Self> {
         let (whole, fraction) = match text.strip_suffix('Z')?.split_once('.') {
             Some((whole, fraction)) => (whole, fraction),
             None => (text.strip_suffix('Z')?, ""),
@@ -62,7 +62,7 @@ impl DirectoryTime {
 
     /// Parses a time of Active Directory, in units of 100 ns since 1601. Zero means "never".
     #[must_use]
-    pub fn from_file_time(text: &str) -> Option<Self> {
+    pub(crate) fn from_file_time(text: &str) -> Option<Self> {
         let units: i64 = text.parse().ok().filter(|units| *units > 0)?;
         Some(Self(units / 10 - SECONDS_1601_TO_1970 * 1_000_000))
     }

@@ -22,7 +22,7 @@ impl Beat {
 }
 
 /// Beats after which a member without connections is forgotten: 60 s.
-pub const FORGET_AFTER: u64 = 120;
+pub(crate) const FORGET_AFTER: u64 = 120;
 
 /// The state of a member, judged by its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -75,14 +75,14 @@ impl Member {
 
     /// Returns the connection to a member that may own names: one that serves and answers.
     #[must_use]
-    pub fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
+    pub(crate) fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.channel(mine).filter(|_| self.standing == MemberPhase::Joined && !self.unresponsive)
     }
 }
 
 /// Returns whether two members can use each other's facts.
 #[must_use]
-pub fn share_a_key(one: &KeyIds, other: &KeyIds) -> bool {
+pub(crate) fn share_a_key(one: &KeyIds, other: &KeyIds) -> bool {
     one.accepts(other.current) || other.previous.is_some_and(|key| one.accepts(key))
 }
 
@@ -160,7 +160,7 @@ impl Members {
         self.by_node.get(self.links.get(&link)?)
     }
 
-    pub fn at_mut(&mut self, link: LinkId) -> Option<&mut Member> {
+    pub(crate) fn at_mut(&mut self, link: LinkId) -> Option<&mut Member> {
         self.by_node.get_mut(self.links.get(&link)?)
     }
 
@@ -178,12 +178,12 @@ impl Members {
     }
 
     #[must_use]
-    pub fn all_links(&self) -> Vec<LinkId> {
+    pub(crate) fn all_links(&self) -> Vec<LinkId> {
         self.links.keys().copied().collect()
     }
 
     #[must_use]
-    pub fn dialled_links(&self) -> Vec<LinkId> {
+    pub(crate) fn dialled_links(&self) -> Vec<LinkId> {
         self.iter().filter_map(|member| member.dialled).collect()
     }
 }

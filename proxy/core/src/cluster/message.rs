@@ -12,9 +12,9 @@ pub const PROTOCOL: u16 = 1;
 pub const OLDEST_PROTOCOL: u16 = 1;
 
 /// The bit in [`Hello::features`] of a member that reports its writes and understands [`Message::Searches`].
-pub const SEARCH_CACHE: u64 = 1;
+pub(crate) const SEARCH_CACHE: u64 = 1;
 /// The bit of a member that keeps the records of accounts, and includes them in comparisons.
-pub const ACCOUNT_RECORDS: u64 = 2;
+pub(crate) const ACCOUNT_RECORDS: u64 = 2;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.

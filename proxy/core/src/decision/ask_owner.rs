@@ -12,7 +12,7 @@ use crate::time::Tick;
 /// directory. Many times longer than a round trip within one site.
 pub const LEASE_DEADLINE: Duration = Duration::from_millis(100);
 /// Time limit for reaching the owner of a name under `coordination: Strict`.
-pub const STRICT_DEADLINE: Duration = Duration::from_secs(2);
+pub(crate) const STRICT_DEADLINE: Duration = Duration::from_secs(2);
 /// Under `Strict`, the pause before an owner that could not answer is asked again.
 const PAUSE: Duration = Duration::from_millis(50);
 

@@ -46,7 +46,7 @@ impl<W> BindCache<W> {
     }
 
     /// Notes that a name and the account's DN lead to it, so that a flush or a new password under one counts for all.
-    pub fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
+    pub(crate) fn link_names(&self, name: NameKey, state: &AccountState, now: Tick) -> Vec<StoreEffect> {
         let record_key = RecordKey::Account(state.account);
         let is_new = |name: &NameKey| self.records.read().of_name(*name).is_none_or(|(known, _)| known != record_key);
         let names = [name, self.name_key(state.dn.as_bytes())].into_iter().filter(is_new);
@@ -55,18 +55,18 @@ impl<W> BindCache<W> {
 
     /// Returns the time of the last flush of a name, or of a change of its password through a member.
     #[must_use]
-    pub fn purged_at(&self, name: &NameKey) -> Option<Tick> {
+    pub(crate) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
         self.shard(name).names.purged_at(name)
     }
 
     /// Ends the failures of a name, because one of them may be of a password that is right under another name now. They
     /// keep their levels.
-    pub fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
+    pub(crate) fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
         self.shard(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
-    pub fn copy_failure_to_name(
+    pub(crate) fn copy_failure_to_name(
         &self,
         &Credential { name, digest, previous: _, twins: _ }: &Credential,
         (at, wrong): (Tick, FailedAttempt),
@@ -84,14 +84,14 @@ impl<W> BindCache<W> {
 
     /// Returns how a directory has refused a wrong password: for this name, or else for any other.
     #[must_use]
-    pub fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
+    pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shard(name).entries.latest_answer(name);
         latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 
     /// Returns what an answer says about the password.
     #[must_use]
-    pub fn classify(&self, verdict: &Verdict) -> VerdictClass {
+    pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
         self.policy.load().rules.classify(verdict)
     }
 }

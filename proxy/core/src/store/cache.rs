@@ -311,7 +311,7 @@ impl<W> BindCache<W> {
     }
 
     /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.
-    pub fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
+    pub(crate) fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
         let ttl = if renew_ttl { self.policy.load().ttl } else { Duration::ZERO };
         self.shard(&credential.name).entries.confirm(&credential.name, &credential.digest, now.after(ttl), now);
     }

@@ -105,7 +105,7 @@ impl<W> BindCache<W> {
 
     /// Returns the purges of the last `time` that void attempts of this name.
     #[must_use]
-    pub fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
+    pub(crate) fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
         let shard = self.shard(name);
         let of_name =
             shard.names.replicated_facts(name).filter(|facts| facts.purged.max(facts.others_purged).within(time, now));

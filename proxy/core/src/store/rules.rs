@@ -80,7 +80,7 @@ impl VerdictRules {
 
     /// Returns the meaning of an answer. Configured rules cannot change the meaning of a success.
     #[must_use]
-    pub fn classify(&self, verdict: &Verdict) -> VerdictClass {
+    pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
         if verdict.code() == code::SUCCESS {
             return VerdictClass::Success;
         }

@@ -53,7 +53,7 @@ impl Verdict {
 
     /// Returns the answer of Active Directory and Samba to a wrong password. Clients read the sub-code in it.
     #[must_use]
-    pub fn of_active_directory() -> Self {
+    pub(crate) fn of_active_directory() -> Self {
         const TEXT: &[u8] = b"80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data 52e, v1db1";
         const LENGTH: u8 = TEXT.len() as u8;
         let octets: Box<[u8]> = [&[0x61, 7 + LENGTH, 0x0A, 1, 49, 4, 0, 4, LENGTH], TEXT].concat().into();
@@ -110,7 +110,7 @@ impl Verdict {
 
     /// Returns whether a peer would accept the answer in [`Self::from_octets`].
     #[must_use]
-    pub fn fits_in_message(&self) -> bool {
+    pub(crate) fn fits_in_message(&self) -> bool {
         self.octets.len() <= MAX_OCTETS && self.is_refusal()
     }
 

@@ -126,7 +126,7 @@ impl Record {
 
     /// Returns true if no password has failed or was held back since the last success.
     #[must_use]
-    pub fn has_no_attempts_since_success(&self) -> bool {
+    pub(crate) fn has_no_attempts_since_success(&self) -> bool {
         self.attempts_since_success().next().is_none()
     }
 
@@ -152,7 +152,7 @@ impl Record {
     /// Returns the failure of a password under one password version, unless it has succeeded since. Replicas may show
     /// different versions.
     #[must_use]
-    pub fn failure_under(
+    pub(crate) fn failure_under(
         &self,
         password: PasswordTags,
         password_version: PasswordVersion,
@@ -181,14 +181,14 @@ impl Record {
 
     /// Returns true if a password has succeeded after `time`, under this password version.
     #[must_use]
-    pub fn has_success_under(&self, password_version: PasswordVersion, time: Tick) -> bool {
+    pub(crate) fn has_success_under(&self, password_version: PasswordVersion, time: Tick) -> bool {
         let is_one = |event: &AccountEvent| matches!(event.kind, EventKind::Succeeded { version, .. } if version == Some(password_version));
         self.without_held_back().any(|event| event.at > time && is_one(event))
     }
 
     /// Returns the password version that was read last, before or after a bind.
     #[must_use]
-    pub fn last_version(&self) -> Option<PasswordVersion> {
+    pub(crate) fn last_version(&self) -> Option<PasswordVersion> {
         let version = |kind: &EventKind| match kind {
             EventKind::Succeeded { version, .. } => *version,
             EventKind::Changed(version) => Some(*version),
@@ -200,7 +200,7 @@ impl Record {
 
     /// Returns when a read showed a change, unless a password has succeeded since.
     #[must_use]
-    pub fn changed_since_login(&self) -> Option<Tick> {
+    pub(crate) fn changed_since_login(&self) -> Option<Tick> {
         self.since_last_success().find(|event| matches!(event.kind, EventKind::Changed(_))).map(|event| event.at)
     }
 
@@ -217,7 +217,7 @@ impl Record {
 
     /// Returns since when passwords are held back at `spent` failures, without a success or a failure in between.
     #[must_use]
-    pub fn hold_began(&self, spent: u32) -> Option<Tick> {
+    pub(crate) fn hold_began(&self, spent: u32) -> Option<Tick> {
         let is_answer =
             |event: &&AccountEvent| matches!(event.kind, EventKind::Succeeded { .. } | EventKind::Failed(_));
         let mut since = self.without_held_back().rev().take_while(|event| !is_answer(event));
