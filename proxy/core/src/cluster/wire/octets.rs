@@ -46,14 +46,14 @@ impl<'a> Octets<'a> {
 
     /// Reads the header of fixed-size records, and the records. A later version may have made them longer, but they are
     /// never shorter than the `N` octets that this version knows.
-    pub(super) fn records<const N: usize>(&mut self) -> Result<Records<'a, N>, DecodeError> {
+    pub(super) fn records<const N: usize>(&mut self) -> Result<FixedRecords<'a, N>, DecodeError> {
         let size = usize::from(self.u16()?);
         let count = usize::from(self.u16()?);
         let octets = self.take(size * count)?;
         if count > 0 && size < N {
             return Err(DecodeError::ShortRecord { size, needed: N });
         }
-        Ok(Records { octets, size: size.max(1) })
+        Ok(FixedRecords { octets, size: size.max(1) })
     }
 
     /// Skips records of an unknown kind.
@@ -64,14 +64,14 @@ impl<'a> Octets<'a> {
     }
 }
 
-/// Records of a fixed size. This version knows the first `N` octets of each.
+/// FixedRecords of a fixed size. This version knows the first `N` octets of each.
 #[derive(Clone, Copy)]
-pub(super) struct Records<'a, const N: usize> {
+pub(super) struct FixedRecords<'a, const N: usize> {
     octets: &'a [u8],
     size: usize,
 }
 
-impl<'a, const N: usize> Records<'a, N> {
+impl<'a, const N: usize> FixedRecords<'a, N> {
     pub(super) fn len(&self) -> usize {
         self.octets.len() / self.size
     }
