@@ -57,7 +57,7 @@ mod tests {
     fn answer(code: u32) -> Outcome {
         let response = build::bind_response(1, code, "");
         let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
-        Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap().into(), upstream: "a".into() }
+        Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap(), upstream: "a".into() }
     }
 
     #[test]

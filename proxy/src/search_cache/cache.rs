@@ -61,7 +61,7 @@ impl SearchCache {
     /// Returns a cache without rules.
     #[must_use]
     pub fn new(surroundings: Box<dyn Surroundings>, metrics: SearchCacheMetrics) -> Arc<Self> {
-        let (active, store) = (ArcSwapOption::empty(), Mutex::new(Store::new()));
+        let (active, store) = (ArcSwapOption::empty(), Mutex::new(Store::default()));
         Arc::new(Self { active, store, recorded_bytes: AtomicUsize::new(0), surroundings, metrics })
     }
 

@@ -32,8 +32,6 @@ use super::{Identity, provider};
 /// The application protocol (RFC 7301) of connections between members.
 pub const PEER_PROTOCOL: &[u8] = b"bindproxy-cluster";
 
-/// Certificates of a cluster carry this scheme with the cluster's name as URI.
-
 /// The TLS configurations for connections between members, with the same certificate for both directions.
 #[derive(Clone, Debug)]
 pub struct PeerTls {

@@ -50,8 +50,8 @@ pub enum SearchDecision<'a, Waiter> {
     Bypass,
 }
 
-impl<Waiter> Store<Waiter> {
-    pub fn new() -> Self {
+impl<Waiter> Default for Store<Waiter> {
+    fn default() -> Self {
         Self {
             rule_set: RuleSetId::default(),
             lru: SegmentedLru::new(0),
@@ -61,7 +61,9 @@ impl<Waiter> Store<Waiter> {
             removed: [[0; _]; _],
         }
     }
+}
 
+impl<Waiter> Store<Waiter> {
     /// Begins anew under another rule set. Returns the old answers, so that they can be freed outside a lock.
     pub fn reset(&mut self, rule_set: RuleSetId, max_bytes: usize) -> SegmentedLru {
         self.rule_set = rule_set;
