@@ -12,7 +12,7 @@ use crate::codec::frame::Peek;
 use crate::codec::{code, element, extended, oid, op};
 
 /// A write on its way. If it is dropped without an answer, the directory may still carry it out, so it counts as going on
-/// for [`DOUBT`].
+/// for [`UNANSWERED_WRITE_DURATION`].
 pub struct Write {
     cache: Arc<SearchCache>,
     rule_set: RuleSetId,

@@ -42,7 +42,7 @@ pub struct FlightId(u64);
 
 pub enum SearchDecision<'a, Waiter> {
     Hit(Arc<Answer>),
-    /// Ask the directory, then call [`Store::land`].
+    /// Ask the directory, then call [`Store::finish`].
     Lead(FlightId),
     /// An equal search is on its way. To wait for it, join these.
     Follow(&'a mut Vec<Waiter>),

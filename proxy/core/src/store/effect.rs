@@ -23,7 +23,7 @@ pub enum StoreEffect {
         ttl: Duration,
         /// Failures of this password in a row, see [`super::FailureFact::level`].
         level: u8,
-        /// See [`super::FailureFact::state`].
+        /// See [`super::FailureFact::password_version`].
         password_version: Option<PasswordVersion>,
     },
     /// The directory reported a wrong password, but the failure was not recorded.

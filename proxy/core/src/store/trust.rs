@@ -40,7 +40,7 @@ struct RecentResult {
 
 /// The recent results of one upstream.
 ///
-/// It becomes distrusted when it rejected known good passwords of at least [`MANY`] names within a minute, and accepted
+/// It becomes distrusted when it rejected known good passwords of at least [`OUTAGE_NAMES`] names within a minute, and accepted
 /// passwords of no more names than that:
 /// * Names are counted, not binds. A device that retries all the time is one name. So is a service that binds before
 ///   every login with a password that the directory stores itself.
@@ -54,7 +54,7 @@ struct RecentResult {
 ///   That is rarer, and costs only additional attempts.
 ///
 /// The distrust has no time limit, so that the failures of an outage at night do not get the full TTL in the morning. It ends
-/// when the accepted names outnumber the rejected ones, or fewer than [`MANY`] rejected names are left.
+/// when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
 #[derive(Debug, Default)]
 pub(super) struct Trust {
     distrusted: bool,

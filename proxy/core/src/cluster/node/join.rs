@@ -1,7 +1,7 @@
 //! The start of a run: copies what the other members know before this node serves clients.
 //!
 //! The node takes a snapshot from one member, compares with a second one to get what the first did not have, and has
-//! joined. It waits at most [`PATIENCE`]. Before it serves clients, it waits a moment for members that join at the same
+//! joined. It waits at most [`JOIN_TIMEOUT`]. Before it serves clients, it waits a moment for members that join at the same
 //! time: until they know of each other, each would own every name, and try the same password at the directory.
 
 use super::super::event::{LinkId, NodeEffect};

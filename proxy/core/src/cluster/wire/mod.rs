@@ -44,7 +44,7 @@ pub enum EncodeError {
     /// The name of the cluster or of a member.
     #[error("a name is longer than {} octets", octets::MAX_TEXT_OCTETS)]
     LongText,
-    /// See [`crate::store::Verdict::travels`].
+    /// See [`crate::store::Verdict::fits_in_message`].
     #[error("the verdict of a failure is too long, or not a refusal")]
     Verdict,
     /// [`Message::Unknown`] is only ever received.
@@ -75,7 +75,7 @@ pub enum DecodeError {
 
 /// Appends `message` as one frame. After an error, `out` is unchanged.
 ///
-/// A verdict that members do not share ([`crate::store::Verdict::travels`]) becomes a fault in `Concluded` and `Free` in
+/// A verdict that members do not share ([`crate::store::Verdict::fits_in_message`]) becomes a fault in `Concluded` and `Free` in
 /// `Answer`. No member records it, so every member may ask the directory itself.
 pub fn encode(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeError> {
     let start = out.len();

@@ -48,7 +48,7 @@ pub struct Candidate {
     pub source: SourceTag,
     /// True if it was right before the last change of the account, and has not failed since.
     pub was_right: bool,
-    /// See [`Record::is_old`].
+    /// See [`Record::is_stale`].
     pub is_stale: bool,
 }
 
