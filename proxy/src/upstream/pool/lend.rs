@@ -93,7 +93,7 @@ impl Pool {
                 connection.target.state.observe_idle_close(idle);
             }
         }
-        tracing::debug!(upstream = %connection.target.name, ?idle, "a connection that had rested does not answer");
+        tracing::debug!(upstream = %connection.target.name, rested = ?idle, "a connection that had rested does not answer");
         false
     }
 
