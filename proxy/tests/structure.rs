@@ -10,11 +10,20 @@ type Module = Vec<String>;
 #[test]
 fn no_file_needs_one_that_needs_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace");
-    let crates = ["", "codec/", "config/", "core/", "directory/", "process/", "status/", "../operator/"];
-    for source in crates.map(|folder| format!("proxy/{folder}src")) {
+    let crates = [
+        ("proxy/src", 5),
+        ("proxy/codec/src", 5),
+        ("proxy/config/src", 5),
+        ("proxy/core/src", 5),
+        ("proxy/directory/src", 5),
+        ("proxy/process/src", 2),
+        ("proxy/status/src", 5),
+        ("operator/src", 5),
+    ];
+    for (source, too_few) in crates {
         let mut files = BTreeMap::new();
-        read(&root.join(&source), &mut Vec::new(), &mut files);
-        assert!(files.len() > 2, "{source} has {} files", files.len());
+        read(&root.join(source), &mut Vec::new(), &mut files);
+        assert!(files.len() > too_few, "{source} has {} files", files.len());
         let circles = circles(&files);
         assert!(circles.is_empty(), "move what both sides of a circle need below them; in {source}:\n{circles:#?}");
     }
