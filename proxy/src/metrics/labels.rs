@@ -96,6 +96,9 @@ core_label! {
     }
 }
 
+// The store of the search cache has one counter for each element of `ALL`.
+const _: () = assert!(SearchRemoval::ALL.len() == SearchRemoval::LABELS.len());
+
 closed_label! {
     /// The fate of an audit event.
     AuditResult {
