@@ -108,9 +108,8 @@ impl Protection {
     #[must_use]
     pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
         let Some(policy) = state.policy.limits() else { return Self::default() };
-        let (server, pardoned) = (ServerTag::of(server), record.failures_forgotten_at());
-        let budget =
-            Budget { policy, reserve, record, state: Some(state), server, failures_forgotten_at: pardoned, now };
+        let (server, failures_forgotten_at) = (ServerTag::of(server), record.failures_forgotten_at());
+        let budget = Budget { policy, reserve, record, state: Some(state), server, failures_forgotten_at, now };
         // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
         let has_guesses =
             record.attempts_since_success().any(|presented| !presented.is_stale) || !budget.welcomes_newcomers();
