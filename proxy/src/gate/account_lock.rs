@@ -1,56 +1,38 @@
-//! The lock on an account: of all members, one session at a time tries a password that was not right before. So each of
-//! them sees how many failures the directory has counted.
+//! Takes a lock on an account, from the owner of its name or, while members are missing, by the clock.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::decision::admit::AccountLock;
-use bindproxy_core::store::LdapVersion;
+use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
+use bindproxy_core::decision::step::FlowError;
 use bindproxy_core::time::Tick;
 use bindproxy_status::MemberState;
 
-use super::{Attempt, Gate, WaitError, WaitOutcome};
+use super::Gate;
+use super::attempt::Attempt;
+use super::turn::NoTurn;
 use crate::cluster::peers::{ClusterReport, Peers as _};
 
-/// While members are missing, each may try unknown passwords for this long, one after the other.
-const SLICE: Duration = Duration::from_millis(100);
-
-/// Members of all releases lock the budget of an account with this password.
-const PASSWORD: &[u8] = b"turn";
-
-/// Returns what the cache takes for a client's password, so that no bind is identical to a lock.
-#[must_use]
-pub fn without_reserved<'p>(name: &[u8], password: &'p [u8]) -> &'p [u8] {
-    if password == PASSWORD && name.contains(&0) { b"\0turn" } else { password }
+/// Holds a lock on an account until it is dropped.
+pub struct AccountGuard {
+    _turn: Attempt,
 }
 
 impl Gate {
-    /// Waits for a lock on an account. It ends when the returned attempt is dropped.
-    ///
-    /// The lock is the lease of a password that no client sends and that is never recorded, so it passes from one
-    /// session to the next as after a transport error, here and at the owner.
-    pub async fn lock_account(self: &Arc<Self>, lock: AccountLock, limit: Duration) -> Result<Attempt, WaitError> {
-        let (holder, password) = match lock {
-            AccountLock::Budget(holder) => (holder, PASSWORD.to_vec()),
-            AccountLock::Password(holder, tag) => (holder, tag.0.to_le_bytes().to_vec()),
-        };
-        let name = [&b"\0account "[..], &holder.octets()].concat();
-        let credential = self.cache.credential(LdapVersion::V3, &name, &password);
-        match self.take_turn(&credential, limit).await {
-            WaitOutcome::Go(turn) => {
-                let report = self
-                    .cluster
-                    .get()
-                    .filter(|_| matches!(lock, AccountLock::Budget(_)))
-                    .and_then(|cluster| cluster.report());
-                if let Some(pause) = report.and_then(|report| pause(&report, self.time.now())) {
-                    tokio::time::sleep(pause).await;
-                }
-                Ok(*turn)
-            }
-            WaitOutcome::Failed(no_turn) => Err(no_turn),
-            WaitOutcome::Answer(_) => Err(WaitError::TimedOut),
+    /// Performs [`super::Step::Lock`].
+    pub async fn lock_account(self: &Arc<Self>, lock: AccountLock, limit: Duration) -> Result<AccountGuard, FlowError> {
+        let (name, password) = lock.login();
+        let turn = self.take_turn(&name, &password, limit).await.map_err(|no_turn| match no_turn {
+            NoTurn::Failed(error) => error,
+            NoTurn::Refused(_) => FlowError::TimedOut,
+        })?;
+        if let AccountLock::Budget(_) = lock
+            && let Some(report) = self.cluster().and_then(|cluster| cluster.report())
+            && let Some(pause) = pause(&report, self.time.now())
+        {
+            tokio::time::sleep(pause).await;
         }
+        Ok(AccountGuard { _turn: turn })
     }
 }
 
@@ -66,19 +48,10 @@ fn pause(report: &ClusterReport, now: Tick) -> Option<Duration> {
     Some(until_slice(own, members().count() as u64 + 1, now))
 }
 
-/// Returns how long a member waits for its slice of time. `own` is its position among `all` members.
-#[must_use]
-pub fn until_slice(own: u64, all: u64, now: Tick) -> Duration {
-    let slice = SLICE.as_millis() as u64;
-    let (round, at) = (slice * all, now.0 % (slice * all));
-    // The second half of a slice is left empty, so that an attempt ends before the next member begins.
-    let begins = own * slice;
-    let is_inside = (begins..begins + slice / 2).contains(&at);
-    Duration::from_millis(if is_inside { 0 } else { (begins + round - at) % round })
-}
-
 #[cfg(test)]
 mod tests {
+    use bindproxy_core::decision::account_lock::SLICE;
+
     use super::*;
     use crate::cluster::peers::{MemberReport, MemberStanding};
 

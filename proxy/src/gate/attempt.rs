@@ -1,137 +1,176 @@
-//! A bind that may go to a directory.
+//! A bind on its way through the flow of the core, with the tasks and the cluster around it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use bindproxy_core::account::decide::Retention;
-use bindproxy_core::stats::PasswordCounter;
-use bindproxy_core::store::{Conclusion, Credential, Lease, Outcome, Settled, StoreEffect, Verdict, VerdictClass};
+use bindproxy_core::decision::Accounts;
+use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
+use bindproxy_core::decision::flow::{Begun, Flow};
+use bindproxy_core::decision::step::{self, Driver, Happened, Output, Protection, Request, SprayCheck};
+use bindproxy_core::store::{BindCache, Credential, Release, Source, Verdict};
+use bindproxy_core::time::Tick;
+use tokio::sync::oneshot;
 
 use super::Gate;
-use super::comparison::Comparison;
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
-use crate::metrics::Would;
 
-/// Permission to forward one bind, with the duty to report its outcome.
+/// Receives the end of an equal bind.
+pub type Ticket = oneshot::Receiver<Release>;
+pub type Step = step::Step<Ticket>;
+
+/// A bind at the gate, at one moment.
+pub struct Presented<'a> {
+    pub gate: &'a Arc<Gate>,
+    pub request: Request<'a>,
+    /// A tick of this process's clock.
+    pub now: Tick,
+    pub sprays: Option<&'a dyn SprayCheck>,
+}
+
+/// A bind that the store could not answer at once.
 ///
-/// Dropping it without an outcome (after a panic, or at shutdown) counts as a transport error, so that the next waiting
+/// Dropping it before its last step (after a panic, or at shutdown) counts as a transport error, so that the next waiting
 /// bind gets its turn, here and at the owner of the name.
 pub struct Attempt {
-    pub(super) gate: Arc<Gate>,
-    credential: Credential,
-    lease: Option<Lease>,
+    gate: Arc<Gate>,
+    pub flow: Box<Flow>,
     /// Set if the owner of the name waits for the outcome.
     report: Option<Report>,
-    /// What `Enforce` would have done. Set in shadow mode.
-    pub(super) would: Option<Would>,
+}
+
+impl Driver for Presented<'_> {
+    type Waiter = Waiter;
+    type Ticket = Ticket;
+
+    fn cache(&self) -> &BindCache<Waiter> {
+        &self.gate.cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.gate.accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        self.request
+    }
+
+    fn now(&self) -> Tick {
+        self.gate.time.of(self.now)
+    }
+
+    fn new_waiter(&self) -> (Waiter, Ticket) {
+        let (sender, ticket) = oneshot::channel();
+        (Waiter::Session(sender), ticket)
+    }
+
+    fn is_owned_by_another(&self, credential: &Credential) -> bool {
+        self.gate.cluster().is_some_and(|cluster| cluster.is_owned_by_another(credential))
+    }
+
+    fn sprays(&self) -> Option<&dyn SprayCheck> {
+        self.sprays
+    }
+}
+
+impl Presented<'_> {
+    /// Returns the attempt with its first step.
+    ///
+    /// # Errors
+    /// The same wrong password for this name was rejected before, and this is the answer.
+    pub fn begin(
+        &self,
+        credential: &Credential,
+        source: Source,
+        protection: Protection,
+    ) -> Result<(Attempt, Step), Arc<Verdict>> {
+        let mut out = Output::default();
+        match Flow::begin(self, credential, source, protection, &mut out) {
+            Begun::Remembered(verdict) => {
+                self.gate.learned(out.effects);
+                Err(verdict)
+            }
+            Begun::Open(flow, step) => {
+                let mut attempt = Attempt { gate: Arc::clone(self.gate), flow, report: None };
+                attempt.pass_on(out);
+                Ok((attempt, step))
+            }
+        }
+    }
 }
 
 impl Attempt {
-    pub(super) fn new(gate: Arc<Gate>, lease: Lease) -> Self {
-        Self { gate, credential: *lease.credential(), lease: Some(lease), report: None, would: None }
+    pub fn advance(&mut self, presented: &Presented<'_>, happened: Happened) -> Step {
+        let mut out = Output::default();
+        let step = self.flow.advance(presented, happened, &mut out);
+        self.pass_on(out);
+        step
     }
 
-    /// Returns the password for the report about devices.
-    #[must_use]
-    pub fn password(&self) -> PasswordCounter {
-        PasswordCounter::one(&self.credential.digest)
-    }
-
-    /// Ends an attempt that is answered without the directory. Identical ones get the same answer.
-    pub fn refuse(self, verdict: &Arc<Verdict>) {
-        self.conclude(Conclusion::Verdict(Arc::clone(verdict)));
-    }
-
-    #[must_use]
-    pub fn credential(&self) -> &Credential {
-        &self.credential
-    }
-
-    pub(super) fn report_to_owner(&mut self, report: Report) {
-        self.report = Some(report);
-    }
-
-    /// Hashes the attempt anew if the hashing key has changed since it began, see [`bindproxy_core::store::BindCache::rehash`].
-    pub fn rehash(&mut self, hash: impl FnOnce() -> Option<Credential>) -> bool {
-        let Some(lease) = &mut self.lease else { return false };
-        let has_changed = self.gate.cache.rehash(lease, hash);
-        self.credential = *lease.credential();
-        has_changed
-    }
-
-    pub(super) fn lease(&self) -> Option<&Lease> {
-        self.lease.as_ref()
-    }
-
-    /// Shows the attempt its password, which it does not keep.
-    pub fn inspect(&mut self, password: &[u8]) {
-        if let Some(lease) = &mut self.lease {
-            lease.inspect(password);
+    /// Performs [`Step::AskOwner`], for up to `limit`.
+    pub async fn ask_owner(&mut self, limit: Duration) -> Happened {
+        let Self { gate, flow, report } = self;
+        let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else { return Happened::OwnerAnswered(Permit::Go) };
+        let mut rules = AskOwner::new(cluster.is_strict(), clock.now(), limit);
+        let mut question = cluster.ask(flow.credential());
+        let mut next = AskOwnerStep::Await;
+        loop {
+            next = match next {
+                AskOwnerStep::Ask => {
+                    question.ask_again(flow.credential());
+                    AskOwnerStep::Await
+                }
+                AskOwnerStep::AskAfter(pause) => {
+                    tokio::time::sleep(pause).await;
+                    if clock.now() < rules.due() { AskOwnerStep::Ask } else { rules.late(clock.now()) }
+                }
+                AskOwnerStep::Await => {
+                    match tokio::time::timeout(clock.now().until(rules.due()), question.reply()).await {
+                        Ok((permission, granted)) => {
+                            *report = granted.or(report.take());
+                            rules.told(permission, clock.now())
+                        }
+                        Err(_) => rules.late(clock.now().max(rules.due())),
+                    }
+                }
+                AskOwnerStep::Decided(permit, result) => {
+                    gate.metrics.cluster().lease(result);
+                    return Happened::OwnerAnswered(permit);
+                }
+            };
         }
     }
 
-    /// Records the directory's answer, and answers or releases the binds that waited for it. `retention` says for how long
-    /// to remember a wrong password. In shadow mode, returns what `Enforce` would have done.
-    pub fn settle(mut self, outcome: Outcome, retention: Retention) -> Option<Would> {
-        self.end(outcome, retention, |_, _| Vec::new())
-    }
-
-    /// Like [`Self::settle`]. `record` gets the meaning of the answer and what the cache made of it, and returns what else
-    /// the other members must know before the next attempt begins.
-    pub fn settle_with(
-        mut self,
-        outcome: Outcome,
-        retention: Retention,
-        record: impl FnOnce((Option<VerdictClass>, Retention), &[StoreEffect]) -> Vec<StoreEffect>,
-    ) -> Option<Would> {
-        self.end(outcome, retention, record)
-    }
-
-    /// Ends an attempt that was not forwarded, because an identical one was answered elsewhere.
-    pub(super) fn conclude(mut self, conclusion: Conclusion) {
-        if let Some(lease) = self.lease.take() {
-            let settled = self.gate.cache.conclude(lease, conclusion.clone(), self.gate.time.now());
-            self.follow(settled);
+    fn pass_on(&mut self, Output { settlement, effects, released, conclusion }: Output<Waiter>) {
+        if let Some(settlement) = settlement {
+            self.gate.count_settlement(self.flow.credential().name, &settlement);
         }
-        if let Some(report) = self.report.take() {
-            report.conclude(conclusion);
-        }
-    }
-
-    fn end(
-        &mut self,
-        outcome: Outcome,
-        retention: Retention,
-        record: impl FnOnce((Option<VerdictClass>, Retention), &[StoreEffect]) -> Vec<StoreEffect>,
-    ) -> Option<Would> {
-        let lease = self.lease.take()?;
-        let name = lease.name();
-        let comparison = self.would.map(|would| Comparison::of(would, &outcome, name));
-        let retention = comparison.map_or(retention, |comparison| comparison.retention(retention));
-        let mut settled = self.gate.cache.settle_by_state(lease, outcome, retention, self.gate.time.now());
-        if settled.class == Some(VerdictClass::Success) {
-            self.gate.record_success(&name);
-        }
-        let would = comparison.map(|comparison| comparison.finish(&self.gate, &settled));
-        settled.effects.extend(record((settled.class, retention), &settled.effects));
-        // The other members must receive the outcome before the owner releases the binds that wait there.
-        let conclusion = self.follow(settled);
-        if let Some(report) = self.report.take() {
-            report.conclude(conclusion);
-        }
-        would
-    }
-
-    fn follow(&self, settled: Settled<Waiter>) -> Conclusion {
-        let Settled { class: _, conclusion, released, effects } = settled;
         self.gate.learned(effects);
         self.gate.release(released);
-        conclusion
+        if let Some(conclusion) = conclusion
+            && let Some(report) = self.report.take()
+        {
+            report.conclude(conclusion);
+        }
     }
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.end(Outcome::Fault, Retention::Nothing, |_, _| Vec::new());
+        if !self.flow.has_ended() {
+            let mut out = Output::default();
+            self.flow.abandon(&self.gate.cache, self.gate.time.now(), &mut out);
+            self.pass_on(out);
+        }
     }
+}
+
+/// Performs [`Step::AwaitEqual`], for up to `limit`.
+pub async fn await_equal(mut ticket: Ticket, limit: Duration) -> Happened {
+    if let Ok(released) = tokio::time::timeout(limit, &mut ticket).await {
+        return Happened::Released(released.ok());
+    }
+    // The turn may come at this very moment, and must not be lost.
+    ticket.close();
+    Happened::Released(ticket.try_recv().ok())
 }

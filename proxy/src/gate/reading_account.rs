@@ -4,10 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::decide::Retention;
-use bindproxy_core::store::{LdapVersion, Outcome, Verdict};
+use bindproxy_core::decision::step::Happened;
+use bindproxy_core::store::{Outcome, Verdict};
+use zeroize::Zeroizing;
 
-use super::{Attempt, Gate, WaitOutcome};
+use super::Gate;
+use super::attempt::Attempt;
+use super::turn::NoTurn;
 use crate::codec::code;
 use crate::upstream::reader::coordinator::{Asked, Coordinator, Refused, Report};
 
@@ -22,23 +25,21 @@ impl Coordinator for ReadingAccount {
             if let Some(cluster) = gate.cluster() {
                 cluster.joined().await;
             }
-            let credential = gate.cache.credential(LdapVersion::V3, name.as_bytes(), attempt);
-            gate.learned(gate.cache.align_twins(&credential, gate.time.now()));
-            match gate.take_turn(&credential, LIMIT).await {
-                WaitOutcome::Go(attempt) => Ok(report(*attempt)),
-                WaitOutcome::Answer(verdict) => Err(Refused::Before(verdict.code())),
-                WaitOutcome::Failed(_) => Err(Refused::Busy),
+            match gate.take_turn(name.as_bytes(), attempt, LIMIT).await {
+                Ok(turn) => Ok(report(Arc::clone(gate), turn, name.to_owned(), Zeroizing::new(attempt.to_vec()))),
+                Err(NoTurn::Refused(verdict)) => Err(Refused::Before(verdict.code())),
+                Err(NoTurn::Failed(_)) => Err(Refused::Busy),
             }
         })
     }
 }
 
-fn report(attempt: Attempt) -> Report {
+fn report(gate: Arc<Gate>, mut turn: Attempt, name: String, password: Zeroizing<Vec<u8>>) -> Report {
     Box::new(move |upstream, result| {
         // After any other result, the next member may try too.
         if result == code::INVALID_CREDENTIALS {
-            let verdict = Verdict::invalid_credentials();
-            attempt.settle(Outcome::Verdict { verdict, upstream }, Retention::AsWithoutState);
+            let outcome = Outcome::Verdict { verdict: Verdict::invalid_credentials(), upstream };
+            turn.advance(&gate.present(name.as_bytes(), &password), Happened::Answered(outcome));
         }
     })
 }

@@ -1,4 +1,4 @@
-//! Serves one bind: answers it from the cache, waits for an identical bind, or asks the directory ([`super::forward_bind`]).
+//! Serves one bind: answers it from the cache, takes it through the decision ([`super::decide`]), or forwards it.
 //!
 //! Three guarantees: the session is anonymous before the client gets an answer, a bind is sent to a directory at most
 //! once, and the directory's verdict is recorded even if the client has disconnected.
@@ -10,14 +10,12 @@ use bindproxy_core::store::Verdict;
 use rand::RngExt;
 
 use super::bind_plan::{BindPlan, Refusal};
-use super::forward_bind::Unanswered;
+use super::forward_bind::{Answer, Unanswered};
 use super::state::Login;
 use super::{Flow, Session};
 use crate::codec::bind::Bind;
 use crate::codec::{build, code};
-use crate::gate::{Attempt, WaitError, WaitFor, WaitOutcome};
 use crate::metrics::{BindDecision, BindResult};
-use crate::upstream::attachment::Attachment;
 
 impl Session {
     pub(super) async fn exchange_bind(&mut self, bind: Bind, plan: BindPlan) -> Flow {
@@ -25,19 +23,11 @@ impl Session {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
             }
-            BindPlan::Check(recheck) => {
-                let read = self.read_account(&bind).await.ok();
-                let password = recheck.password();
-                match recheck.settle(read.as_ref()) {
-                    Ok(turn) => self.wait_for_turn(&bind, turn).await,
-                    Err(verdict) => {
-                        self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
-                    }
-                }
-            }
-            BindPlan::Wait(turn) => self.wait_for_turn(&bind, turn).await,
-            BindPlan::Go(attempt) => self.ask_directory(&bind, Some(*attempt)).await,
-            BindPlan::Forward => self.ask_directory(&bind, None).await,
+            BindPlan::Decide(attempt, step) => self.decide(&bind, attempt, step).await,
+            BindPlan::Forward => match Box::pin(self.ask_directory(&bind)).await {
+                Ok(answer) => Box::pin(self.pass_answer(&bind, answer)).await,
+                Err(Unanswered { code, text }) => self.answer_unavailable(&bind, code, &text),
+            },
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(&bind, layer).await,
             BindPlan::Refuse(refusal) => self.refuse(&bind, refusal),
         }
@@ -45,34 +35,20 @@ impl Session {
         Flow::Continue
     }
 
-    /// Forwards the bind if it may be, records the verdict, and answers the client.
-    async fn ask_directory(&mut self, bind: &Bind, attempt: Option<Attempt>) {
-        let admitted = match attempt {
-            None => None,
-            Some(attempt) => match self.admit(bind, attempt).await {
-                None => return,
-                admitted => admitted,
-            },
-        };
+    /// Sends the bind, and gives the session the login that follows from the answer.
+    pub(super) async fn ask_directory(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
         self.note_bind_for_searches();
-        let serial = self.worker.groups.next_serial();
-        let mut answer = match self.send_bind(bind).await {
-            Ok(answer) => answer,
-            Err(Unanswered { code, text }) => {
-                // Dropping the attempt counts as a transport error, and the next waiting bind gets its turn.
-                drop(admitted);
-                self.answer_unavailable(bind, code, &text);
-                return;
-            }
-        };
+        let answer = self.send_bind(bind).await?;
         self.login = Login::after(bind, answer.verdict.as_ref());
         self.record_bind(bind, &answer);
         self.log_answer(bind, &answer);
-        if let Some(admitted) = admitted {
-            self.learn(bind, admitted, &mut answer).await;
-        }
+        Ok(answer)
+    }
+
+    /// Gives the client the directory's answer.
+    pub(super) async fn pass_answer(&mut self, bind: &Bind, answer: Answer) {
         let membership =
-            matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, serial)).flatten();
+            matches!(self.login, Login::Bound(_)).then(|| self.worker.groups.admit(bind, answer.serial)).flatten();
         if let Err(held) = self.keep_or_detach(membership).await {
             self.login = Login::Unattached(held);
         }
@@ -98,43 +74,6 @@ impl Session {
         verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());
         let key = self.worker.shared.gate.cache.name_key(bind.name());
         self.record_suppressed(key, bind.name(), password, decision, self.worker.now());
-    }
-
-    async fn wait_for_turn(&mut self, bind: &Bind, turn: WaitFor) {
-        // The bind whose turn it is may need the connection. One with an unfinished search would only be closed, and
-        // the client may go on with that search after its bind.
-        self.account_for_requests();
-        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
-            self.become_anonymous();
-        }
-        let limit = self.worker.with_settings(|settings| settings.request_timeout);
-        let gate = self.worker.shared.gate.clone();
-        match gate.wait_under_both_keys(turn, limit, || self.credential_of(bind)).await {
-            WaitOutcome::Go(attempt) => self.ask_directory(bind, Some(*attempt)).await,
-            WaitOutcome::Answer(verdict) => self.answer_coalesced(bind, &verdict).await,
-            WaitOutcome::Failed(no_turn) => self.answer_without_turn(bind, no_turn),
-        }
-    }
-
-    pub(super) fn answer_without_turn(&mut self, bind: &Bind, no_turn: WaitError) {
-        let (code, text) = match no_turn {
-            WaitError::Busy => {
-                (code::BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again")
-            }
-            WaitError::TimedOut => (code::UNAVAILABLE, "the directory did not answer in time"),
-        };
-        self.answer_unavailable(bind, code, text);
-    }
-
-    /// Answers with the verdict on an identical bind, which this process or another member forwarded.
-    async fn answer_coalesced(&mut self, bind: &Bind, verdict: &Arc<Verdict>) {
-        if verdict.code() == code::INVALID_CREDENTIALS {
-            self.answer_locally(bind, verdict, BindDecision::Coalesced, PasswordCounter::default()).await;
-        } else {
-            self.become_anonymous();
-            verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());
-            self.count_bind(BindDecision::Coalesced, BindResult::Other);
-        }
     }
 
     pub(super) fn answer_unavailable(&mut self, bind: &Bind, code: u32, text: &str) {

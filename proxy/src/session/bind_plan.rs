@@ -2,27 +2,24 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::decision::step::{Protection, Request};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
-use bindproxy_core::store::{LdapVersion, NameKey, Verdict};
+use bindproxy_core::store::{NameKey, Verdict};
 use bindproxy_core::time::Tick;
 
 use super::Session;
-use super::bind_controls::password_with_controls;
+use super::simple_bind::SimpleBind;
 use super::state::Login;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
-use crate::gate::{Attempt, Entry, Recheck, WaitFor, without_reserved};
+use crate::gate::{Attempt, Presented, Step};
 use crate::metrics::{BindDecision, BindResult};
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
     Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
-    /// Read the account first, because the same wrong password may be right now.
-    Check(Box<Recheck>),
-    /// Wait for an identical bind, or for the owner of the name.
-    Wait(WaitFor),
-    /// Forward the bind, and settle the attempt with the verdict.
-    Go(Box<Attempt>),
+    /// Perform the steps of the decision, beginning with this one.
+    Decide(Attempt, Step),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
     Forward,
     /// Forward one step of a login that only the directory understands: SASL, an authentication choice that the proxy
@@ -54,9 +51,7 @@ impl std::fmt::Debug for BindPlan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Answer { .. } => f.write_str("Answer"),
-            Self::Check(_) => f.write_str("Check"),
-            Self::Wait(_) => f.write_str("Wait"),
-            Self::Go(_) => f.write_str("Go"),
+            Self::Decide(..) => f.write_str("Decide"),
             Self::Forward => f.write_str("Forward"),
             Self::ForwardOpaque(layer) => write!(f, "ForwardOpaque({layer:?})"),
             Self::Refuse(refusal) => write!(f, "Refuse({refusal:?})"),
@@ -73,39 +68,41 @@ impl Session {
     /// Decides what happens to a bind. `bind` is `None` if the request could not be parsed. `now` is a tick of this
     /// process's clock.
     pub(super) fn plan_bind(&self, bind: Option<&BindRequest<'_>>, now: Tick) -> BindPlan {
-        let Some(&BindRequest { version, name, authentication, controls }) = bind else {
-            return BindPlan::ForwardOpaque(Layer::Possible);
-        };
-        let password = match authentication {
-            Authentication::Simple([]) if name.is_empty() => return BindPlan::Forward,
-            Authentication::Simple([]) => {
-                let reject = self.worker.with_settings(|settings| settings.config.cache.reject_unauthenticated);
-                return if reject { BindPlan::Refuse(Refusal::Unauthenticated) } else { BindPlan::Forward };
-            }
-            Authentication::Simple(password) => password,
-            Authentication::Sasl { mechanism } => return self.plan_sasl(mechanism),
-            Authentication::Other(_) => return BindPlan::ForwardOpaque(Layer::Possible),
-        };
-        let Some(version) = LdapVersion::from_number(version).filter(|_| !name.is_empty()) else {
-            return BindPlan::Forward;
-        };
-        let with_controls = password_with_controls(password, controls);
-        let password = with_controls.as_ref().map_or(without_reserved(name, password), |joined| joined.as_slice());
-        let shared = &self.worker.shared;
-        let credential =
-            shared.gate.cache.credential_with(&mut self.worker.name_hashes.borrow_mut(), version, name, password);
-        let check_after = self.worker.with_settings(|settings| settings.check_accounts_after);
-        if self.is_in_shadow() {
-            let attempt = shared.gate.enter_in_shadow(&credential, self.source, check_after, now);
-            return BindPlan::Go(Box::new(attempt));
+        let Some(bind) = bind else { return BindPlan::ForwardOpaque(Layer::Possible) };
+        if let Some(simple) = SimpleBind::of(bind) {
+            return self.present(&simple, now, |presented| self.look_up(presented));
         }
-        match shared.gate.enter(&credential, self.source, check_after, now) {
-            Entry::Answer(verdict) => {
+        match bind.authentication {
+            Authentication::Simple([])
+                if !bind.name.is_empty()
+                    && self.worker.with_settings(|settings| settings.config.cache.reject_unauthenticated) =>
+            {
+                BindPlan::Refuse(Refusal::Unauthenticated)
+            }
+            Authentication::Simple(_) => BindPlan::Forward,
+            Authentication::Sasl { mechanism } => self.plan_sasl(mechanism),
+            Authentication::Other(_) => BindPlan::ForwardOpaque(Layer::Possible),
+        }
+    }
+
+    fn look_up(&self, presented: &Presented<'_>) -> BindPlan {
+        let (shared, Request { version, name, password: _, secret }) = (&self.worker.shared, presented.request);
+        let credential =
+            shared.gate.cache.credential_with(&mut self.worker.name_hashes.borrow_mut(), version, name, secret);
+        let protection = self.worker.with_settings(|settings| Protection {
+            check_after: settings.check_accounts_after,
+            soft_lockout: settings.config.soft_lockout.clone(),
+            is_shadow: self.listener.cache_mode.unwrap_or(settings.config.cache.mode) == CacheMode::Shadow,
+        });
+        match presented.begin(&credential, self.source, protection) {
+            Err(verdict) => {
+                shared.metrics.cache_lookup(true);
                 BindPlan::Answer { verdict, name: credential.name, password: PasswordCounter::one(&credential.digest) }
             }
-            Entry::Check(recheck) => BindPlan::Check(Box::new(recheck)),
-            Entry::Wait(turn) => BindPlan::Wait(turn),
-            Entry::Go(attempt) => BindPlan::Go(Box::new(attempt)),
+            Ok((attempt, step)) => {
+                shared.metrics.cache_lookup(attempt.flow.was_remembered());
+                BindPlan::Decide(attempt, step)
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::store::{PolicyError, Verdict};
+use bindproxy_core::store::{Outcome, PolicyError, Verdict};
 
 use super::Session;
 use super::attach::code_of;
@@ -17,6 +17,7 @@ use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::membership::Membership;
+use crate::upstream::shared::queue::Serial;
 use crate::upstream::target::session_slots::HeldByClients;
 
 /// How Active Directory and FreeIPA say that an account is locked.
@@ -28,6 +29,15 @@ pub(super) struct Answer {
     pub(super) verdict: Option<Verdict>,
     /// The configured name of the server that answered.
     pub(super) upstream: Arc<str>,
+    /// Taken before the bind was sent.
+    pub(super) serial: Serial,
+}
+
+impl Answer {
+    pub(super) fn take_outcome(&mut self) -> Outcome {
+        let upstream = self.upstream.clone();
+        self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
+    }
 }
 
 /// The error for the client if the directory gave no answer to its bind.
@@ -46,6 +56,7 @@ impl Session {
     /// Sends the bind to a directory, at most once, and returns the answer.
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
         let worker = self.worker.clone();
+        let serial = worker.groups.next_serial();
         self.attach_for_bind(bind).await?;
         if let Some(dedicated) = &mut self.dedicated {
             dedicated.note_sent_bind();
@@ -72,7 +83,7 @@ impl Session {
                 metrics.request(Operation::Bind, upstream_result(verdict.as_ref()));
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
                 let upstream = attached.target().name.clone();
-                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream })
+                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, serial })
             }
             Err(error) => {
                 let (result, text) = match error {

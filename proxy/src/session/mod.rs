@@ -5,7 +5,6 @@
 //! ([`start_tls`]), an upstream connection ([`attach`]), a SASL security layer ([`carry`]), the end ([`close`]).
 
 mod account;
-mod admit;
 pub mod attach;
 pub mod bind;
 mod bind_controls;
@@ -14,6 +13,7 @@ pub mod carry;
 mod client_address;
 mod client_side;
 pub mod close;
+mod decide;
 mod dedicated;
 pub mod forward_bind;
 mod large_request;
@@ -27,6 +27,7 @@ pub mod responses;
 pub mod sasl;
 mod searches;
 mod sharing;
+mod simple_bind;
 pub mod start_tls;
 pub mod state;
 mod write_barrier;

@@ -54,10 +54,10 @@ mod slow {
     fn faults_in_the_rules_for_accounts_are_found() {
         for fault in [
             Fault::NoTurns,
-            Fault::NotReadBefore,
+            Fault::EveryRefusalLooksCounted,
             Fault::ChangesAreIgnored,
             Fault::NoSlices,
-            Fault::NothingIsRecorded,
+            Fault::RecordsAreNotShared,
             Fault::SoftLockoutIsNotAsked,
             Fault::RestartIsNotTold,
         ] {

@@ -1,5 +1,4 @@
-//! Decides whether a password that the cache has not answered may go to a directory. Pure: it is told what happened and
-//! returns the next step, so the session and the simulation drive the same rules.
+//! Decides whether a password that the store has not answered may go to a directory.
 //!
 //! A password that is known to be right is sent at once. Any other waits for a lock on its account, has the account read,
 //! and is then judged by the account's [`Record`] and its [`Budget`].
@@ -9,15 +8,16 @@ use std::time::Duration;
 
 use bindproxy_config::{SoftLockout, UnresolvedNames};
 
+use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Found, Read};
 use super::budget::{Budget, Candidate};
 use super::forwarded::Forwarded;
+use super::step::{Protection, RefusalReason, SprayCheck};
 use crate::account::decide::{self, CurrentVersion};
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lock, Lockout, PasswordChange, PasswordVersion};
 use crate::decision::forwarded::UnprotectedAttempt;
 use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
-use crate::store::sprays::SprayEvidence;
-use crate::store::{BindCache, Credential, PasswordTag, PasswordTags, Source, StoreEffect, Verdict};
+use crate::store::{BindCache, Credential, PasswordTags, Source, StoreEffect, Verdict};
 use crate::time::Tick;
 
 /// Replicas may disagree for a while about the account that a name leads to.
@@ -25,170 +25,121 @@ const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
 
-/// What the configuration asks for.
-#[derive(Clone, Debug)]
-pub enum Protection {
-    /// There is no `directory`.
-    ByName,
-    /// Every bind is sent. The soft lockout is left out, because the directory's counter includes the failures that
-    /// `Enforce` would have kept from it.
-    Shadow,
-    ByAccount,
-    SoftLockout(SoftLockout),
-}
-
-/// A simple bind.
-#[derive(Clone, Copy)]
-pub struct Bind<'a> {
-    pub credential: Credential,
-    /// As it went into `credential`. Not needed for [`Protection::ByName`].
-    pub password: &'a [u8],
-    pub source: Source,
-}
-
-/// The next step of a bind.
 #[derive(Debug)]
-pub enum AdmitStep {
-    /// Give up an earlier lock, wait for this one, and call [`Admit::locked`].
+pub(super) enum AdmitStep {
     Lock(AccountLock),
-    /// Read the account on the connection that would carry the bind, and call [`Admit::read`].
-    Read,
-    /// Keep the lock, wait so long, and then do as for [`Self::Read`].
-    ReadAfter(Duration),
-    /// Send the bind, and keep the lock until [`Forwarded::record`] has reached the other members.
+    Read {
+        after: Duration,
+    },
     Send(Forwarded),
     Refuse(Arc<Verdict>, RefusalReason),
-    /// Answer "busy": it is not known whether a failure would lock the account.
+    /// It is not known whether a failure would lock the account.
     Busy,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RefusalReason {
-    /// The password has failed for this account.
-    StillWrong,
-    /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
-    HeldBack { began_at: Option<u32> },
-    /// The password has failed for many other accounts.
-    Sprayed,
-}
+const READ: AdmitStep = AdmitStep::Read { after: Duration::ZERO };
 
-/// What one session of all members may do at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum AccountLock {
-    /// Try any password that is not known to be right, so that each sees the failures of the one before.
-    Budget(RecordKey),
-    /// Try this password, under whatever name. It only saves failures, so a bind may go on without it.
-    Password(RecordKey, PasswordTag),
-}
-
-/// The decision about one bind.
-pub struct Admit<'a, W> {
-    cache: &'a BindCache<W>,
-    accounts: &'a Accounts,
-    protection: Protection,
-    bind: Bind<'a>,
+/// What is known about a bind between two steps.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Admission {
     is_last_good: bool,
-    is_account_locked: bool,
+    pub(super) is_account_locked: bool,
     record_key: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
     has_waited_for_logins: bool,
-    effects: Vec<StoreEffect>,
 }
 
-impl<'a, W> Admit<'a, W> {
-    #[must_use]
-    pub fn new(cache: &'a BindCache<W>, accounts: &'a Accounts, protection: Protection, bind: Bind<'a>) -> Self {
-        let is_last_good = cache.is_last_good(&bind.credential);
-        Self {
-            cache,
-            accounts,
-            protection,
-            bind,
-            is_last_good,
-            is_account_locked: false,
-            record_key: None,
-            lock: None,
-            locks_taken: 0,
-            has_waited_for_logins: false,
-            effects: Vec::new(),
-        }
+impl Admission {
+    pub(super) fn account(&self) -> Option<AccountId> {
+        self.record_key?.0.account()
     }
+}
 
-    /// Returns the refusal of a sprayed password, which comes before [`Self::start`] so that it reads no account and uses
-    /// none of its budget. `is_sprayed` is asked only if the password would be refused, and gets the account if known.
-    pub fn refuse_sprayed(&self, now: Tick, is_sprayed: impl FnOnce(Option<AccountId>) -> bool) -> Option<AdmitStep> {
-        let credential = &self.bind.credential;
-        if self.is_last_good || self.cache.is_after_flush(&credential.name, now) {
-            return None;
+/// One step of the decision about a bind.
+pub(super) struct Admit<'a, W> {
+    pub(super) cache: &'a BindCache<W>,
+    pub(super) accounts: &'a Accounts,
+    pub(super) protection: &'a Protection,
+    pub(super) credential: &'a Credential,
+    /// As it went into `credential`.
+    pub(super) secret: &'a [u8],
+    pub(super) source: Source,
+    pub(super) now: Tick,
+    pub(super) admission: &'a mut Admission,
+    /// What the other members must know.
+    pub(super) effects: &'a mut Vec<StoreEffect>,
+}
+
+impl<W> Admit<'_, W> {
+    /// Returns true if the password is refused as sprayed. That reads no account and uses none of its budget.
+    fn is_sprayed(&self, sprays: &dyn SprayCheck) -> bool {
+        let name = self.credential.name;
+        if self.admission.is_last_good || self.cache.is_after_flush(&name, self.now) {
+            return false;
         }
-        let recorded = || self.cache.record_of(credential)?.0.account();
-        let account = match self.protection {
-            Protection::ByName => None,
-            _ => recorded().or_else(|| self.accounts.id(&credential.name)),
-        };
+        let recorded = || self.cache.record_of(self.credential)?.0.account();
+        let account =
+            self.protection.reads_accounts().then(|| recorded().or_else(|| self.accounts.id(&name))).flatten();
         let is_known_good = account.map(RecordKey::Account).is_some_and(|record_key| {
             let record = self.cache.record(record_key);
-            self.is_known_good(&record, self.cache.password_tags(record_key, self.bind.password), record.last_version())
+            self.is_known_good(&record, self.cache.password_tags(record_key, self.secret), record.last_version())
         });
-        (!is_known_good && is_sprayed(account)).then(|| AdmitStep::Refuse(self.refusal(None), RefusalReason::Sprayed))
+        !is_known_good && sprays.refuses(name, account)
     }
 
-    /// Returns what a refusal says about the password. One that was held back counts as wrong.
-    #[must_use]
-    pub fn spray_evidence(&self, refusal: RefusalReason) -> Option<SprayEvidence> {
-        let counts = matches!(refusal, RefusalReason::HeldBack { .. })
-            && !self.is_account_locked
-            && !self.cache.was_right(&self.bind.credential);
-        counts.then(|| SprayEvidence::Guess(self.record_key.and_then(|(record_key, _)| record_key.account())))
-    }
-
-    /// Returns the first step.
-    pub fn start(&mut self, now: Tick) -> AdmitStep {
-        if matches!(self.protection, Protection::ByName) {
+    /// Returns the first step. `sprays` is given if sprayed passwords are refused.
+    pub(super) fn start(&mut self, sprays: Option<&dyn SprayCheck>) -> AdmitStep {
+        let now = self.now;
+        self.admission.is_last_good = self.cache.is_last_good(self.credential);
+        if sprays.is_some_and(|sprays| self.is_sprayed(sprays)) {
+            return AdmitStep::Refuse(self.refusal(None), RefusalReason::Sprayed);
+        }
+        if !self.protection.reads_accounts() {
             return AdmitStep::Send(self.forwarded(None, now));
         }
-        let known = self.cache.record_of(&self.bind.credential);
+        let known = self.cache.record_of(self.credential);
         let is_usual = |(_, record): &(RecordKey, Arc<Record>)| {
             record.has_no_attempts_since_success()
                 && record.changed_since_login().is_none()
                 && !self.has_other_logins(record)
         };
-        if self.is_last_good && known.as_ref().is_none_or(is_usual) {
+        if self.admission.is_last_good && known.as_ref().is_none_or(is_usual) {
             return AdmitStep::Send(self.forwarded(None, now));
         }
-        let seen = || Some(RecordKey::Account(self.accounts.id(&self.bind.credential.name)?));
-        let Some(record_key) = known.map(|(record_key, _)| record_key).or_else(seen) else { return AdmitStep::Read };
+        let seen = || Some(RecordKey::Account(self.accounts.id(&self.credential.name)?));
+        let Some(record_key) = known.map(|(record_key, _)| record_key).or_else(seen) else { return READ };
         let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
         let is_known_good = self.is_known_good(&record, password, record.last_version());
         // After a change, the former password would otherwise fail under all of its names at the same moment.
-        let may_race = self.has_other_logins(&record) && !self.cache.has_just_succeeded(&self.bind.credential, now);
+        let may_race = self.has_other_logins(&record) && !self.cache.has_just_succeeded(self.credential, now);
         match self.lock_for(record_key, password, is_known_good) {
-            Some(lock) if may_race || !(is_known_good && self.is_last_good) => self.wait_for(lock),
-            Some(_) | None => self.locked(now),
+            Some(lock) if may_race || !(is_known_good && self.admission.is_last_good) => self.wait_for(lock),
+            Some(_) | None => self.locked(),
         }
     }
 
     /// Continues with the lock that was asked for.
-    pub fn locked(&mut self, now: Tick) -> AdmitStep {
-        let is_trusted = self.is_last_good
-            && self.record_key.is_some_and(|(record_key, password)| {
+    pub(super) fn locked(&mut self) -> AdmitStep {
+        let now = self.now;
+        let is_trusted = self.admission.is_last_good
+            && self.admission.record_key.is_some_and(|(record_key, password)| {
                 let record = self.cache.record(record_key);
                 self.is_known_good(&record, password, record.last_version())
             });
-        if is_trusted { AdmitStep::Send(self.forwarded(None, now)) } else { AdmitStep::Read }
+        if is_trusted { AdmitStep::Send(self.forwarded(None, now)) } else { READ }
     }
 
     /// Continues with what the directory says about the account.
-    pub fn read(&mut self, read: Read, now: Tick) -> AdmitStep {
-        let name = self.bind.credential.name;
+    pub(super) fn read(&mut self, read: Read) -> AdmitStep {
+        let (name, now) = (self.credential.name, self.now);
         let present = self.accounts.note(self.cache, name, &read, now);
-        self.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
+        self.admission.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
         let record_key = match &read.found {
             Found::Account(state) => RecordKey::Account(state.account),
             Found::Nobody => RecordKey::Name(name),
             Found::Unreadable | Found::Late => {
-                self.record_key.map_or(RecordKey::Name(name), |(record_key, _)| record_key)
+                self.admission.record_key.map_or(RecordKey::Name(name), |(record_key, _)| record_key)
             }
         };
         let password = self.select_record(record_key);
@@ -196,81 +147,66 @@ impl<'a, W> Admit<'a, W> {
         self.note_change(record_key, &read, now);
         let record = self.cache.record(record_key);
         if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present, now)) {
-            return match self.protection {
-                Protection::Shadow => {
-                    AdmitStep::Send(Forwarded { was_known_wrong: true, ..self.forwarded(Some(read), now) })
-                }
-                _ => AdmitStep::Refuse(verdict, RefusalReason::StillWrong),
-            };
+            if self.protection.is_shadow {
+                return AdmitStep::Send(Forwarded { was_known_wrong: true, ..self.forwarded(Some(read), now) });
+            }
+            return AdmitStep::Refuse(verdict, RefusalReason::StillWrong);
         }
         let is_known_good = self.is_known_good(&record, password, read.state().map(|state| state.password_version));
-        let soft_lockout = match (&self.protection, &read.found) {
-            (Protection::SoftLockout(_), Found::Late) if !is_known_good => return AdmitStep::Busy,
-            (Protection::SoftLockout(settings), _) if !is_known_good => Some(settings.clone()),
-            _ => None,
-        };
+        let soft_lockout = self.protection.enforced_soft_lockout().filter(|_| !is_known_good);
+        if soft_lockout.is_some() && matches!(read.found, Found::Late) {
+            return AdmitStep::Busy;
+        }
         let lock =
             self.lock_for(record_key, password, is_known_good).filter(|_| soft_lockout.is_some() || present.is_some());
         if let Some(lock) =
-            lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(record_key))].contains(&self.lock))
+            lock.filter(|lock| ![Some(*lock), Some(AccountLock::Budget(record_key))].contains(&self.admission.lock))
         {
             return self.wait_for(lock);
         }
         if let Some(pause) = self.wait_for_logins(&record, password, &read, now).filter(|_| lock.is_some()) {
-            self.has_waited_for_logins = true;
-            return AdmitStep::ReadAfter(pause);
+            self.admission.has_waited_for_logins = true;
+            return AdmitStep::Read { after: pause };
         }
         match soft_lockout {
-            Some(settings) => self.apply_soft_lockout(&settings, record_key, record, read, now),
+            Some(settings) => self.apply_soft_lockout(settings, record_key, record, read, now),
             None => AdmitStep::Send(self.forwarded(Some(read), now)),
         }
     }
 
-    /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
-    #[must_use]
-    pub fn counted_account(&self) -> Option<AccountId> {
-        match (&self.protection, self.record_key) {
-            (Protection::SoftLockout(_), Some((RecordKey::Account(account), _))) => Some(account),
-            _ => None,
-        }
-    }
-
-    /// Returns what the other members must know. Call it after each step.
-    pub fn take_effects(&mut self) -> Vec<StoreEffect> {
-        std::mem::take(&mut self.effects)
-    }
-
     fn select_record(&mut self, record_key: RecordKey) -> PasswordTags {
-        let known = self.record_key.filter(|(known, _)| *known == record_key);
-        let password = known.map_or_else(|| self.cache.password_tags(record_key, self.bind.password), |(_, tags)| tags);
-        self.record_key = Some((record_key, password));
+        let known = self.admission.record_key.filter(|(known, _)| *known == record_key);
+        let password = known.map_or_else(|| self.cache.password_tags(record_key, self.secret), |(_, tags)| tags);
+        self.admission.record_key = Some((record_key, password));
         password
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
-        record.logins().any(|name| !self.bind.credential.name_keys().has(name))
+        record.logins().any(|name| !self.credential.name_keys().has(name))
     }
 
     /// Returns true if the password was right, and nothing says that it has been changed.
     fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
         match record.good_password(password) {
             Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
-            None => self.is_last_good && record.failure(password).is_none(),
+            None => self.admission.is_last_good && record.failure(password).is_none(),
         }
     }
 
     fn lock_for(&self, record_key: RecordKey, password: PasswordTags, is_known_good: bool) -> Option<AccountLock> {
-        match (&self.protection, record_key) {
-            (Protection::SoftLockout(_), _) if !is_known_good => Some(AccountLock::Budget(record_key)),
-            (Protection::ByName | Protection::Shadow, _) | (_, RecordKey::Name(_)) => None,
-            (_, RecordKey::Account(_)) => Some(AccountLock::Password(record_key, password.current)),
+        if self.protection.enforced_soft_lockout().is_some() && !is_known_good {
+            return Some(AccountLock::Budget(record_key));
         }
+        if self.protection.is_shadow || record_key.account().is_none() {
+            return None;
+        }
+        Some(AccountLock::Password(record_key, password.current))
     }
 
     fn wait_for(&mut self, lock: AccountLock) -> AdmitStep {
-        self.lock = Some(lock);
-        self.locks_taken += 1;
-        if self.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
+        self.admission.lock = Some(lock);
+        self.admission.locks_taken += 1;
+        if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
     }
 
     /// Marks the failures that this server's counter includes, so that they stop counting when it is reset.
@@ -305,7 +241,7 @@ impl<'a, W> Admit<'a, W> {
         let failures = state.failures.unwrap_or_else(|| record.failures().count() as u32);
         let is_close = state.policy.limits().is_some_and(|policy| failures.saturating_add(2) >= policy.max_failures);
         let matters = is_close || record.good_password(password).is_some();
-        (matters && !pause.is_zero() && !self.has_waited_for_logins).then(|| pause.min(LOGIN_ENDS))
+        (matters && !pause.is_zero() && !self.admission.has_waited_for_logins).then(|| pause.min(LOGIN_ENDS))
     }
 
     /// Returns the answer if the password has failed under this name or another one, and still would.
@@ -317,7 +253,7 @@ impl<'a, W> Admit<'a, W> {
         present: CurrentVersion,
         now: Tick,
     ) -> Option<Arc<Verdict>> {
-        let credential = &self.bind.credential;
+        let credential = self.credential;
         // The first decision may rest on another server, to which a change came earlier.
         if let Some(remembered) = self.cache.remembered(credential, now)
             && decide::repeated(&remembered.failure, Some(present)).refuses()
@@ -391,7 +327,7 @@ impl<'a, W> Admit<'a, W> {
         let budget =
             Budget { policy, reserve, record: &record, state, server: read.server, failures_forgotten_at, now };
         let version = state.map(|state| state.password_version);
-        let (source, is_stale, spent) = (self.bind.source.tag(), record.is_stale(password, version), budget.spent());
+        let (source, is_stale, spent) = (self.source.tag(), record.is_stale(password, version), budget.spent());
         let was_right = record.good_password(password).is_some();
         if budget.allows(&Candidate { password, source, was_right, is_stale }) {
             return AdmitStep::Send(Forwarded { unprotected, spent: Some(spent), ..self.forwarded(Some(read), now) });
@@ -404,25 +340,25 @@ impl<'a, W> Admit<'a, W> {
         let events = began_at.map(|spent| EventKind::HoldBegan { spent }).into_iter().chain([held_back]);
         self.effects.extend(events.filter_map(|kind| self.cache.add_event(record_key, kind, now)));
         self.effects
-            .extend(state.into_iter().flat_map(|state| self.cache.link_names(self.bind.credential.name, state, now)));
+            .extend(state.into_iter().flat_map(|state| self.cache.link_names(self.credential.name, state, now)));
         AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at })
     }
 
     /// Returns an answer that cannot be told from the directory's own to a wrong password.
     fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {
         let is_active_directory = kind == Some(Kind::ActiveDirectory);
-        self.cache.usual_refusal(&self.bind.credential.name).unwrap_or_else(|| {
+        self.cache.usual_refusal(&self.credential.name).unwrap_or_else(|| {
             Arc::new(if is_active_directory { Verdict::of_active_directory() } else { Verdict::invalid_credentials() })
         })
     }
 
     fn forwarded(&self, before: Option<Read>, now: Tick) -> Forwarded {
         Forwarded {
-            reads_accounts: !matches!(self.protection, Protection::ByName),
-            was_last_good: self.is_last_good,
+            reads_accounts: self.protection.reads_accounts(),
+            was_last_good: self.admission.is_last_good,
             was_known_wrong: false,
             unprotected: None,
-            record_key: self.record_key.map(|(record_key, _)| record_key),
+            record_key: self.admission.record_key.map(|(record_key, _)| record_key),
             spent: None,
             before: before.map(Box::new),
             sent_at: now,

@@ -30,12 +30,12 @@ pub enum UnprotectedAttempt {
 }
 
 /// A bind that may be sent, with what was known before.
-#[derive(Debug)]
-pub struct Forwarded {
+#[derive(Clone, Debug)]
+pub(super) struct Forwarded {
     /// Set in shadow mode, if the account shows that the password would have been refused.
-    pub was_known_wrong: bool,
+    pub(super) was_known_wrong: bool,
     /// The reason why the soft lockout cannot be sure that a failure locks nobody.
-    pub unprotected: Option<UnprotectedAttempt>,
+    pub(super) unprotected: Option<UnprotectedAttempt>,
     pub(super) reads_accounts: bool,
     pub(super) was_last_good: bool,
     /// `None` for the usual login, whose success changes no record.
@@ -47,16 +47,16 @@ pub struct Forwarded {
 }
 
 /// A bind that the directory has answered.
-pub struct Answered<'a, W> {
-    pub cache: &'a BindCache<W>,
-    pub accounts: &'a Accounts,
-    pub credential: Credential,
+pub(super) struct Answered<'a, W> {
+    pub(super) cache: &'a BindCache<W>,
+    pub(super) accounts: &'a Accounts,
+    pub(super) credential: Credential,
     /// As it went into `credential`.
-    pub password: &'a [u8],
-    pub source: Source,
+    pub(super) password: &'a [u8],
+    pub(super) source: Source,
     /// The account after a refusal, see [`Forwarded::needs_read`].
-    pub after: Option<Read>,
-    pub now: Tick,
+    pub(super) after: Option<Read>,
+    pub(super) now: Tick,
 }
 
 /// The record that an answer goes into.
@@ -69,7 +69,7 @@ struct Subject {
 impl Forwarded {
     /// Returns true if the account must be read again, on the connection that has brought this answer.
     #[must_use]
-    pub fn needs_read(&self, verdict: &Verdict) -> bool {
+    pub(super) fn needs_read(&self, verdict: &Verdict) -> bool {
         let is_readable = if self.before.is_some() { self.before().is_some() } else { self.was_last_good };
         self.reads_accounts && verdict.code() == code::INVALID_CREDENTIALS && is_readable
     }
@@ -77,7 +77,7 @@ impl Forwarded {
     /// Returns the pause before the account is read once more, after so many `reads`: the soft lockout waits a moment for a
     /// plugin that counts after the answer. Until it has seen the failure, it cannot tell an unlock from a late count.
     #[must_use]
-    pub fn pause_for_count(&self, after: Option<&Read>, reads: usize) -> Option<Duration> {
+    pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: usize) -> Option<Duration> {
         let (before, after) = (self.before()?, after?.state()?);
         let counts_late = matches!(after.directory, Kind::DirectoryServer389 | Kind::FreeIpa);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
@@ -85,22 +85,16 @@ impl Forwarded {
         pause.filter(|_| self.spent.is_some() && counts_late && is_missing)
     }
 
-    /// Returns true if a success changes no record, so that [`Answered::password`] is not needed for it.
-    #[must_use]
-    pub fn is_usual(&self) -> bool {
-        self.record_key.is_none()
-    }
-
     /// Returns true if the account was open before the bind, and is locked now.
     #[must_use]
-    pub fn has_locked(&self, after: Option<&Read>) -> bool {
+    pub(super) fn has_locked(&self, after: Option<&Read>) -> bool {
         let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
         is_locked(self.before()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
     }
 
     /// Returns for how long the name remembers the password, if it was wrong.
     #[must_use]
-    pub fn retention<W>(&self, answered: &Answered<'_, W>) -> Retention {
+    pub(super) fn retention<W>(&self, answered: &Answered<'_, W>) -> Retention {
         let read = answered.after.as_ref().or(self.before.as_deref());
         if read.is_some_and(|read| matches!(read.found, Found::Nobody)) && !self.was_last_good {
             return Retention::ForTtl(PasswordVersion::NO_ACCOUNT);
@@ -111,14 +105,14 @@ impl Forwarded {
     }
 
     /// Enters the answer into the record of the account. `learned` is what the cache made of it for the name.
-    pub fn record<W>(
+    pub(super) fn record<W>(
         &self,
         answered: &Answered<'_, W>,
         (class, retention): (Option<VerdictClass>, Retention),
         learned: &[StoreEffect],
     ) -> Vec<StoreEffect> {
-        let is_right = matches!(class, Some(VerdictClass::Success | VerdictClass::PasswordWasRight));
-        let is_wrong = matches!(class, Some(VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort));
+        let is_right = class.is_some_and(VerdictClass::is_right);
+        let is_wrong = class.is_some_and(VerdictClass::is_wrong);
         let subject = if (is_right && self.record_key.is_some()) || is_wrong { self.subject(answered) } else { None };
         let Some(subject) = subject else { return Vec::new() };
         let events = if is_right {
@@ -146,7 +140,7 @@ impl Forwarded {
     /// Returns what the answer says about the password. One that was right for the name before is no guess: a whole class
     /// may have had it. A locked account may refuse every password.
     #[must_use]
-    pub fn spray_evidence<W>(&self, answered: &Answered<'_, W>, class: VerdictClass) -> Option<SprayEvidence> {
+    pub(super) fn spray_evidence<W>(&self, answered: &Answered<'_, W>, class: VerdictClass) -> Option<SprayEvidence> {
         match class {
             VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
             VerdictClass::NotAboutPassword => None,

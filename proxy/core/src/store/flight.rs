@@ -23,6 +23,7 @@ const LOST_AFTER: Duration = Duration::from_secs(3600);
 /// Every lease must be settled with [`super::BindCache::settle`], because identical attempts wait for it. This includes the
 /// case that the client has disconnected (the answer still counts) and that nothing was sent
 /// ([`super::Outcome::Fault`]).
+#[cfg_attr(test, derive(Clone))]
 #[must_use = "identical attempts wait until the lease is settled"]
 #[derive(Debug)]
 pub struct Lease {

@@ -23,6 +23,18 @@ pub enum VerdictClass {
     NotAboutPassword,
 }
 
+impl VerdictClass {
+    #[must_use]
+    pub fn is_wrong(self) -> bool {
+        matches!(self, Self::WrongPassword | Self::WrongPasswordShort)
+    }
+
+    #[must_use]
+    pub fn is_right(self) -> bool {
+        matches!(self, Self::Success | Self::PasswordWasRight)
+    }
+}
+
 /// The feature by which a row of the table recognises an answer with result code 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnswerPattern {

@@ -10,5 +10,5 @@ mod connection;
 pub(super) mod group;
 pub(crate) mod membership;
 mod pace;
-pub(super) mod queue;
+pub(crate) mod queue;
 pub(super) mod relief;

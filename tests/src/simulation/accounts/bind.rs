@@ -1,26 +1,63 @@
-//! One bind through a member: the steps that the product's [`Admit`] asks for, in virtual time.
+//! One bind through a member: the steps that the product's [`Flow`] asks for, in virtual time.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy::config::SoftLockout;
-use bindproxy::gate::until_slice;
-use bindproxy_core::account::decide::Retention;
-use bindproxy_core::decision::Read;
-use bindproxy_core::decision::admit::{self, AccountLock, Admit, AdmitStep, Protection, RefusalReason};
-use bindproxy_core::decision::forwarded::{Answered, Forwarded};
-use bindproxy_core::store::{Conclusion, Decision, Lease, Outcome, Release, Verdict};
-use tokio::sync::oneshot;
+use bindproxy_core::account::Lock;
+use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
+use bindproxy_core::decision::ask_owner::Permit;
+use bindproxy_core::decision::flow::{Begun, Flow};
+use bindproxy_core::decision::step::{Driver, Happened, Output, Protection, RefusalReason, Request, Step};
+use bindproxy_core::decision::{Accounts, Found, Read};
+use bindproxy_core::store::{BindCache, Credential, Outcome, Release, StoreEffect};
+use bindproxy_core::time::Tick;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::super::directory::{Check, Kind};
+use super::super::directory::{Check, Directory, Kind};
 use super::super::pod::verdict;
 use super::Fault;
-use super::plan::Login;
+use super::plan::{Login, START};
 use super::promises::Told;
 use super::world::{CHECK, Member, Turn, Waiter, World};
 
 /// The help desk asks at every lock, and at one in so many other binds.
 const ASKED_EVERY: u64 = 32;
+
+struct Presented<'a> {
+    world: &'a World,
+    member: &'a Member,
+    name: String,
+    password: String,
+}
+
+impl Driver for Presented<'_> {
+    type Waiter = Waiter;
+    type Ticket = oneshot::Receiver<Release>;
+
+    fn cache(&self) -> &BindCache<Waiter> {
+        &self.member.cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.member.accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        Request::without_controls(self.name.as_bytes(), self.password.as_bytes())
+    }
+
+    fn now(&self) -> Tick {
+        self.world.now()
+    }
+
+    fn new_waiter(&self) -> (Waiter, Self::Ticket) {
+        oneshot::channel()
+    }
+
+    fn is_owned_by_another(&self, _: &Credential) -> bool {
+        true
+    }
+}
 
 impl World {
     /// Presents a password and checks the answer.
@@ -33,147 +70,115 @@ impl World {
 
     async fn bind(&self, login: Login) -> Told {
         let Login { member, name, password, source } = login;
-        let Member { cache, accounts } = &self.members[member];
-        let (credential, now) = (self.credential(member, name, password), self.now());
-        let (waiter, waiting) = oneshot::channel();
-        let holds = |mark| accounts.holds(&credential.name, mark, CHECK, now);
-        let lease = match cache.decide_by_state(&credential, source, holds, now, || waiter) {
-            Decision::Answer(_) => return Told::Remembered,
-            Decision::Wait => match waiting.await {
-                Ok(Release::Forward(lease)) => lease,
-                Ok(Release::Answer(_)) | Err(_) => return Told::Waited,
-            },
-            Decision::Lead(lease) => {
-                if let Some(remembered) = cache.remembered(&credential, now) {
-                    let read = self.read(self.server_of(name), name).await;
-                    let failure = (&credential, &remembered.failure);
-                    let (refuses, effect) = accounts.recheck(cache, failure, Some(&read), self.now());
-                    self.note(name.account, || format!("{login}: {:?}, refuses: {refuses}", remembered.failure));
-                    if refuses || self.fault == Some(Fault::ChangesAreIgnored) {
-                        self.conclude(member, lease, remembered.verdict);
-                        return if read.state().is_some() { Told::Remembered } else { Told::Unread };
-                    }
-                    self.publish(member, effect.into_iter().collect()).await;
-                }
-                lease
-            }
+        let presented = Presented {
+            world: self,
+            member: &self.members[member],
+            name: Self::spelling(name),
+            password: Self::text_of(password),
         };
-        let _owner = self.turn(member, Turn::Password(name, password)).await;
-        if let Some(verdict) = cache.stored_verdict(&credential, self.now()) {
-            self.conclude(member, lease, verdict);
-            return Told::Waited;
-        }
-        self.admit(login, lease).await
-    }
-
-    async fn admit(&self, login: Login, lease: Lease) -> Told {
-        let Login { member, name, password, source } = login;
-        let Member { cache, accounts } = &self.members[member];
         let soft_lockout = self.plan.reserve.map(|reserve| SoftLockout { reserve, ..SoftLockout::default() });
-        let protection = soft_lockout.map_or(Protection::ByAccount, Protection::SoftLockout);
-        let text = Self::text_of(password);
-        let bind = admit::Bind { credential: *lease.credential(), password: text.as_bytes(), source };
-        let mut admit = Admit::new(cache, accounts, protection, bind);
-        let (mut next, mut _lock, mut server, mut is_blind) =
-            (admit.start(self.now()), None, self.server_of(name), false);
+        let protection = Protection { check_after: Some(CHECK), soft_lockout, is_shadow: false };
+        let (credential, mut out) = (self.credential(member, name, password), Output::default());
+        let Begun::Open(mut flow, mut step) = Flow::begin(&presented, &credential, source, protection, &mut out) else {
+            return Told::Remembered;
+        };
+        let (mut _owner, mut _lock, mut server) = (None, None, self.server_of(name));
+        // Whether the last read has shown the account, if there was one.
+        let (mut was_read, mut check) = (None, None);
         loop {
-            self.publish(member, admit.take_effects()).await;
-            let is_active_directory = matches!(self.plan.settings.kind, Kind::ActiveDirectory { .. });
-            if admit.counted_account().is_some() && is_active_directory {
+            if let (Step::PassAnswer(settlement), Some(check)) = (&step, check) {
+                self.note(name.account, || format!("{login}: {:?}, {:?}", settlement.retention, out.effects));
+                self.note_attempt(login, server, check == Check::Right, settlement.retention, &out.effects);
+            }
+            let is_asked = self.report.borrow().held_back.is_multiple_of(ASKED_EVERY);
+            if is_asked && matches!(step, Step::Refuse { reason: RefusalReason::HeldBack { .. }, .. }) {
+                self.must_not_be_called_open(login, server);
+            }
+            self.pass_on(member, std::mem::take(&mut out)).await;
+            if flow.counted_account().is_some() && matches!(self.plan.settings.kind, Kind::ActiveDirectory { .. }) {
                 server = name.account % self.plan.lags.len();
             }
-            next = match next {
-                AdmitStep::Lock(lock) => {
+            let happened = match step {
+                Step::AwaitEqual(ticket) => Happened::Released(ticket.await.ok()),
+                Step::AskOwner => {
+                    _owner = Some(self.turn(member, Turn::Password(name, password)).await);
+                    (server, was_read) = (self.server_of(name), None);
+                    Happened::OwnerAnswered(Permit::Go)
+                }
+                Step::Lock(lock) => {
                     _lock = None;
-                    let is_budget = matches!(lock, AccountLock::Budget(_));
-                    if self.fault != Some(Fault::NoTurns) {
-                        _lock = Some(self.turn(member, Turn::Account(lock)).await);
-                    }
-                    if is_budget && self.is_parted() && self.fault != Some(Fault::NoSlices) {
-                        self.time.sleep(until_slice(member as u64, self.members.len() as u64, self.now())).await;
-                    }
+                    _lock = self.lock(member, lock).await;
                     server = self.server_of(name);
-                    admit.locked(self.now())
+                    Happened::Locked(Ok(()))
                 }
-                AdmitStep::Read => {
-                    let read = self.read(server, name).await;
-                    is_blind = read.state().is_none();
-                    let next = admit.read(read, self.now());
-                    let is_asked = self.report.borrow().held_back.is_multiple_of(ASKED_EVERY);
-                    if is_asked && matches!(next, AdmitStep::Refuse(_, RefusalReason::HeldBack { .. })) {
-                        self.must_not_be_called_open(login, server);
-                    }
-                    next
+                Step::Read { after } => {
+                    self.time.sleep(after).await;
+                    let read = self.with_fault(self.read(server, name).await, login, check);
+                    was_read = Some(read.state().is_some());
+                    Happened::Read(Some(read))
                 }
-                AdmitStep::ReadAfter(pause) => {
-                    self.time.sleep(pause).await;
-                    AdmitStep::Read
+                Step::Send { unprotected } => {
+                    let checked = self.send(login, server, unprotected.is_some(), was_read).await;
+                    let verdict = verdict(self.servers.borrow()[server].words(checked));
+                    check = Some(checked);
+                    Happened::Answered(Outcome::Verdict { verdict, upstream: Self::server_name(server).into() })
                 }
-                AdmitStep::Send(forwarded) => return self.forward(login, lease, &forwarded, (server, is_blind)).await,
-                AdmitStep::Refuse(verdict, refusal) => {
-                    let is_held_back = matches!(refusal, RefusalReason::HeldBack { .. });
-                    self.conclude(member, lease, verdict);
-                    return if is_held_back { Told::HeldBack } else { Told::Remembered };
-                }
-                AdmitStep::Busy => {
-                    self.release(member, vec![], Some(lease));
-                    return Told::Unread;
-                }
+                Step::PassAnswer(_) => return check.map_or(Told::Unread, Told::Directory),
+                Step::Refuse { reason: RefusalReason::HeldBack { .. }, .. } => return Told::HeldBack,
+                Step::Refuse { reason: RefusalReason::Coalesced, .. } => return Told::Waited,
+                Step::Refuse { .. } if was_read == Some(true) => return Told::Remembered,
+                Step::Refuse { .. } | Step::Fail(_) => return Told::Unread,
             };
+            step = flow.advance(&presented, happened, &mut out);
         }
     }
 
-    /// `is_blind`: the read before it has failed.
-    async fn forward(
-        &self,
-        login: Login,
-        lease: Lease,
-        forwarded: &Forwarded,
-        (server, is_blind): (usize, bool),
-    ) -> Told {
-        let Login { member, name, password, source } = login;
-        let Member { cache, accounts } = &self.members[member];
+    async fn lock(&self, member: usize, lock: AccountLock) -> Option<OwnedSemaphorePermit> {
+        let turn =
+            if self.fault == Some(Fault::NoTurns) { None } else { Some(self.turn(member, Turn::Account(lock)).await) };
+        if matches!(lock, AccountLock::Budget(_)) && self.is_parted() && self.fault != Some(Fault::NoSlices) {
+            self.time.sleep(until_slice(member as u64, self.members.len() as u64, self.now())).await;
+        }
+        turn
+    }
+
+    async fn send(&self, login: Login, server: usize, is_unprotected: bool, was_read: Option<bool>) -> Check {
         let way = Duration::from_micros(200)..Duration::from_millis(5);
         self.time.sleep(self.pick_time(way.clone())).await;
-        let (check, has_locked) = self.receive(login, server, forwarded, is_blind);
+        let (check, has_locked) = self.receive(login, server, is_unprotected, was_read);
         self.time.sleep(self.pick_time(way)).await;
         if has_locked || self.report.borrow().received.is_multiple_of(ASKED_EVERY) {
-            self.must_be_explained(member, server, name.account);
+            self.must_be_explained(login.member, server, login.name.account);
         }
-        let verdict = verdict(self.servers.borrow()[server].words(check));
-        let after = if forwarded.needs_read(&verdict) { Some(self.read(server, name).await) } else { None };
-        let (credential, text, now) = (*lease.credential(), Self::text_of(password), self.now());
-        let answered = Answered { cache, accounts, credential, password: text.as_bytes(), source, after, now };
-        let retention = match answered.after.as_ref().and_then(Read::state) {
-            Some(after) if self.fault == Some(Fault::NotReadBefore) => Retention::UntilChange(after.password_version),
-            _ => forwarded.retention(&answered),
-        };
-        let outcome = Outcome::Verdict { verdict, upstream: Self::server_name(server).into() };
-        let mut settled = cache.settle_by_state(lease, outcome, retention, now);
-        if self.fault != Some(Fault::NothingIsRecorded) {
-            settled.effects.extend(forwarded.record(&answered, (settled.class, retention), &settled.effects));
-        }
-        self.note(name.account, || format!("{login}: {retention:?}, {:?}", settled.effects));
-        self.note_attempt(login, server, check == Check::Right, retention, &settled.effects);
-        self.publish(member, settled.effects).await;
-        self.release(member, settled.released, None);
-        Told::Directory(check)
+        check
     }
 
-    fn conclude(&self, member: usize, lease: Lease, verdict: Arc<Verdict>) {
-        let settled = self.members[member].cache.conclude(lease, Conclusion::Verdict(verdict), self.now());
-        self.release(member, settled.released, None);
+    /// Falsifies a read if a fault is built in. `check` is the answer if the bind was sent before it.
+    fn with_fault(&self, mut read: Read, login: Login, check: Option<Check>) -> Read {
+        let Found::Account(state) = &mut read.found else { return read };
+        match self.fault {
+            Some(Fault::ChangesAreIgnored) => {
+                let unchanged = Directory::new(self.plan.settings, self.plan.accounts);
+                state.password_version = unchanged.read(login.name.account, START).password_version;
+            }
+            Some(Fault::EveryRefusalLooksCounted) if check.is_some() => {
+                (state.lock, state.last_failure) = (Lock::Open, Some(state.read_at));
+            }
+            Some(_) | None => {}
+        }
+        read
     }
 
-    /// `unused` is a lease whose bind was not sent.
-    fn release(&self, member: usize, released: Vec<(Waiter, Release)>, unused: Option<Lease>) {
-        if let Some(lease) = unused {
-            let settled = self.members[member].cache.settle(lease, Outcome::Fault, self.now());
-            self.release(member, settled.released, None);
+    async fn pass_on(&self, member: usize, Output { mut effects, mut released, .. }: Output<Waiter>) {
+        if self.fault == Some(Fault::RecordsAreNotShared) {
+            effects.retain(|effect| !matches!(effect, StoreEffect::Recorded(_)));
         }
-        for (waiter, release) in released {
-            if let Err(Release::Forward(lease)) = waiter.send(release) {
-                self.release(member, Vec::new(), Some(lease));
+        self.publish(member, effects).await;
+        while !released.is_empty() {
+            for (waiter, release) in std::mem::take(&mut released) {
+                if let Err(Release::Forward(lease)) = waiter.send(release) {
+                    released.extend(self.members[member].cache.settle(lease, Outcome::Fault, self.now()).released);
+                }
             }
         }
     }

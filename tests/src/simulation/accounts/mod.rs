@@ -24,14 +24,14 @@ use super::{Report, Violation};
 pub enum Fault {
     /// Sessions do not wait for the account's turn.
     NoTurns,
-    /// A failure is tied to the state that was read after it, whatever was read before.
-    NotReadBefore,
+    /// The read after a refusal shows an open account that has counted it.
+    EveryRefusalLooksCounted,
     /// A change of the account gives no password a new chance.
     ChangesAreIgnored,
     /// Members that are cut off from each other try passwords at the same time.
     NoSlices,
-    /// Answers do not go into the record of the account.
-    NothingIsRecorded,
+    /// Members keep the records of accounts to themselves.
+    RecordsAreNotShared,
     /// `explain` does not ask the soft lockout.
     SoftLockoutIsNotAsked,
     /// `explain` takes a record that has just begun for a complete one.

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bindproxy_core::account::decide::Retention;
-use bindproxy_core::decision::forwarded::Forwarded;
 use bindproxy_core::store::StoreEffect;
 use bindproxy_core::time::Tick;
 
@@ -36,11 +35,18 @@ impl World {
         self.histories.borrow().get(&(server, account)).copied().unwrap_or_default()
     }
 
-    /// The directory checks a password, and counts. Returns true if that locks the account.
-    pub(super) fn receive(&self, login: Login, server: usize, forwarded: &Forwarded, is_blind: bool) -> (Check, bool) {
+    /// The directory checks a password, and counts. Returns true if that locks the account. `was_read` tells
+    /// whether the read before the bind has shown the account, if there was one.
+    pub(super) fn receive(
+        &self,
+        login: Login,
+        server: usize,
+        is_unprotected: bool,
+        was_read: Option<bool>,
+    ) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
         // A name whose only login met a failing read is not known to belong to the account.
-        if !(is_blind || (self.plan.reads_fail && forwarded.is_usual())) {
+        if was_read.unwrap_or(!self.plan.reads_fail) {
             self.must_be_new(server, login);
         }
         let (check, has_locked) = {
@@ -53,7 +59,7 @@ impl World {
             let mut histories = self.histories.borrow_mut();
             let history = histories.entry((server, name.account)).or_default();
             history.former = if check == Check::Right { 0 } else { history.former + u32::from(was_right) };
-            history.was_unprotected |= forwarded.unprotected.is_some();
+            history.was_unprotected |= is_unprotected;
             *history
         };
         self.record_for_explain(server, name.account, password, check);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::Lockout;
 use bindproxy_core::account::decide::Retention;
-use bindproxy_core::decision::admit::AccountLock;
+use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::{Accounts, Found, Read};
 use bindproxy_core::store::record::ServerTag;
 use bindproxy_core::store::{BindCache, Credential, Fact, FlushScope, LdapVersion, Release, Servers, StoreEffect};
@@ -221,7 +221,7 @@ impl World {
         if self.plan.affinity { (name.account + usize::from(name.is_second)) % servers } else { self.pick(servers) }
     }
 
-    fn spelling(Name { account, is_second }: Name) -> String {
+    pub(super) fn spelling(Name { account, is_second }: Name) -> String {
         if is_second { format!("user{account}@example") } else { format!("uid=user{account}") }
     }
 

@@ -3,7 +3,7 @@
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy_core::decision::admit::LOGIN_ENDS;
+use bindproxy_core::decision::LOGIN_ENDS;
 
 use super::{OWNER, fixture};
 use crate::fixture::{FIRST_PASSWORD, Place, SETTLED};

@@ -1,6 +1,6 @@
 //! What has happened to an account, as the clients, the tap and the directory saw it.
 
-use bindproxy_core::decision::admit::LOGIN_ENDS;
+use bindproxy_core::decision::LOGIN_ENDS;
 
 use crate::directory::Counter;
 use crate::fixture::Place;

@@ -27,11 +27,11 @@ const PART_OCTETS: usize = 192 * 1024;
 pub(super) struct Joining {
     /// The number of other members that discovery expects; `None` until its first result.
     others: Option<usize>,
-    stage: Stage,
+    stage: JoinStage,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Stage {
+enum JoinStage {
     #[default]
     Searching,
     Snapshot(LinkId),
@@ -56,14 +56,14 @@ impl Joining {
     /// Lets another member provide what a lost connection was to bring.
     pub(super) fn forget(&mut self, link: LinkId) {
         match self.stage {
-            Stage::Snapshot(from) if from == link => self.stage = Stage::Searching,
-            Stage::Comparing(with) if with == link => self.stage = Stage::Complete { from: link },
-            Stage::Searching
-            | Stage::Snapshot(_)
-            | Stage::Complete { .. }
-            | Stage::Comparing(_)
-            | Stage::Together { .. }
-            | Stage::Over => {}
+            JoinStage::Snapshot(from) if from == link => self.stage = JoinStage::Searching,
+            JoinStage::Comparing(with) if with == link => self.stage = JoinStage::Complete { from: link },
+            JoinStage::Searching
+            | JoinStage::Snapshot(_)
+            | JoinStage::Complete { .. }
+            | JoinStage::Comparing(_)
+            | JoinStage::Together { .. }
+            | JoinStage::Over => {}
         }
     }
 }
@@ -71,7 +71,7 @@ impl Joining {
 impl Node {
     /// Takes the next step of joining, if one is due.
     pub(super) fn advance_join<S>(&mut self, step: &mut Step<'_, S>) {
-        if let Stage::Together { since, complete } = self.joining.stage {
+        if let JoinStage::Together { since, complete } = self.joining.stage {
             return self.await_other_joiners(step, since, complete);
         }
         if self.standing != MemberPhase::Joining {
@@ -79,10 +79,10 @@ impl Node {
         }
         let keys = self.settings.keys;
         let has_everything = match self.joining.stage {
-            Stage::Searching => {
+            JoinStage::Searching => {
                 let serving = self.members.iter().find_map(|member| member.owner_channel(&keys));
                 if let Some(link) = serving {
-                    self.joining.stage = Stage::Snapshot(link);
+                    self.joining.stage = JoinStage::Snapshot(link);
                     return self.say(step, vec![link], Message::SnapshotRequest { cursor: 0 });
                 }
                 // No connected member has anything to give either: this is the first start of a cluster.
@@ -93,17 +93,17 @@ impl Node {
                     .any(|member| member.standing == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
                 nobody && self.joining.others.is_some_and(|others| met >= others)
             }
-            Stage::Complete { from } => {
+            JoinStage::Complete { from } => {
                 let second =
                     self.members.iter().filter_map(|member| member.owner_channel(&keys)).find(|&link| link != from);
                 if let Some(link) = second {
-                    self.joining.stage = Stage::Comparing(link);
+                    self.joining.stage = JoinStage::Comparing(link);
                     self.syncs.want(link);
                 }
                 second.is_none()
             }
-            Stage::Comparing(link) => self.syncs.is_over(link),
-            Stage::Snapshot(_) | Stage::Together { .. } | Stage::Over => false,
+            JoinStage::Comparing(link) => self.syncs.is_over(link),
+            JoinStage::Snapshot(_) | JoinStage::Together { .. } | JoinStage::Over => false,
         };
         // A member without a connection to this node cannot ask it for leases, so binds of its clients and of this
         // node's would reach the directory side by side.
@@ -123,7 +123,7 @@ impl Node {
         step.effects.push(NodeEffect::MembersChanged);
         // The snapshot may lack facts that a member learned while it had no connection to this node.
         self.sync_with_everybody();
-        self.joining.stage = Stage::Together { since: self.beat, complete };
+        self.joining.stage = JoinStage::Together { since: self.beat, complete };
         self.await_other_joiners(step, self.beat, complete);
     }
 
@@ -132,20 +132,20 @@ impl Node {
         let joins = |member: &Member| member.standing == MemberPhase::Joining && member.channel(&keys).is_some();
         let is_patient = self.beat.since(since) < OTHER_JOINERS_TIMEOUT && self.beat.0 < JOIN_TIMEOUT;
         if !(is_patient && self.members.iter().any(joins)) {
-            self.joining.stage = Stage::Over;
+            self.joining.stage = JoinStage::Over;
             step.effects.push(NodeEffect::Joined { complete });
         }
     }
 
     /// Merges a part of a member's snapshot, and requests the next one.
     pub(super) fn take_snapshot<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, facts: &[Fact], next: Option<u64>) {
-        if self.joining.stage != Stage::Snapshot(link) {
+        if self.joining.stage != JoinStage::Snapshot(link) {
             return;
         }
         match next {
             // Requested before this part is merged, so that the other side works meanwhile.
             Some(cursor) => self.say(step, vec![link], Message::SnapshotRequest { cursor }),
-            None => self.joining.stage = Stage::Complete { from: link },
+            None => self.joining.stage = JoinStage::Complete { from: link },
         }
         self.merge(step, link, facts);
     }

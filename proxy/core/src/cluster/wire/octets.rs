@@ -64,7 +64,7 @@ impl<'a> Octets<'a> {
     }
 }
 
-/// FixedRecords of a fixed size. This version knows the first `N` octets of each.
+/// Records of a fixed size. This version knows the first `N` octets of each.
 #[derive(Clone, Copy)]
 pub(super) struct FixedRecords<'a, const N: usize> {
     octets: &'a [u8],

@@ -2,13 +2,18 @@ use bindproxy_codec::{build, code, frame};
 
 use super::*;
 use crate::account::decide::tests::{NOW, account};
-use crate::decision::forwarded::Answered;
+use crate::decision::flow::{Begun, Flow};
+use crate::decision::step::{Driver, Happened, Output, Request, Step};
 use crate::store::record::ServerTag;
 use crate::store::{FlushScope, LdapVersion, Outcome, fixture};
 
+fn by_account() -> Protection {
+    Protection { check_after: Some(Duration::from_secs(2)), ..Protection::default() }
+}
+
 /// One account at OpenLDAP, which locks at 5 failures, and whose password is "right".
 struct Site {
-    cache: Arc<BindCache<()>>,
+    cache: BindCache<()>,
     accounts: Accounts,
     protection: Protection,
     state: AccountState,
@@ -25,7 +30,7 @@ struct Site {
 impl Site {
     fn new(protection: Protection) -> Self {
         Self {
-            cache: Arc::new(BindCache::new(10, fixture::policy())),
+            cache: BindCache::new(10, fixture::policy()),
             accounts: Accounts::default(),
             protection,
             state: account(Kind::OpenLdap, 5, 0, Lock::Open),
@@ -40,7 +45,7 @@ impl Site {
     }
 
     fn soft() -> Self {
-        Self::new(Protection::SoftLockout(SoftLockout { reserve: 2, unresolved_names: UnresolvedNames::Limit }))
+        Self::new(Protection { soft_lockout: Some(SoftLockout::default()), ..by_account() })
     }
 
     fn wait(&mut self, time: Duration) {
@@ -60,46 +65,45 @@ impl Site {
         Read { found, server: ServerTag(1), kind: Some(Kind::OpenLdap), lockout }
     }
 
-    /// Returns the steps of a bind that the cache has not answered.
+    /// Returns the steps of a bind, but for the read after a failure.
     fn bind(&mut self, name: &str, password: &str) -> String {
         self.wait(Duration::from_millis(10));
-        let (cache, accounts) = (self.cache.clone(), std::mem::take(&mut self.accounts));
-        let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-        let bind = Bind { credential, password: password.as_bytes(), source: Source::local() };
-        let mut admit = Admit::new(&cache, &accounts, self.protection.clone(), bind);
-        let (mut steps, mut next) = (Vec::new(), admit.start(self.now));
-        let last = loop {
-            let (step, following) = match next {
-                AdmitStep::Lock(AccountLock::Budget(_)) => ("budget", admit.locked(self.now)),
-                AdmitStep::Lock(AccountLock::Password(..)) => ("password", admit.locked(self.now)),
-                AdmitStep::Read => ("read", admit.read(self.read(), self.now)),
-                AdmitStep::ReadAfter(pause) => {
-                    self.wait(pause);
-                    ("wait", AdmitStep::Read)
+        let credential = self.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let (out, protection) = (&mut Output::default(), self.protection.clone());
+        let begun = Flow::begin(&(&*self, name, password), &credential, Source::local(), protection, out);
+        let Begun::Open(mut flow, mut step) = begun else { return "remembered".to_owned() };
+        let mut steps = Vec::new();
+        loop {
+            let (words, happened) = match step {
+                Step::Lock(AccountLock::Budget(_)) => ("budget", Some(Happened::Locked(Ok(())))),
+                Step::Lock(AccountLock::Password(..)) => ("password", Some(Happened::Locked(Ok(())))),
+                Step::Read { after } => {
+                    self.wait(after);
+                    (if after.is_zero() { "read" } else { "wait read" }, Some(Happened::Read(Some(self.read()))))
                 }
-                AdmitStep::Send(forwarded) => {
-                    self.unprotected = forwarded.unprotected;
-                    self.answer(&accounts, bind, &forwarded);
-                    break "send";
+                Step::Send { unprotected } => {
+                    (self.unprotected, self.counted_account) = (unprotected, flow.counted_account());
+                    ("send", Some(Happened::Answered(self.answer(password))))
                 }
-                AdmitStep::Refuse(_, RefusalReason::StillWrong) => break "wrong",
-                AdmitStep::Refuse(..) => break "held",
-                AdmitStep::Busy => break "busy",
+                Step::PassAnswer(_) => ("", None),
+                Step::Refuse { reason: RefusalReason::StillWrong, .. } => ("wrong", None),
+                Step::Refuse { .. } => ("held", None),
+                Step::Fail(_) => ("busy", None),
+                Step::AwaitEqual(()) | Step::AskOwner => panic!("one bind at a time, and no cluster"),
             };
-            steps.push(step);
-            next = following;
-        };
-        self.counted_account = admit.counted_account();
-        self.accounts = accounts;
-        steps.push(last);
-        steps.join(" ")
+            if steps.last() != Some(&"send") {
+                steps.push(words);
+            }
+            let Some(happened) = happened else { return steps.join(" ") };
+            step = flow.advance(&(&*self, name, password), happened, out);
+        }
     }
 
-    fn answer(&mut self, accounts: &Accounts, Bind { credential, password, source }: Bind<'_>, forwarded: &Forwarded) {
+    fn answer(&mut self, password: &str) -> Outcome {
         if !self.answers {
-            return;
+            return Outcome::Fault;
         }
-        let is_right = password == self.right.as_bytes();
+        let is_right = password == self.right;
         if is_right {
             self.state.failures = Some(0);
         } else if self.counts {
@@ -108,16 +112,41 @@ impl Site {
         }
         let answer = build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
         let verdict = Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap();
-        let (cache, now, after) = (&*self.cache, self.now, forwarded.needs_read(&verdict).then(|| self.read()));
-        let answered = Answered { cache, accounts, credential, password, source, after, now };
-        let (retention, (_, lease)) =
-            (forwarded.retention(&answered), cache.decide_in_shadow(&credential, source, |_| None, now));
-        let settled = cache.settle_by_state(lease, Outcome::Verdict { verdict, upstream: "dc".into() }, retention, now);
-        forwarded.record(&answered, (settled.class, retention), &settled.effects);
+        Outcome::Verdict { verdict, upstream: "dc".into() }
     }
 
     fn guesses_sent(&mut self, round: u32) -> usize {
         (0..10).filter(|number| self.bind("a", &format!("guess {round} {number}")).ends_with("send")).count()
+    }
+}
+
+/// The site, with the name and the password of a bind.
+impl Driver for (&Site, &str, &str) {
+    type Waiter = ();
+    type Ticket = ();
+
+    fn cache(&self) -> &BindCache<()> {
+        &self.0.cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.0.accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        Request::without_controls(self.1.as_bytes(), self.2.as_bytes())
+    }
+
+    fn now(&self) -> Tick {
+        self.0.now
+    }
+
+    fn new_waiter(&self) -> ((), ()) {
+        ((), ())
+    }
+
+    fn is_owned_by_another(&self, _: &Credential) -> bool {
+        false
     }
 }
 
@@ -138,7 +167,7 @@ fn names_with_the_same_password_take_turns() {
     assert_eq!(site.bind("b", "right"), "read password read send");
     site.wait(Duration::from_secs(2));
     assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["password send", "send"]);
-    assert_eq!(Site::new(Protection::ByAccount).bind("a", "wrong"), "read password read send");
+    assert_eq!(Site::new(by_account()).bind("a", "wrong"), "read password read send");
 }
 
 #[test]
@@ -155,7 +184,7 @@ fn the_former_password_waits_for_logins_that_may_be_on_their_way() {
 #[test]
 fn a_new_password_waits_for_logins_in_flight_only_close_to_a_lock() {
     for (failures, steps) in [(2, "password read send"), (3, "password read wait read send")] {
-        let mut site = Site::new(Protection::ByAccount);
+        let mut site = Site::new(by_account());
         site.bind("a", "right");
         site.change(6, failures);
         assert_eq!(site.bind("a", "new"), steps);
@@ -175,7 +204,7 @@ fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
 
 #[test]
 fn a_failure_that_was_not_counted_holds_for_its_ttl() {
-    let mut site = Site { counts: false, ..Site::new(Protection::ByAccount) };
+    let mut site = Site { counts: false, ..Site::new(by_account()) };
     assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read password read send", "read wrong"]);
     site.wait(Duration::from_secs(1_000));
     assert_eq!(site.bind("c", "old"), "read password read send");
@@ -184,7 +213,7 @@ fn a_failure_that_was_not_counted_holds_for_its_ttl() {
 #[test]
 fn a_failure_right_after_a_change_is_tried_again_unless_that_locks() {
     for (failures, steps) in [(0, "read password read send"), (3, "read wrong")] {
-        let mut site = Site::new(Protection::ByAccount);
+        let mut site = Site::new(by_account());
         site.change(NOW, failures);
         site.bind("a", "old");
         site.wait(Duration::from_secs(60));

@@ -1,0 +1,54 @@
+//! The locks on an account, which let one bind of all members at a time be sent.
+//!
+//! A lock is the lease of a name and a password that no client sends and that are never recorded, so it passes from one
+//! bind to the next as after a transport error, here and at the owner. Members of all releases use the bytes of this file.
+
+use std::time::Duration;
+
+use crate::store::PasswordTag;
+use crate::store::record::RecordKey;
+use crate::time::Tick;
+
+/// While members are missing, each may try unknown passwords for this long, one after the other.
+pub const SLICE: Duration = Duration::from_millis(100);
+
+const BUDGET_PASSWORD: &[u8] = b"turn";
+
+/// What one bind of all members may do at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AccountLock {
+    /// Try any password that is not known to be right, so that each sees the failures of the one before.
+    Budget(RecordKey),
+    /// Try this password, under whatever name. It only saves failures, so a bind may go on without it.
+    Password(RecordKey, PasswordTag),
+}
+
+impl AccountLock {
+    /// Returns the name and the password whose lease is this lock.
+    #[must_use]
+    pub fn login(self) -> (Vec<u8>, Vec<u8>) {
+        let (record_key, password) = match self {
+            Self::Budget(record_key) => (record_key, BUDGET_PASSWORD.to_vec()),
+            Self::Password(record_key, tag) => (record_key, tag.0.to_le_bytes().to_vec()),
+        };
+        ([&b"\0account "[..], &record_key.octets()].concat(), password)
+    }
+}
+
+/// Returns what the store takes for a client's password, so that no bind is identical to a lock.
+#[inline]
+#[must_use]
+pub fn without_reserved<'p>(name: &[u8], password: &'p [u8]) -> &'p [u8] {
+    if password == BUDGET_PASSWORD && name.contains(&0) { b"\0turn" } else { password }
+}
+
+/// Returns how long a member waits for its slice of time. `own` is its position among `all` members.
+#[must_use]
+pub fn until_slice(own: u64, all: u64, now: Tick) -> Duration {
+    let slice = SLICE.as_millis() as u64;
+    let (round, at) = (slice * all, now.0 % (slice * all));
+    // The second half of a slice is left empty, so that an attempt ends before the next member begins.
+    let begins = own * slice;
+    let is_inside = (begins..begins + slice / 2).contains(&at);
+    Duration::from_millis(if is_inside { 0 } else { (begins + round - at) % round })
+}

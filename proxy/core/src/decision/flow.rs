@@ -1,0 +1,398 @@
+//! Takes a bind from its first lookup to what is learned from the directory's answer.
+//!
+//! A flow is told what happened and returns the next [`Step`]. Clients' binds, the logins of the reading account, the
+//! locks on accounts, the simulation and the exhaustive check all take this path:
+//!
+//! ```text
+//! look up ── remembered ──────────────────────────────────────────► refuse
+//!    ├─ an equal bind is under way: await it ─────────────────────► refuse, or go on
+//!    ├─ remembered, but the account may have changed: read ───────► refuse, or go on
+//!    ▼
+//! ask the owner ──► admit (lock, read) ──► send ──► read ──► learn ► pass the answer
+//! ```
+
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::account_lock::AccountLock;
+use super::accounts::Read;
+use super::admit::{Admission, Admit, AdmitStep};
+use super::ask_owner::Permit;
+use super::forwarded::{Answered, Forwarded};
+use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Step};
+use crate::account::AccountId;
+use crate::account::decide::Retention;
+use crate::store::sprays::SprayEvidence;
+use crate::store::{
+    BindCache, CachedFailure, Conclusion, Credential, Decision, Lease, Outcome, Release, Settled, Source, Verdict,
+    VerdictClass,
+};
+use crate::time::Tick;
+
+/// One bind that the store could not answer at once. It must reach its last step, or be [abandoned](Self::abandon).
+#[cfg_attr(test, derive(Clone))]
+pub struct Flow {
+    credential: Credential,
+    source: Source,
+    protection: Protection,
+    admission: Admission,
+    /// Only in shadow mode does a flow begin for a password that the store has an answer to.
+    was_remembered: bool,
+    /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
+    would_be_refused: Option<bool>,
+    /// Equal binds wait while the flow has it.
+    lease: Option<Lease>,
+    stage: Stage,
+}
+
+#[cfg_attr(test, derive(Clone))]
+enum Stage {
+    AwaitingEqual,
+    Rechecking(CachedFailure),
+    AskingOwner,
+    Locking(AccountLock),
+    ReadingBefore,
+    Sent(Forwarded),
+    ReadingAfter { forwarded: Forwarded, verdict: Verdict, upstream: Arc<str>, reads: usize },
+    Ended,
+}
+
+/// The result of the first lookup.
+pub enum Begun<Ticket> {
+    /// The same password has failed for this name, and this was the answer.
+    Remembered(Arc<Verdict>),
+    Open(Box<Flow>, Step<Ticket>),
+}
+
+impl Flow {
+    /// Looks the bind up. A remembered failure is answered without an allocation.
+    pub fn begin<D: Driver>(
+        driver: &D,
+        credential: &Credential,
+        source: Source,
+        protection: Protection,
+        out: &mut Output<D::Waiter>,
+    ) -> Begun<D::Ticket> {
+        let (cache, now) = (driver.cache(), driver.now());
+        out.effects = cache.align_twins(credential, now);
+        let holds = |version| driver.accounts().holds(&credential.name, version, protection.check_after?, now);
+        let (mut ticket, mut would_be_refused) = (None, None);
+        let lease = if protection.is_shadow {
+            let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
+            would_be_refused = Some(is_remembered);
+            Some(lease)
+        } else {
+            match cache.decide_by_state(credential, source, holds, now, || waiter(driver, &mut ticket)) {
+                Decision::Answer(verdict) => return Begun::Remembered(verdict),
+                Decision::Lead(lease) => Some(lease),
+                Decision::Wait => None,
+            }
+        };
+        let mut flow = Box::new(Self {
+            credential: *credential,
+            source,
+            protection,
+            admission: Admission::default(),
+            was_remembered: would_be_refused == Some(true),
+            would_be_refused,
+            lease,
+            stage: Stage::AwaitingEqual,
+        });
+        let step = match ticket {
+            Some(ticket) => Step::AwaitEqual(ticket),
+            None => flow.lead(driver, out),
+        };
+        Begun::Open(flow, step)
+    }
+
+    /// Takes the result of the last step, and returns the next one.
+    pub fn advance<D: Driver>(
+        &mut self,
+        driver: &D,
+        happened: Happened,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        match (mem::replace(&mut self.stage, Stage::Ended), happened) {
+            (Stage::AwaitingEqual, Happened::Released(release)) => self.released(driver, release, out),
+            (Stage::Rechecking(remembered), Happened::Read(read)) => self.rechecked(driver, remembered, read, out),
+            (Stage::AskingOwner, Happened::OwnerAnswered(permit)) => self.owner_answered(driver, permit, out),
+            (Stage::Locking(AccountLock::Budget(_)), Happened::Locked(Err(error))) => self.fail(driver, error, out),
+            (Stage::Locking(_), Happened::Locked(_)) => self.admit(driver, out, |admit| admit.locked()),
+            (Stage::ReadingBefore, Happened::Read(Some(read))) => self.admit(driver, out, |admit| admit.read(read)),
+            (Stage::ReadingBefore, Happened::Read(None)) => self.fail(driver, FlowError::NoDirectory, out),
+            (Stage::Sent(forwarded), Happened::Answered(Outcome::Verdict { verdict, upstream }))
+                if forwarded.needs_read(&verdict) =>
+            {
+                self.stage = Stage::ReadingAfter { forwarded, verdict, upstream, reads: 1 };
+                Step::Read { after: Duration::ZERO }
+            }
+            (Stage::Sent(forwarded), Happened::Answered(outcome)) => self.learn(driver, &forwarded, outcome, None, out),
+            (Stage::ReadingAfter { forwarded, verdict, upstream, reads }, Happened::Read(read)) => {
+                let Some(after) = forwarded.pause_for_count(read.as_ref(), reads) else {
+                    return self.learn(driver, &forwarded, Outcome::Verdict { verdict, upstream }, read, out);
+                };
+                self.stage = Stage::ReadingAfter { forwarded, verdict, upstream, reads: reads + 1 };
+                Step::Read { after }
+            }
+            // The driver has reported the result of another step. Nothing is sent or learned after that.
+            (_, _) => self.fail(driver, FlowError::NoDirectory, out),
+        }
+    }
+
+    /// Ends the flow as after a transport error, so that the next equal bind gets its turn. Does nothing after its end.
+    pub fn abandon<W>(&mut self, cache: &BindCache<W>, now: Tick, out: &mut Output<W>) {
+        self.stage = Stage::Ended;
+        let Some(lease) = self.lease.take() else { return };
+        out.settlement = Some(self.settlement(None, Retention::Nothing));
+        pass_on(cache.settle(lease, Outcome::Fault, now), out);
+    }
+
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        matches!(self.stage, Stage::Ended) && self.lease.is_none()
+    }
+
+    #[must_use]
+    pub fn credential(&self) -> &Credential {
+        &self.credential
+    }
+
+    #[must_use]
+    pub fn was_remembered(&self) -> bool {
+        self.was_remembered
+    }
+
+    /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
+    #[must_use]
+    pub fn counted_account(&self) -> Option<AccountId> {
+        self.protection.enforced_soft_lockout().and(self.admission.account())
+    }
+
+    fn lead<D: Driver>(&mut self, driver: &D, out: &mut Output<D::Waiter>) -> Step<D::Ticket> {
+        if self.protection.is_shadow {
+            return self.start_admission(driver, out);
+        }
+        if self.protection.reads_accounts()
+            && let Some(remembered) = driver.cache().remembered(&self.credential, driver.now())
+        {
+            self.stage = Stage::Rechecking(remembered);
+            return Step::Read { after: Duration::ZERO };
+        }
+        self.ask_owner(driver).unwrap_or_else(|| self.start_admission(driver, out))
+    }
+
+    /// Returns the step if another member owns the name. An account that logs in all the time does not wait for itself.
+    fn ask_owner<D: Driver>(&mut self, driver: &D) -> Option<Step<D::Ticket>> {
+        let credential = &self.credential;
+        if !driver.is_owned_by_another(credential) || driver.cache().has_just_succeeded(credential, driver.now()) {
+            return None;
+        }
+        self.stage = Stage::AskingOwner;
+        Some(Step::AskOwner)
+    }
+
+    fn released<D: Driver>(
+        &mut self,
+        driver: &D,
+        release: Option<Release>,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        match release {
+            None => Step::Fail(FlowError::TimedOut),
+            Some(Release::Answer(verdict)) => self.refuse(driver, verdict, RefusalReason::Coalesced, out),
+            Some(Release::Forward(lease)) => {
+                self.credential = *lease.credential();
+                self.lease = Some(lease);
+                self.ask_owner(driver).unwrap_or_else(|| self.after_waiting(driver, out))
+            }
+        }
+    }
+
+    fn rechecked<D: Driver>(
+        &mut self,
+        driver: &D,
+        CachedFailure { verdict, failure }: CachedFailure,
+        read: Option<Read>,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        let (refuses, effect) =
+            driver.accounts().recheck(driver.cache(), (&self.credential, &failure), read.as_ref(), driver.now());
+        out.effects.extend(effect);
+        if refuses {
+            return self.refuse(driver, verdict, RefusalReason::StillWrong, out);
+        }
+        self.ask_owner(driver).unwrap_or_else(|| self.after_waiting(driver, out))
+    }
+
+    fn owner_answered<D: Driver>(
+        &mut self,
+        driver: &D,
+        permit: Permit,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        let verdict = match permit {
+            // The failure may have become known while the owner was asked.
+            Permit::Go => driver.cache().stored_verdict(&self.credential, driver.now()),
+            Permit::Answer(verdict) => Some(verdict),
+            Permit::Busy => return self.fail(driver, FlowError::OwnerUnreachable, out),
+            Permit::TimedOut => return self.fail(driver, FlowError::TimedOut, out),
+        };
+        match verdict {
+            Some(verdict) => self.refuse(driver, verdict, RefusalReason::Coalesced, out),
+            None => self.after_waiting(driver, out),
+        }
+    }
+
+    /// If the hashing key has changed meanwhile, the bind also meets the failures and the attempts under the other key.
+    fn after_waiting<D: Driver>(&mut self, driver: &D, out: &mut Output<D::Waiter>) -> Step<D::Ticket> {
+        let (cache, now) = (driver.cache(), driver.now());
+        if self.rehash(driver)
+            && let Some(verdict) = cache.stored_verdict(&self.credential, now)
+        {
+            return self.refuse(driver, verdict, RefusalReason::Coalesced, out);
+        }
+        let mut ticket = None;
+        if let Some(lease) = &self.lease {
+            cache.join_under_other_key(lease, || waiter(driver, &mut ticket));
+        }
+        let Some(ticket) = ticket else { return self.start_admission(driver, out) };
+        self.abandon(cache, now, out);
+        self.stage = Stage::AwaitingEqual;
+        Step::AwaitEqual(ticket)
+    }
+
+    fn rehash<D: Driver>(&mut self, driver: &D) -> bool {
+        let (cache, Some(lease)) = (driver.cache(), &mut self.lease) else { return false };
+        let hash = || Some(driver.request()).map(|it| cache.credential(it.version, it.name, it.secret));
+        let has_changed = cache.rehash(lease, hash);
+        self.credential = *lease.credential();
+        has_changed
+    }
+
+    fn start_admission<D: Driver>(&mut self, driver: &D, out: &mut Output<D::Waiter>) -> Step<D::Ticket> {
+        let sprays = driver.sprays().filter(|sprays| !self.protection.is_shadow && sprays.may_refuse());
+        self.admit(driver, out, |admit| admit.start(sprays))
+    }
+
+    fn admit<D: Driver>(
+        &mut self,
+        driver: &D,
+        out: &mut Output<D::Waiter>,
+        judge: impl FnOnce(&mut Admit<'_, D::Waiter>) -> AdmitStep,
+    ) -> Step<D::Ticket> {
+        let step = judge(&mut Admit {
+            cache: driver.cache(),
+            accounts: driver.accounts(),
+            protection: &self.protection,
+            credential: &self.credential,
+            secret: driver.request().secret,
+            source: self.source,
+            now: driver.now(),
+            admission: &mut self.admission,
+            effects: &mut out.effects,
+        });
+        match step {
+            AdmitStep::Lock(lock) => {
+                self.stage = Stage::Locking(lock);
+                Step::Lock(lock)
+            }
+            AdmitStep::Read { after } => {
+                self.stage = Stage::ReadingBefore;
+                Step::Read { after }
+            }
+            AdmitStep::Send(forwarded) => {
+                self.would_be_refused = self.would_be_refused.map(|would| would || forwarded.was_known_wrong);
+                let unprotected = forwarded.unprotected;
+                self.stage = Stage::Sent(forwarded);
+                Step::Send { unprotected }
+            }
+            AdmitStep::Refuse(verdict, reason) => self.refuse(driver, verdict, reason, out),
+            AdmitStep::Busy => self.fail(driver, FlowError::FailuresUnknown, out),
+        }
+    }
+
+    /// Records the directory's answer for the name and for its account.
+    fn learn<D: Driver>(
+        &mut self,
+        driver: &D,
+        forwarded: &Forwarded,
+        outcome: Outcome,
+        after: Option<Read>,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        self.rehash(driver);
+        let Some(mut lease) = self.lease.take() else { return Step::Fail(FlowError::NoDirectory) };
+        let (cache, accounts, request, now) = (driver.cache(), driver.accounts(), driver.request(), driver.now());
+        lease.inspect(request.password);
+        let (credential, source, has_locked) = (self.credential, self.source, forwarded.has_locked(after.as_ref()));
+        let answered = Answered { cache, accounts, credential, password: request.secret, source, after, now };
+        // A failure that `Enforce` would have answered itself teaches nothing, or each repetition would raise its TTL.
+        let retention =
+            if self.would_be_refused == Some(true) { Retention::Nothing } else { forwarded.retention(&answered) };
+        let code = match &outcome {
+            Outcome::Verdict { verdict, upstream: _ } => Some(verdict.code()),
+            Outcome::Fault => None,
+        };
+        let mut settled = cache.settle_by_state(lease, outcome, retention, now);
+        let class = settled.class;
+        if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
+            // An equal bind was on its way, and its failure is recorded. `Enforce` would have waited for its answer.
+            self.would_be_refused = self.would_be_refused.map(|_| true);
+        }
+        settled.effects.extend(forwarded.record(&answered, (class, retention), &settled.effects));
+        pass_on(settled, out);
+        let spray_evidence = driver.sprays().and(class).and_then(|class| forwarded.spray_evidence(&answered, class));
+        let settlement = Settlement { has_locked, spray_evidence, ..self.settlement(code.zip(class), retention) };
+        out.settlement = Some(settlement);
+        Step::PassAnswer(settlement)
+    }
+
+    fn settlement(&self, answer: Option<(u32, VerdictClass)>, retention: Retention) -> Settlement {
+        let would_be_refused = self.would_be_refused;
+        Settlement { answer, retention, would_be_refused, has_locked: false, spray_evidence: None }
+    }
+
+    /// Ends the flow with an answer that equal binds get too.
+    fn refuse<D: Driver>(
+        &mut self,
+        driver: &D,
+        verdict: Arc<Verdict>,
+        reason: RefusalReason,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        let cache = driver.cache();
+        self.stage = Stage::Ended;
+        if let Some(lease) = self.lease.take() {
+            pass_on(cache.conclude(lease, Conclusion::Verdict(Arc::clone(&verdict)), driver.now()), out);
+        }
+        // A password that was held back counts as a guess, unless it was right once or the account refuses every one.
+        let is_guess = matches!(reason, RefusalReason::HeldBack { .. })
+            && driver.sprays().is_some()
+            && !self.admission.is_account_locked
+            && !cache.was_right(&self.credential);
+        let spray_evidence = is_guess.then(|| SprayEvidence::Guess(self.admission.account()));
+        Step::Refuse { verdict, reason, spray_evidence }
+    }
+
+    fn fail<D: Driver>(&mut self, driver: &D, error: FlowError, out: &mut Output<D::Waiter>) -> Step<D::Ticket> {
+        self.abandon(driver.cache(), driver.now(), out);
+        Step::Fail(error)
+    }
+}
+
+fn waiter<D: Driver>(driver: &D, ticket: &mut Option<D::Ticket>) -> D::Waiter {
+    let (waiter, new) = driver.new_waiter();
+    *ticket = Some(new);
+    waiter
+}
+
+fn pass_on<W>(Settled { class: _, conclusion, released, effects }: Settled<W>, out: &mut Output<W>) {
+    if out.effects.is_empty() {
+        out.effects = effects;
+    } else {
+        out.effects.extend(effects);
+    }
+    out.released = released;
+    out.conclusion = Some(conclusion);
+}

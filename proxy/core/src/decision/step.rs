@@ -1,0 +1,180 @@
+//! What a [`Flow`](super::flow::Flow) needs from its driver, and what it asks of it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_config::SoftLockout;
+
+use super::account_lock::AccountLock;
+use super::accounts::{Accounts, Read};
+use super::ask_owner::Permit;
+use super::forwarded::UnprotectedAttempt;
+use crate::account::AccountId;
+use crate::account::decide::Retention;
+use crate::store::sprays::SprayEvidence;
+use crate::store::{
+    BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, StoreEffect, Verdict, VerdictClass,
+};
+use crate::time::Tick;
+
+/// A member at one moment, with the bind that it serves. The flow keeps nothing of it, so no password leaves the driver.
+pub trait Driver {
+    /// Stays in the store while a bind waits for an equal one.
+    type Waiter;
+    /// Stays with the bind, and receives what is sent to the waiter.
+    type Ticket;
+
+    fn cache(&self) -> &BindCache<Self::Waiter>;
+    fn accounts(&self) -> &Accounts;
+    fn request(&self) -> Request<'_>;
+    /// Returns the cluster time.
+    fn now(&self) -> Tick;
+    fn new_waiter(&self) -> (Self::Waiter, Self::Ticket);
+    fn is_owned_by_another(&self, credential: &Credential) -> bool;
+
+    /// Returns `None` without `spraying`.
+    fn sprays(&self) -> Option<&dyn SprayCheck> {
+        None
+    }
+}
+
+/// What `spraying` knows about the password of a bind.
+pub trait SprayCheck {
+    /// Returns true if any password is refused at present.
+    fn may_refuse(&self) -> bool;
+    /// Returns true if this password is refused, and counts that.
+    fn refuses(&self, name: NameKey, account: Option<AccountId>) -> bool;
+}
+
+/// A simple bind.
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    pub version: LdapVersion,
+    pub name: &'a [u8],
+    /// As the client sent it.
+    pub password: &'a [u8],
+    /// What is hashed: the password, with the controls that may change the directory's answer.
+    pub secret: &'a [u8],
+}
+
+impl<'a> Request<'a> {
+    #[must_use]
+    pub fn without_controls(name: &'a [u8], password: &'a [u8]) -> Self {
+        Self { version: LdapVersion::V3, name, password, secret: password }
+    }
+}
+
+/// What the configuration asks for.
+#[derive(Clone, Debug, Default)]
+pub struct Protection {
+    /// The time for which a read of an account is used. `None` without `directory`.
+    pub check_after: Option<Duration>,
+    pub soft_lockout: Option<SoftLockout>,
+    /// True if every bind is sent.
+    pub is_shadow: bool,
+}
+
+impl Protection {
+    pub(super) fn reads_accounts(&self) -> bool {
+        self.check_after.is_some()
+    }
+
+    /// Shadow mode has none, because the directory's counter includes the failures that `Enforce` would have kept from it.
+    pub(super) fn enforced_soft_lockout(&self) -> Option<&SoftLockout> {
+        self.soft_lockout.as_ref().filter(|_| self.reads_accounts() && !self.is_shadow)
+    }
+}
+
+/// What the driver has to do next. The last three end the flow.
+#[derive(Clone, Debug)]
+pub enum Step<Ticket> {
+    /// Wait for the end of an equal bind, and report [`Happened::Released`].
+    AwaitEqual(Ticket),
+    /// Ask the owner of the name ([`super::ask_owner`]), and report [`Happened::OwnerAnswered`].
+    AskOwner,
+    /// Give up an earlier lock, wait for this one, and report [`Happened::Locked`]. Keep it until the flow has ended and
+    /// its [`Output`] has been passed on.
+    Lock(AccountLock),
+    /// Wait so long, read the account on the connection that carries the bind, and report [`Happened::Read`].
+    Read {
+        after: Duration,
+    },
+    /// Send the bind, once, and report [`Happened::Answered`].
+    Send {
+        /// The reason why the soft lockout cannot be sure that a failure locks nobody.
+        unprotected: Option<UnprotectedAttempt>,
+    },
+    /// Give the client the directory's answer.
+    PassAnswer(Settlement),
+    Refuse {
+        verdict: Arc<Verdict>,
+        reason: RefusalReason,
+        spray_evidence: Option<SprayEvidence>,
+    },
+    /// Answer with an error that says nothing about the password.
+    Fail(FlowError),
+}
+
+/// The result of a [`Step`].
+#[derive(Debug)]
+pub enum Happened {
+    /// `None` if the equal bind took too long.
+    Released(Option<Release>),
+    OwnerAnswered(Permit),
+    Locked(Result<(), FlowError>),
+    /// `None` if there is no connection to a directory.
+    Read(Option<Read>),
+    Answered(Outcome),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalReason {
+    /// The password has failed for this name or its account.
+    StillWrong,
+    /// An equal bind has just got this answer, here or at another member.
+    Coalesced,
+    /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
+    HeldBack { began_at: Option<u32> },
+    /// The password has failed for many other accounts.
+    Sprayed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FlowError {
+    /// The owner of the name cannot be reached, and `coordination: Strict` forbids going on without it.
+    OwnerUnreachable,
+    /// Another bind took too long.
+    TimedOut,
+    /// It is not known whether a failure would lock the account.
+    FailuresUnknown,
+    NoDirectory,
+}
+
+/// What was learned from a bind that could be sent.
+#[derive(Clone, Copy, Debug)]
+pub struct Settlement {
+    /// The directory's result code, and its meaning. `None` without a readable answer.
+    pub answer: Option<(u32, VerdictClass)>,
+    pub retention: Retention,
+    /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
+    pub would_be_refused: Option<bool>,
+    /// True if the account was open before the bind, and is locked now.
+    pub has_locked: bool,
+    pub spray_evidence: Option<SprayEvidence>,
+}
+
+/// What the driver passes on after each call, in the order of the fields: the other members must have the outcome of a
+/// bind before the next one with its password is released.
+pub struct Output<Waiter> {
+    pub settlement: Option<Settlement>,
+    pub effects: Vec<StoreEffect>,
+    pub released: Vec<(Waiter, Release)>,
+    /// For the owner of the name, if it has granted the bind.
+    pub conclusion: Option<Conclusion>,
+}
+
+impl<Waiter> Default for Output<Waiter> {
+    fn default() -> Self {
+        Self { settlement: None, effects: Vec::new(), released: Vec::new(), conclusion: None }
+    }
+}

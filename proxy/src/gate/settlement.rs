@@ -1,0 +1,96 @@
+//! Counts the directory's answer to a bind, and in shadow mode compares it with what `Enforce` would have done.
+//!
+//! Binds of both modes share the store. The directory's answers are true for both, so all of them learn from each other.
+
+use bindproxy_core::decision::step::Settlement;
+use bindproxy_core::store::{NameKey, ShortHash, VerdictClass};
+
+use super::{Event, Gate};
+use crate::metrics::{BindResult, Would};
+
+impl Gate {
+    pub(super) fn count_settlement(&self, name: NameKey, settlement: &Settlement) {
+        let class = settlement.answer.map(|(_, class)| class);
+        if class == Some(VerdictClass::Success) {
+            self.record_success(&name);
+        }
+        let Some(would_be_refused) = settlement.would_be_refused else { return };
+        let result = settlement.answer.map_or(BindResult::Error, |(code, _)| BindResult::from_code(code));
+        self.metrics.shadow_bind(if would_be_refused { Would::Refuse } else { Would::Forward }, result);
+        if would_be_refused && class.is_some_and(VerdictClass::is_right) {
+            self.note(Event::RightPassword, name);
+            let name = ShortHash(name.short());
+            tracing::warn!(%name, "shadow mode: a right password would have been refused");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bindproxy_core::decision::step::{Happened, Protection};
+    use bindproxy_core::store::{LdapVersion, NameQuery, Outcome, Source, Verdict};
+
+    use super::*;
+    use crate::codec::{build, frame};
+    use crate::gate::{Attempt, Step};
+    use crate::worker::tests::worker;
+
+    const WRONG: u32 = 49;
+
+    /// Returns the attempt if it is sent at once.
+    fn begin(gate: &Arc<Gate>, is_shadow: bool) -> Option<Attempt> {
+        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"old");
+        let protection = Protection { is_shadow, ..Protection::default() };
+        let (attempt, step) =
+            gate.present(b"uid=alice", b"old").begin(&credential, Source::local(), protection).ok()?;
+        assert!(matches!(step, Step::Send { .. }), "{step:?}");
+        Some(attempt)
+    }
+
+    /// Returns whether `Enforce` would have refused the bind.
+    fn answer(gate: &Arc<Gate>, attempt: Option<Attempt>, code: u32) -> Option<bool> {
+        let response = build::bind_response(1, code, "");
+        let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
+        let outcome =
+            Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap(), upstream: "a".into() };
+        match attempt.unwrap().advance(&gate.present(b"uid=alice", b"old"), Happened::Answered(outcome)) {
+            Step::PassAnswer(settlement) => settlement.would_be_refused,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn binds_of_both_modes_learn_from_each_other() {
+        let gate = &worker().shared.gate;
+        let in_shadow = || begin(gate, true);
+        let refused = |attempt| answer(gate, attempt, WRONG) == Some(true);
+
+        // Two at once, of which `Enforce` would have held back the second.
+        let (first, second) = (in_shadow(), in_shadow());
+        assert_eq!([first, second].map(refused), [false, true]);
+        let level = || gate.cache.explain(NameQuery::Name(b"uid=alice"), gate.time.now());
+        let before = level().expect("a failure").entries[0].level;
+        (0..20).for_each(|_| assert!(refused(in_shadow())));
+        assert_eq!(level().expect("a failure").entries[0].level, before, "repetition does not raise the TTL");
+        assert!(begin(gate, false).is_none(), "the failure counts where the cache is enforced");
+
+        // Somebody made it the right password.
+        answer(gate, in_shadow(), 0);
+        assert!(begin(gate, false).is_some());
+        assert!(!in_shadow().unwrap().flow.was_remembered());
+        let counted = |would, result| gate.metrics.shadow_bind_count(would, result);
+        assert_eq!(counted(Would::Forward, BindResult::InvalidCredentials), 1);
+        assert_eq!(counted(Would::Refuse, BindResult::InvalidCredentials), 21);
+        assert_eq!(counted(Would::Refuse, BindResult::Success), 1);
+    }
+
+    #[test]
+    fn no_bind_waits_for_one_in_shadow_mode() {
+        let gate = &worker().shared.gate;
+        let (pending, leader, _third) = (begin(gate, true), begin(gate, false), begin(gate, true));
+        drop(pending);
+        assert_eq!(answer(gate, leader, WRONG), None);
+    }
+}

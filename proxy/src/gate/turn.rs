@@ -1,0 +1,70 @@
+//! Attempts of the proxy's own, which take turns in the whole cluster like the binds of clients. The metrics leave them
+//! out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::decision::step::{FlowError, Protection, Request};
+use bindproxy_core::store::{LdapVersion, Source, Verdict};
+
+use super::Gate;
+use super::attempt::{Attempt, Presented, Step, await_equal};
+
+/// The reason why an attempt does not get its turn.
+pub(super) enum NoTurn {
+    /// The directory has given this answer to the same name and password.
+    Refused(Arc<Verdict>),
+    Failed(FlowError),
+}
+
+impl Gate {
+    pub(super) fn present<'a>(self: &'a Arc<Self>, name: &'a [u8], password: &'a [u8]) -> Presented<'a> {
+        let request = Request::without_controls(name, password);
+        Presented { gate: self, request, now: self.clock.now(), sprays: None }
+    }
+
+    /// Returns the attempt at [`Step::Send`], as soon as no member makes an equal one.
+    pub(super) async fn take_turn(
+        self: &Arc<Self>,
+        name: &[u8],
+        password: &[u8],
+        limit: Duration,
+    ) -> Result<Attempt, NoTurn> {
+        let credential = self.cache.credential(LdapVersion::V3, name, password);
+        let begun = self.present(name, password).begin(&credential, Source::local(), Protection::default());
+        let (mut attempt, mut step) = begun.map_err(NoTurn::Refused)?;
+        loop {
+            let happened = match step {
+                Step::AwaitEqual(ticket) => await_equal(ticket, limit).await,
+                Step::AskOwner => attempt.ask_owner(limit).await,
+                Step::Send { unprotected: _ } => return Ok(attempt),
+                Step::Refuse { verdict, .. } => return Err(NoTurn::Refused(verdict)),
+                Step::Fail(error) => return Err(NoTurn::Failed(error)),
+                // These follow only if accounts are read, or after the bind was sent.
+                Step::Lock(_) | Step::Read { .. } | Step::PassAnswer(_) => {
+                    return Err(NoTurn::Failed(FlowError::NoDirectory));
+                }
+            };
+            step = attempt.advance(&self.present(name, password), happened);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::worker::tests::worker;
+
+    #[test]
+    fn thousands_of_clients_that_gave_up_pass_their_turn_on() {
+        let gate = &worker().shared.gate;
+        let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"secret");
+        let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());
+        let Ok((first, Step::Send { .. })) = begin() else { panic!("the first one goes") };
+        for _ in 0..100_000 {
+            assert!(matches!(begin(), Ok((_, Step::AwaitEqual(_)))), "dropped, as by a client that gave up");
+        }
+        drop(first);
+        assert!(matches!(begin(), Ok((_, Step::Send { .. }))), "nobody is left before it");
+    }
+}

@@ -1,0 +1,160 @@
+//! Performs the steps that the core's flow asks for, from a bind that the store could not answer to the client's answer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::decision::account_lock::AccountLock;
+use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, Settlement};
+use bindproxy_core::stats::{Failed, PasswordCounter};
+use bindproxy_core::store::{Credential, Outcome, Verdict};
+
+use super::Session;
+use super::forward_bind::{Answer, Unanswered};
+use super::simple_bind::SimpleBind;
+use crate::codec::bind::Bind;
+use crate::codec::code;
+use crate::gate::{AccountGuard, Attempt, Step, await_equal};
+use crate::logged_name::LoggedName;
+use crate::metrics::{BindDecision, BindResult};
+use crate::upstream::attachment::Attachment;
+use crate::upstream::pool::CheckoutError;
+use crate::upstream::select::affinity::NameHash;
+
+impl Session {
+    pub(super) async fn decide(&mut self, bind: &Bind, mut attempt: Attempt, mut step: Step) {
+        let Some(simple) = bind.parsed().as_ref().and_then(SimpleBind::of) else { return };
+        let (mut lock, mut answer, mut unanswered) = (None, None, None);
+        loop {
+            let counts_apart = |_: &_| self.worker.with_settings(|settings| settings.targets.counts_apart());
+            self.counted_at = attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
+            let credential = attempt.flow.credential();
+            let happened = match step {
+                Step::AwaitEqual(ticket) => Box::pin(await_equal(ticket, self.prepare_to_wait())).await,
+                Step::AskOwner => Box::pin(attempt.ask_owner(self.prepare_to_wait())).await,
+                Step::Lock(wanted) => Box::pin(self.lock_account(wanted, &mut lock)).await,
+                Step::Read { after } => {
+                    if !after.is_zero() {
+                        Box::pin(tokio::time::sleep(after)).await;
+                    }
+                    let read = Box::pin(self.read_account(bind)).await;
+                    Happened::Read(read.map_err(|error| unanswered = Some(error)).ok())
+                }
+                Step::Send { unprotected } => {
+                    if let Some(reason) = unprotected {
+                        self.worker.shared.metrics.unprotected_attempt(reason);
+                    }
+                    let sent = self.ask_directory(bind).await.map_err(|error| unanswered = Some(error));
+                    answer = sent.ok();
+                    Happened::Answered(answer.as_mut().map_or(Outcome::Fault, Answer::take_outcome))
+                }
+                Step::PassAnswer(settlement) => {
+                    drop(lock);
+                    self.note_spray_evidence(&simple, credential.name, settlement.spray_evidence);
+                    self.count_failure(bind, credential, &settlement);
+                    return match answer {
+                        Some(answer) => self.pass_answer(bind, answer).await,
+                        None => self.answer_error(bind, FlowError::NoDirectory, unanswered),
+                    };
+                }
+                Step::Refuse { verdict, reason, spray_evidence } => {
+                    drop(lock);
+                    self.note_spray_evidence(&simple, credential.name, spray_evidence);
+                    let password = PasswordCounter::one(&credential.digest);
+                    return Box::pin(self.answer_refusal(bind, &verdict, reason, password)).await;
+                }
+                Step::Fail(error) => return self.answer_error(bind, error, unanswered),
+            };
+            step = self.present(&simple, self.worker.now(), |presented| attempt.advance(presented, happened));
+        }
+    }
+
+    /// Gives the connection back, because the bind whose turn it is may need it. Returns the time limit for waiting.
+    fn prepare_to_wait(&mut self) -> Duration {
+        self.account_for_requests();
+        // One with an unfinished search would only be closed, and the client may go on with that search after its bind.
+        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
+            self.become_anonymous();
+        }
+        self.worker.with_settings(|settings| settings.request_timeout)
+    }
+
+    async fn lock_account(&mut self, wanted: AccountLock, held: &mut Option<AccountGuard>) -> Happened {
+        *held = None;
+        // A session that waits must not keep a connection, because the one that has the lock needs one.
+        self.become_anonymous();
+        self.detach();
+        let limit = self.worker.with_settings(|settings| settings.request_timeout);
+        Happened::Locked(self.worker.shared.gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)))
+    }
+
+    /// Records a password that the directory has refused, for the reports.
+    fn count_failure(&self, bind: &Bind, credential: &Credential, settlement: &Settlement) {
+        let Some((code::INVALID_CREDENTIALS, _)) = settlement.answer else { return };
+        let passwords = PasswordCounter::one(&credential.digest);
+        let failed = match settlement.would_be_refused {
+            None => Failed::Forwarded(passwords),
+            Some(avoidable) => Failed::InShadow { passwords, avoidable },
+        };
+        self.record_failure(credential.name, bind.name(), failed, self.worker.now());
+        if settlement.would_be_refused.is_some() && settlement.has_locked {
+            self.worker.shared.gate.record_lockout(credential.name);
+        }
+    }
+
+    async fn answer_refusal(
+        &mut self,
+        bind: &Bind,
+        verdict: &Arc<Verdict>,
+        reason: RefusalReason,
+        password: PasswordCounter,
+    ) {
+        let (decision, password) = match reason {
+            RefusalReason::StillWrong => (BindDecision::CacheRejected, password),
+            RefusalReason::Sprayed => (BindDecision::SprayRefused, password),
+            RefusalReason::HeldBack { began_at } => {
+                if let Some(failures) = began_at {
+                    self.log_holding_back(bind, failures);
+                }
+                (BindDecision::LockoutRefused, password)
+            }
+            RefusalReason::Coalesced if verdict.code() == code::INVALID_CREDENTIALS => {
+                (BindDecision::Coalesced, PasswordCounter::default())
+            }
+            RefusalReason::Coalesced => {
+                self.become_anonymous();
+                verdict.write_response(self.client.queue(), bind.message_id(), bind.asks_for_password_policy());
+                return self.count_bind(BindDecision::Coalesced, BindResult::Other);
+            }
+        };
+        self.answer_locally(bind, verdict, decision, password).await;
+    }
+
+    fn log_holding_back(&self, bind: &Bind, failures: u32) {
+        let name = self.worker.shared.gate.cache.name_key(bind.name());
+        let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);
+        tracing::warn!(
+            name = %LoggedName::new(bind.name(), name.short(), redact),
+            source = %self.source,
+            failures,
+            "passwords that were not right before are held back, because more failures would lock the account"
+        );
+    }
+
+    /// `unanswered` is the reason why the last read or bind reached no directory.
+    fn answer_error(&mut self, bind: &Bind, error: FlowError, unanswered: Option<Unanswered>) {
+        let (code, text) = match error {
+            FlowError::OwnerUnreachable => {
+                (code::BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again")
+            }
+            FlowError::TimedOut => (code::UNAVAILABLE, "the directory did not answer in time"),
+            FlowError::FailuresUnknown => {
+                (code::BUSY, "the directory does not tell how many failed binds the account has; try again")
+            }
+            FlowError::NoDirectory => {
+                let Unanswered { code, text } = unanswered.unwrap_or_else(|| CheckoutError::Unavailable.into());
+                return self.answer_unavailable(bind, code, &text);
+            }
+        };
+        self.answer_unavailable(bind, code, text);
+    }
+}
