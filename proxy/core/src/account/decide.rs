@@ -42,7 +42,7 @@ pub struct RememberedFailure {
 }
 
 /// What a read says about the failures that are remembered for a name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentVersion {
     version: PasswordVersion,
     /// The password version of this account before its first change.

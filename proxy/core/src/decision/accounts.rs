@@ -1,6 +1,6 @@
 //! The states of accounts that were read lately, and their effect on a remembered failure.
 
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -48,9 +48,11 @@ impl Read {
 /// The states that were read lately.
 pub struct Accounts {
     /// A proxy that reads no accounts never allocates it.
-    seen: LazyLock<Box<[Mutex<Option<Seen>>]>>,
+    seen: OnceLock<Box<[Mutex<Option<Seen>>]>>,
+    slots: usize,
 }
 
+#[derive(Clone, Copy)]
 struct Seen {
     name: NameKey,
     account: Option<AccountId>,
@@ -60,17 +62,25 @@ struct Seen {
 
 impl Default for Accounts {
     fn default() -> Self {
-        Self { seen: LazyLock::new(|| (0..SLOTS).map(|_| Mutex::new(None)).collect()) }
+        Self::with_slots(SLOTS)
     }
 }
 
 impl Accounts {
+    pub(super) fn with_slots(slots: usize) -> Self {
+        Self { seen: OnceLock::new(), slots }
+    }
+
+    /// Returns what the last read of a name has shown, and its time.
+    pub(super) fn last_read(&self, name: &NameKey) -> Option<(CurrentVersion, Tick)> {
+        self.slot(name).lock().filter(|seen| seen.name == *name).map(|seen| (seen.present, seen.at))
+    }
+
     /// Returns whether a failure under `version` holds by a read of less than `within` ago, or `None` if its TTL decides.
     #[must_use]
     pub fn holds(&self, name: &NameKey, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
-        let seen = self.slot(name).lock();
-        let fresh = seen.as_ref().filter(|seen| seen.name == *name && (seen.at..seen.at.after(within)).contains(&now));
-        fresh.map_or(Some(false), |seen| seen.present.holds(version))
+        let fresh = self.last_read(name).filter(|(_, at)| (*at..at.after(within)).contains(&now));
+        fresh.map_or(Some(false), |(present, _)| present.holds(version))
     }
 
     /// Returns the account that has this name, if it was read before.
@@ -123,11 +133,23 @@ impl Accounts {
             return Vec::new();
         }
         let all =
-            self.seen.iter().filter_map(|slot| slot.lock().as_ref().and_then(|seen| Some((seen.account?, seen.name))));
+            self.all_slots().iter().filter_map(|slot| slot.lock().as_ref().and_then(|seen| Some((seen.account?, seen.name))));
         all.filter(|(account, _)| accounts.contains(account)).collect()
     }
 
     fn slot(&self, name: &NameKey) -> &Mutex<Option<Seen>> {
-        &self.seen[name.short() as usize % SLOTS]
+        &self.all_slots()[name.short() as usize % self.slots]
+    }
+
+    fn all_slots(&self) -> &[Mutex<Option<Seen>>] {
+        self.seen.get_or_init(|| (0..self.slots).map(|_| Mutex::new(None)).collect())
+    }
+}
+
+#[cfg(test)]
+impl Clone for Accounts {
+    fn clone(&self) -> Self {
+        let seen: Box<[_]> = self.all_slots().iter().map(|slot| Mutex::new(*slot.lock())).collect();
+        Self { seen: seen.into(), slots: self.slots }
     }
 }

@@ -396,3 +396,18 @@ fn pass_on<W>(Settled { class: _, conclusion, released, effects }: Settled<W>, o
     out.released = released;
     out.conclusion = Some(conclusion);
 }
+
+#[cfg(test)]
+impl Flow {
+    /// Returns what tells two flows of one login apart, and the time at which the bind was decided on.
+    pub(super) fn progress(&self) -> (impl std::hash::Hash, Option<Tick>) {
+        let sent = match &self.stage {
+            Stage::Sent(forwarded) | Stage::ReadingAfter { forwarded, .. } => Some(forwarded),
+            _ => None,
+        };
+        let before = sent.and_then(|sent| sent.before.as_ref()?.state()).map(|it| (it.password_version, it.failures));
+        let lease = self.lease.as_ref().map(Lease::is_shared);
+        let known = (mem::discriminant(&self.stage), format!("{:?}", self.admission), lease, before);
+        ((known, sent.map(|sent| sent.spent)), sent.map(|sent| sent.sent_at))
+    }
+}

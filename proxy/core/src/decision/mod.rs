@@ -8,6 +8,8 @@ mod accounts;
 mod admit;
 pub mod ask_owner;
 pub mod budget;
+#[cfg(test)]
+mod exhaustive;
 pub mod flow;
 pub mod forwarded;
 pub mod step;

@@ -455,3 +455,20 @@ impl<W> std::fmt::Debug for BindCache<W> {
         f.debug_struct("BindCache").field("stats", &self.stats()).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+impl<W: Clone> Clone for BindCache<W> {
+    fn clone(&self) -> Self {
+        let Self { shards, policy, verdicts, records, upstreams, origin, by_previous, by_ascii_folding } = self;
+        Self {
+            shards: shards.iter().map(|shard| Mutex::new(shard.lock().clone())).collect(),
+            policy: ArcSwap::new(policy.load_full()),
+            verdicts: Mutex::new(verdicts.lock().clone()),
+            records: RwLock::new(records.read().clone()),
+            upstreams: upstreams.clone(),
+            origin: origin.load(Ordering::Relaxed).into(),
+            by_previous: by_previous.load(Ordering::Relaxed).into(),
+            by_ascii_folding: by_ascii_folding.load(Ordering::Relaxed).into(),
+        }
+    }
+}

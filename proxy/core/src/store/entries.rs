@@ -28,7 +28,7 @@ const KEPT_WITH_STATE: Duration = Duration::from_secs(2 * 86_400);
 /// Marks the end of a chain.
 const END: u32 = u32::MAX;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Entry {
     name: NameKey,
     digest: Digest,
@@ -139,7 +139,7 @@ pub(super) struct VoidedFailures {
 /// octets and its share of the index, and a lookup touches two places in memory.
 ///
 /// An expired entry stays dormant for `maxTTLSeconds`, because the next failure of its digest continues from its level.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Entries {
     pub(super) slab: Slab<Entry>,
     by_name: HashTable<u32>,

@@ -82,6 +82,7 @@ pub enum Decision {
 
 /// The way in which a waiting bind continues.
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone))]
 pub enum Release {
     /// Send this answer to the client.
     Answer(Arc<Verdict>),
@@ -121,7 +122,7 @@ impl Conclusion {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Flight<W> {
     id: u64,
     name: NameKey,
@@ -132,7 +133,7 @@ pub(super) struct Flight<W> {
     pub(super) waiters: VecDeque<(W, Source)>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Flights<W> {
     table: HashTable<Flight<W>>,
     next_id: u64,

@@ -12,7 +12,7 @@ const CAPACITY: usize = 1024;
 const MAX_OCTETS: usize = 4096;
 
 /// Finds equal answers. The entries own them through their `Arc`s.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Interner {
     verdicts: HashSet<Arc<Verdict>>,
 }

@@ -134,7 +134,7 @@ impl Digest {
         PasswordDigest(Self(octets))
     }
 
-    pub(super) fn table_hash(&self) -> u64 {
+    pub(crate) fn table_hash(&self) -> u64 {
         let [a, b, c, d, e, f, g, h, ..] = self.0;
         u64::from_le_bytes([a, b, c, d, e, f, g, h])
     }

@@ -16,7 +16,7 @@ use crate::time::Tick;
 /// timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about the fact.
 pub(super) const EXTRA_RETENTION: Duration = Duration::from_secs(60);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct NameEntry {
     pub(super) facts: NameFacts,
     /// A later success of the latest good password that peers were not told about.
@@ -61,7 +61,7 @@ pub(super) struct MergedNameFacts {
     pub(super) after: NameFacts,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct NameTable {
     slab: Slab<NameEntry>,
     by_name: HashTable<u32>,

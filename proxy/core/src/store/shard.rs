@@ -31,6 +31,7 @@ pub struct Merged {
     pub newer: Option<Fact>,
 }
 
+#[derive(Clone)]
 pub(super) struct Shard<W> {
     pub(super) entries: Entries,
     pub(super) names: NameTable,

@@ -6,7 +6,7 @@ const PAGE: usize = 256;
 const PROBES: u32 = 16;
 
 /// Values in numbered slots. Free slots are reused first.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Slab<T> {
     pages: Vec<Vec<Option<T>>>,
     free: Vec<u32>,
@@ -66,7 +66,7 @@ impl<T> Slab<T> {
 }
 
 /// A clock hand: a position that goes round and round over the slots of a slab.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Hand(u32);
 
 impl Hand {

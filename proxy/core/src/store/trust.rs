@@ -55,7 +55,7 @@ struct RecentResult {
 ///
 /// The distrust has no time limit, so that the failures of an outage at night do not get the full TTL in the morning. It ends
 /// when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Trust {
     distrusted: bool,
     /// The latest result for each name. A name moves to the end when its result changes.
@@ -138,6 +138,13 @@ pub(super) fn ends_with_code(password: &[u8]) -> bool {
 /// All directory servers by their names.
 #[derive(Debug, Default)]
 pub(super) struct TrustByServer(Mutex<BTreeMap<Arc<str>, Trust>>);
+
+#[cfg(test)]
+impl Clone for TrustByServer {
+    fn clone(&self) -> Self {
+        Self(Mutex::new(self.0.lock().clone()))
+    }
+}
 
 impl TrustByServer {
     /// Calls `then` with the state of an upstream. `then` must not take another lock.

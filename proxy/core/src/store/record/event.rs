@@ -158,14 +158,14 @@ impl EventKind {
         matches!(self, Self::LoggedInAs(_) | Self::Succeeded { .. } | Self::ChangedUnseen(_))
     }
 
-    pub(super) fn name(&self) -> Option<NameKey> {
+    pub(crate) fn name(&self) -> Option<NameKey> {
         match self {
             Self::LoggedInAs(name) | Self::Named(name) => Some(*name),
             _ => None,
         }
     }
 
-    pub(super) fn password(&self) -> Option<PasswordTag> {
+    pub(crate) fn password(&self) -> Option<PasswordTag> {
         match self {
             Self::Succeeded { password, .. } => Some(*password),
             other => other.presented().map(|presented| presented.password),

@@ -17,13 +17,13 @@ const NAME_EVENTS: usize = 20_000;
 /// In a full table, a record with more events than this makes room for its next one itself.
 const FAIR_SHARE: usize = 16;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::store) struct Records {
     accounts: RecordTable,
     names: RecordTable,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct RecordTable {
     slab: Slab<(RecordKey, Arc<Record>)>,
     by_holder: HashMap<RecordKey, u32>,

@@ -1,0 +1,91 @@
+//! Recognises a state that was reached before, by another order of steps.
+//!
+//! Times count by their order and by their age in whole seconds. If two states are wrongly taken for one, the search
+//! misses stories; it never makes one up.
+
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::mem::discriminant;
+
+use super::site::{Member, NAMES, OpenBind, Site};
+use crate::store::record::{EventKind, FailedAttempt};
+use crate::store::{Fact, NameQuery};
+use crate::time::Tick;
+
+#[derive(Default)]
+pub(super) struct Fingerprint {
+    hasher: DefaultHasher,
+    times: Vec<Option<Tick>>,
+}
+
+impl Fingerprint {
+    pub(super) fn add(&mut self, value: impl Hash) {
+        value.hash(&mut self.hasher);
+    }
+
+    pub(super) fn add_site(&mut self, site: &Site) {
+        let (directory, now) = (&site.directory, site.now);
+        self.add((directory.right, directory.failures(now), directory.is_counting, directory.is_locked));
+        self.times.extend([Some(directory.changed), directory.last_failure]);
+        site.members.iter().for_each(|member| self.add_member(member, now, directory.threshold));
+        for OpenBind { login, flow, step, release, has_lease, lock, .. } in &site.binds {
+            self.add((login, discriminant(step), release.as_ref().map(discriminant), has_lease, lock));
+            let (stage, sent_at) = flow.progress();
+            self.add(stage);
+            self.times.push(sent_at);
+        }
+        let mut ordered = self.times.clone();
+        ordered.sort_unstable();
+        ordered.dedup();
+        for time in std::mem::take(&mut self.times) {
+            self.add((ordered.binary_search(&time), time.map(|time| now.since(time).as_secs())));
+        }
+    }
+
+    pub(super) fn finish(self) -> u64 {
+        self.hasher.finish()
+    }
+
+    fn add_member(&mut self, Member { cache, accounts }: &Member, now: Tick, threshold: u32) {
+        let mut facts: Vec<_> = cache.export(0, usize::MAX, now).facts.iter().map(|fact| summary(fact, now)).collect();
+        facts.sort_unstable();
+        for (hash, times) in facts {
+            self.add(hash);
+            self.times.extend(times);
+        }
+        for name in NAMES {
+            let entries = cache.explain(NameQuery::Name(name.as_bytes()), now).into_iter().flat_map(|it| it.entries);
+            let mut hits: Vec<_> = entries.map(|entry| (entry.digest.table_hash(), entry.hits.min(threshold))).collect();
+            hits.sort_unstable();
+            let read = accounts.last_read(&cache.name_key(name.as_bytes()));
+            self.add((hits, read.map(|(version, at)| (version, now.since(at).as_secs()))));
+        }
+    }
+}
+
+/// Returns a hash of what a fact says apart from its times, and those.
+fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
+    let mut rest = Fingerprint::default();
+    let times = match fact {
+        Fact::Failure(it) => {
+            rest.add((it.digest, it.level, it.password_version, now.until(it.expires).as_secs()));
+            vec![Some(it.stamp.at())]
+        }
+        Fact::Name(it) => {
+            rest.add((it.name, it.successes.map(|success| *success.digest.octets()), it.others_except.octets()));
+            let [latest, earlier] = it.successes;
+            [latest.at, earlier.at, it.purged, it.last_good_ended, it.others_purged].map(|time| time.tick()).to_vec()
+        }
+        Fact::FlushedAll(time) => vec![time.tick()],
+        Fact::Account(it) => {
+            let kind = match it.event.kind {
+                // The end of its TTL follows from its time and its level.
+                EventKind::Failed(failed) => EventKind::Failed(FailedAttempt { until: Tick(0), ..failed }),
+                other => other,
+            };
+            rest.add(format!("{kind:?}"));
+            rest.add((kind.name(), kind.password()));
+            vec![Some(it.event.at)]
+        }
+    };
+    (rest.finish(), times)
+}

@@ -1,0 +1,159 @@
+//! The promises, judged by the directory's counter and by what clients have done. Nothing here asks a member.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::directory::Password;
+use super::site::{Login, Sent, Site};
+
+/// Longer than a read is used, and than a person needs to type a password again.
+pub(super) const PAUSE: Duration = Duration::from_secs(3);
+/// A source from which nothing has come yet.
+const FRESH_SOURCE: u8 = 200;
+const FRESH_PASSWORD: Password = 9_999;
+
+/// What has become of a password.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Standing {
+    #[default]
+    New,
+    Good,
+    /// It was good before a change.
+    Former,
+    /// It has failed, and has had no second chance since.
+    Wrong,
+    /// It had come as often as the threshold, at one member and under one name, when a change came.
+    Stale,
+    /// It may be new or stale: members know only a lower bound of its tries, and not whether its time as wrong is over.
+    Doubtful,
+}
+
+/// What clients have done.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct History {
+    standings: BTreeMap<Password, Standing>,
+    /// By password, member and name.
+    tries: BTreeMap<(Password, usize, usize), u32>,
+    /// The sources of which a new password has failed or was held back, with no pause or second chance since.
+    failing: BTreeSet<u8>,
+    /// True if a change or a flush has come that no login and no failure beyond the budget has followed.
+    has_extra_attempt: bool,
+    /// True once a member has said that it may lock the account.
+    was_unprotected: bool,
+}
+
+impl History {
+    fn standing(&self, password: Password) -> Standing {
+        self.standings.get(&password).copied().unwrap_or_default()
+    }
+
+    pub(super) fn presented(&mut self, login: Login, threshold: u32) {
+        let tries = self.tries.entry((login.password, login.member, login.name)).or_default();
+        *tries = threshold.min(*tries + 1);
+    }
+
+    pub(super) fn sent(&mut self, sent: Sent, site: &Site) {
+        let Sent { login, is_right, is_unprotected } = sent;
+        self.was_unprotected = !is_right && (self.was_unprotected || is_unprotected);
+        if is_right {
+            self.failing.clear();
+        } else if self.standing(login.password) == Standing::New {
+            self.failing.insert(login.source);
+        }
+        self.has_extra_attempt &= !is_right && site.directory.failures(site.now) <= budget(site);
+        let was_in_use = matches!(self.standing(login.password), Standing::Former | Standing::Stale);
+        self.standings.insert(login.password, if is_right { Standing::Good } else { Standing::Wrong });
+        if was_in_use && !is_right {
+            self.tries.insert((login.password, login.member, login.name), site.directory.threshold);
+        }
+    }
+
+    pub(super) fn changed(&mut self, threshold: u32) {
+        self.second_chance(threshold, Standing::Stale);
+        for standing in self.standings.values_mut().filter(|standing| **standing == Standing::Good) {
+            *standing = Standing::Former;
+        }
+    }
+
+    pub(super) fn flushed(&mut self, threshold: u32) {
+        self.second_chance(threshold, Standing::Doubtful);
+    }
+
+    /// `device` is what becomes of a password that has come as often as the threshold.
+    fn second_chance(&mut self, threshold: u32, device: Standing) {
+        self.failing.clear();
+        self.has_extra_attempt = true;
+        for password in self.tries.keys().map(|(password, ..)| *password).collect::<BTreeSet<_>>() {
+            let tries = || self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, tries)| *tries);
+            let standing = match self.standing(password) {
+                kept @ (Standing::Good | Standing::Former | Standing::Stale | Standing::Doubtful) => kept,
+                _ if tries().any(|tries| tries >= threshold) => device,
+                _ if tries().sum::<u32>() >= threshold => Standing::Doubtful,
+                _ => Standing::New,
+            };
+            self.standings.insert(password, standing);
+        }
+    }
+
+    /// The attempt after a flush or a change is not kept for ever, and neither is a failure.
+    pub(super) fn waited_long(&mut self) {
+        self.has_extra_attempt = false;
+    }
+
+    /// A: nothing that passes a member locks the account, unless the member has said that it cannot be sure.
+    pub(super) fn breaks_a(&self, site: &Site) -> bool {
+        site.directory.is_locked && !self.was_unprotected
+    }
+
+    /// Tries the right password on copies of the site, and returns the promise to its owner that is broken.
+    pub(super) fn broken_b(&self, site: &Site) -> Option<&'static str> {
+        let mut site = site.clone();
+        site.wait(PAUSE);
+        let (password, member) = (site.directory.right, site.members.len() - 1);
+        let from = |source| Login { member, name: 1, source, password };
+        let gets_in = |site: &mut Site, source| site.bind(from(source)).is_some();
+        let failing = self.failing.first().copied();
+        match self.standing(password) {
+            Standing::Good if !gets_in(&mut site, failing.unwrap_or(FRESH_SOURCE)) => Some("B1"),
+            Standing::New if self.has_attempt(&site) => {
+                if !gets_in(&mut site.clone(), FRESH_SOURCE) {
+                    return Some("B2");
+                }
+                let source = failing?;
+                let at_first_try = gets_in(&mut site, source);
+                site.wait(PAUSE);
+                (!at_first_try && !gets_in(&mut site, source)).then_some("B3")
+            }
+            _ => None,
+        }
+    }
+
+    fn has_attempt(&self, site: &Site) -> bool {
+        let limit = (budget(site) + u32::from(self.has_extra_attempt)).min(site.directory.threshold - 1);
+        site.directory.failures(site.now) < limit.max(1)
+    }
+
+    /// Returns true if a failure of this login must leave an attempt: that of a stale password, or one more guess of a
+    /// source that has been failing.
+    pub(super) fn must_leave_attempt(&self, login: Login) -> bool {
+        let is_first_try = self.tries.keys().all(|(password, ..)| *password != login.password);
+        match self.standing(login.password) {
+            Standing::Former | Standing::Stale => true,
+            Standing::New => is_first_try && self.failing.contains(&login.source),
+            Standing::Good | Standing::Wrong | Standing::Doubtful => false,
+        }
+    }
+}
+
+/// Returns true if a new password from a new source would reach the directory.
+pub(super) fn sends_new_password(site: &Site) -> bool {
+    let mut site = site.clone();
+    site.wait(PAUSE);
+    site.bind(Login { member: 0, name: 0, source: FRESH_SOURCE, password: FRESH_PASSWORD }).is_some()
+}
+
+/// The threshold less a reserve of 2, which shrinks until two passwords can be tried.
+fn budget(site: &Site) -> u32 {
+    let threshold = site.directory.threshold;
+    (threshold - 2).max(2.min(threshold - 1))
+}

@@ -1,0 +1,223 @@
+//! Members in front of the directory, with the binds that are under way at them.
+//!
+//! What a member learns reaches the others at once, and leases and locks are granted to one bind at a time: the
+//! simulation of the cluster shows when that holds.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::directory::{Directory, Password};
+use crate::decision::Accounts;
+use crate::decision::account_lock::AccountLock;
+use crate::decision::ask_owner::Permit;
+use crate::decision::flow::{Begun, Flow};
+use crate::decision::step::{Driver, Happened, Output, Protection, Request, Step};
+use crate::store::{BindCache, Credential, FlushScope, LdapVersion, Origin, Release, Source, StoreEffect, fixture};
+use crate::time::Tick;
+
+pub(super) const NAMES: [&str; 2] = ["uid=alice", "alice@example"];
+/// The time that each step takes, so that no two have the same tick.
+const STEP: Duration = Duration::from_millis(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Login {
+    pub(super) member: usize,
+    pub(super) name: usize,
+    pub(super) source: u8,
+    pub(super) password: Password,
+}
+
+/// What the directory made of a bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Sent {
+    pub(super) login: Login,
+    pub(super) is_right: bool,
+    /// True if the member has said that it may lock the account.
+    pub(super) is_unprotected: bool,
+}
+
+#[derive(Clone)]
+pub(super) struct Member {
+    pub(super) cache: BindCache<u32>,
+    pub(super) accounts: Accounts,
+}
+
+#[derive(Clone)]
+pub(super) struct OpenBind {
+    number: u32,
+    pub(super) login: Login,
+    pub(super) flow: Box<Flow>,
+    pub(super) step: Step<()>,
+    pub(super) release: Option<Release>,
+    pub(super) has_lease: bool,
+    pub(super) lock: Option<AccountLock>,
+}
+
+#[derive(Clone)]
+pub(super) struct Site {
+    protection: Protection,
+    pub(super) members: Vec<Member>,
+    pub(super) directory: Directory,
+    pub(super) binds: Vec<OpenBind>,
+    pub(super) now: Tick,
+    next_number: u32,
+}
+
+struct Presented<'a> {
+    site: &'a Site,
+    login: Login,
+    number: u32,
+    password: [u8; 4],
+}
+
+impl Driver for Presented<'_> {
+    type Waiter = u32;
+    type Ticket = ();
+
+    fn cache(&self) -> &BindCache<u32> {
+        &self.site.members[self.login.member].cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.site.members[self.login.member].accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        Request::without_controls(NAMES[self.login.name].as_bytes(), &self.password)
+    }
+
+    fn now(&self) -> Tick {
+        self.site.now
+    }
+
+    fn new_waiter(&self) -> (u32, ()) {
+        (self.number, ())
+    }
+
+    fn is_owned_by_another(&self, _: &Credential) -> bool {
+        self.site.members.len() > 1
+    }
+}
+
+impl Site {
+    pub(super) fn new(directory: Directory, members: u64, protection: Protection) -> Self {
+        let member = |number| {
+            let cache = BindCache::new(100, fixture::policy());
+            cache.set_origin(Origin::new(number));
+            Member { cache, accounts: Accounts::with_slots(61) }
+        };
+        let (members, now) = ((0..members).map(member).collect(), Tick(1_000_000_000));
+        Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }
+    }
+
+    pub(super) fn wait(&mut self, time: Duration) {
+        self.now = self.now.after(time);
+        self.directory.is_counting &= time <= STEP;
+    }
+
+    pub(super) fn change(&mut self, password: Password) {
+        self.wait(STEP);
+        self.directory.change(password, self.now);
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.wait(STEP);
+        let flushed = self.members[0].cache.flush(FlushScope::Name(NAMES[0].as_bytes()), self.now);
+        self.publish(0, &flushed.effects);
+    }
+
+    /// Takes a bind from its first step to its last. No other one may be under way.
+    pub(super) fn bind(&mut self, login: Login) -> Option<Sent> {
+        self.begin(login);
+        let mut sent = None;
+        while !self.binds.is_empty() {
+            assert!(self.can_go_on(0), "{login:?} waits for nothing");
+            sent = self.go_on(0).or(sent);
+        }
+        sent
+    }
+
+    pub(super) fn begin(&mut self, login: Login) {
+        self.wait(STEP);
+        self.next_number += 1;
+        let number = self.next_number;
+        let (presented, mut out) = (self.present(login, number), Output::default());
+        let Request { name, secret, .. } = presented.request();
+        let credential = presented.cache().credential(LdapVersion::V3, name, secret);
+        let source = Source::from(IpAddr::from([10, 0, 0, login.source]));
+        if let Begun::Open(flow, step) = Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out) {
+            self.binds.push(OpenBind { number, login, flow, step, release: None, has_lease: false, lock: None });
+        }
+        self.pass_on(login.member, out);
+    }
+
+    pub(super) fn can_go_on(&self, index: usize) -> bool {
+        let bind = &self.binds[index];
+        let mut others = self.binds.iter().filter(|other| other.number != bind.number);
+        match &bind.step {
+            Step::AwaitEqual(()) => bind.release.is_some(),
+            Step::AskOwner => !others.any(|other| {
+                other.has_lease
+                    && other.login.member != bind.login.member
+                    && (other.login.name, other.login.password) == (bind.login.name, bind.login.password)
+            }),
+            Step::Lock(lock) => others.all(|other| other.lock != Some(*lock)),
+            _ => true,
+        }
+    }
+
+    /// Performs the next step of a bind.
+    pub(super) fn go_on(&mut self, index: usize) -> Option<Sent> {
+        self.wait(STEP);
+        let (mut bind, mut sent) = (self.binds.remove(index), None);
+        let happened = match bind.step {
+            Step::AwaitEqual(()) => Happened::Released(bind.release.take()),
+            Step::AskOwner => {
+                bind.has_lease = true;
+                Happened::OwnerAnswered(Permit::Go)
+            }
+            Step::Lock(lock) => {
+                bind.lock = Some(lock);
+                Happened::Locked(Ok(()))
+            }
+            Step::Read { after } => {
+                self.wait(after);
+                Happened::Read(Some(self.directory.read(self.now)))
+            }
+            Step::Send { unprotected } => {
+                let (outcome, is_right) = self.directory.bind(bind.login.password, self.now);
+                sent = Some(Sent { login: bind.login, is_right, is_unprotected: unprotected.is_some() });
+                Happened::Answered(outcome)
+            }
+            Step::PassAnswer(_) | Step::Refuse { .. } | Step::Fail(_) => return None,
+        };
+        let (login, mut out) = (bind.login, Output::default());
+        bind.step = bind.flow.advance(&self.present(login, bind.number), happened, &mut out);
+        if let Step::Lock(_) = bind.step {
+            bind.lock = None;
+        }
+        self.binds.insert(index, bind);
+        self.pass_on(login.member, out);
+        sent
+    }
+
+    fn present(&self, login: Login, number: u32) -> Presented<'_> {
+        Presented { site: self, login, number, password: login.password.to_be_bytes() }
+    }
+
+    fn pass_on(&mut self, member: usize, out: Output<u32>) {
+        self.publish(member, &out.effects);
+        for (number, release) in out.released {
+            self.binds.iter_mut().find(|bind| bind.number == number).unwrap().release = Some(release);
+        }
+        self.binds.retain(|bind| !bind.flow.has_ended());
+    }
+
+    fn publish(&self, from: usize, effects: &[StoreEffect]) {
+        for (_, other) in self.members.iter().enumerate().filter(|(number, _)| *number != from) {
+            for fact in effects.iter().filter_map(|effect| self.members[from].cache.fact_of(effect, self.now)) {
+                other.cache.merge(&fact, self.now);
+            }
+        }
+    }
+}

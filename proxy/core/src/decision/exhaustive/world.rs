@@ -1,0 +1,211 @@
+//! A story in progress: what may happen next, and whether a promise is broken.
+
+use std::collections::{HashSet, VecDeque};
+use std::time::Duration;
+
+use bindproxy_config::SoftLockout;
+
+use super::directory::{Directory, Password, WINDOW};
+use super::fingerprint::Fingerprint;
+use super::promises::{History, PAUSE, sends_new_password};
+use super::site::{Login, Site};
+use crate::account::Kind;
+use crate::decision::step::Protection;
+
+const FIRST_GUESS: Password = 1_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    /// The password that is right at this moment.
+    Owner { name: usize, source: u8 },
+    /// This password, so many times in a row.
+    Device { password: Password, name: usize, source: u8, times: u32 },
+    /// Another password each time.
+    Guess { source: u8 },
+    /// The password is set at the directory.
+    Change(Password),
+    Flush,
+    Pause,
+    /// Longer than the directory counts a failure.
+    LongPause,
+}
+
+/// Everything that may happen, in any order.
+#[derive(Clone, Debug)]
+pub(super) struct World {
+    pub(super) kind: Kind,
+    pub(super) threshold: u32,
+    pub(super) members: u64,
+    /// The most binds that are under way at once.
+    pub(super) parallel: usize,
+    /// Happens first, one after the other.
+    pub(super) prologue: Vec<Action>,
+    /// Each with the number of times that it may happen.
+    pub(super) cast: Vec<(Action, u32)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Move {
+    /// The action at this place of the cast, at this member.
+    Act(usize, usize),
+    /// The next step of the bind at this place.
+    GoOn(usize),
+}
+
+#[derive(Clone)]
+struct State {
+    site: Site,
+    history: History,
+    /// By place in the cast.
+    left: Vec<u32>,
+    guesses: u32,
+}
+
+impl World {
+    /// Walks all states, the shortest stories first. Returns their number, or the promise that breaks and how.
+    pub(super) fn check(&self) -> Result<usize, String> {
+        let mut seen = HashSet::new();
+        let mut queue = VecDeque::from([Vec::new()]);
+        while let Some(story) = queue.pop_front() {
+            // States are large, so only their stories wait in the queue.
+            let state = self.replay(&story);
+            for next in self.moves(&state) {
+                let mut after = state.clone();
+                let broken = self.play(&mut after, next, true);
+                if broken.is_none() && !seen.insert(after.fingerprint()) {
+                    continue;
+                }
+                let story = [&story[..], &[next]].concat();
+                match broken.or_else(|| after.broken_promise()) {
+                    Some(promise) => return Err(self.tell(promise, &story)),
+                    None if after.site.directory.is_locked => {}
+                    None => queue.push_back(story),
+                }
+            }
+        }
+        Ok(seen.len())
+    }
+
+    fn replay(&self, story: &[Move]) -> State {
+        let soft_lockout = Some(SoftLockout::default());
+        let protection = Protection { check_after: Some(Duration::from_secs(2)), soft_lockout, is_shadow: false };
+        let site = Site::new(Directory::new(self.kind, self.threshold), self.members, protection);
+        let left = self.cast.iter().map(|(_, times)| *times).collect();
+        let mut state = State { site, history: History::default(), left, guesses: 0 };
+        for action in &self.prologue {
+            state.act(*action, 0, false, false);
+        }
+        for next in story {
+            self.play(&mut state, *next, false);
+        }
+        state
+    }
+
+    fn moves(&self, State { site, left, .. }: &State) -> Vec<Move> {
+        let mut moves: Vec<_> = (0..site.binds.len()).filter(|bind| site.can_go_on(*bind)).map(Move::GoOn).collect();
+        assert!(site.binds.is_empty() || !moves.is_empty(), "all binds wait for each other");
+        for (place, (action, _)) in self.cast.iter().enumerate().filter(|(place, _)| left[*place] > 0) {
+            let members = match action {
+                Action::Pause | Action::LongPause => usize::from(site.binds.is_empty()),
+                Action::Change(_) | Action::Flush => 1,
+                _ if site.binds.len() < self.parallel => site.members.len(),
+                _ => 0,
+            };
+            moves.extend((0..members).map(|member| Move::Act(place, member)));
+        }
+        moves
+    }
+
+    fn play(&self, state: &mut State, next: Move, is_judged: bool) -> Option<&'static str> {
+        match next {
+            Move::Act(place, member) => {
+                state.left[place] -= 1;
+                state.act(self.cast[place].0, member, self.parallel > 1, is_judged)
+            }
+            Move::GoOn(bind) => {
+                let sent = state.site.go_on(bind)?;
+                state.history.sent(sent, &state.site);
+                None
+            }
+        }
+    }
+
+    fn tell(&self, promise: &str, story: &[Move]) -> String {
+        let line = |length: usize| {
+            let (before, after) = (self.replay(&story[..length]).site, self.replay(&story[..=length]).site);
+            let what = match story[length] {
+                Move::Act(place, member) => format!("{:?} at member {member}", self.cast[place].0),
+                Move::GoOn(bind) => format!("{:?}: {:?}", before.binds[bind].login, before.binds[bind].step),
+            };
+            format!("\n  {what}; the counter is {}", after.directory.failures(after.now))
+        };
+        let Self { kind, threshold, prologue, .. } = self;
+        let lines: String = (0..story.len()).map(line).collect();
+        format!("{promise} is broken at {kind:?} with a threshold of {threshold}, after {prologue:?}:{lines}")
+    }
+}
+
+impl State {
+    fn act(&mut self, action: Action, member: usize, is_parallel: bool, is_judged: bool) -> Option<&'static str> {
+        let Self { site, history, guesses, .. } = self;
+        let threshold = site.directory.threshold;
+        let (login, times) = match action {
+            Action::Owner { name, source } => (Login { member, name, source, password: site.directory.right }, 1),
+            Action::Device { password, name, source, times } => (Login { member, name, source, password }, times),
+            Action::Guess { source } => {
+                *guesses += 1;
+                (Login { member, name: 0, source, password: FIRST_GUESS + *guesses }, 1)
+            }
+            Action::Change(password) => {
+                site.change(password);
+                history.changed(threshold);
+                return None;
+            }
+            Action::Flush => {
+                site.flush();
+                history.flushed(threshold);
+                return None;
+            }
+            Action::Pause => {
+                site.wait(PAUSE);
+                return None;
+            }
+            Action::LongPause => {
+                site.wait(WINDOW + PAUSE);
+                history.waited_long();
+                return None;
+            }
+        };
+        for _ in 0..times {
+            if is_parallel {
+                history.presented(login, threshold);
+                site.begin(login);
+                continue;
+            }
+            // With a threshold of 2, the first failure leaves nothing, whatever it is.
+            let must_leave_attempt = is_judged && threshold > 2 && history.must_leave_attempt(login);
+            history.presented(login, threshold);
+            let Some(sent) = site.bind(login) else { continue };
+            history.sent(sent, site);
+            if must_leave_attempt && !sent.is_right && !sent.is_unprotected && !sends_new_password(site) {
+                return Some("C");
+            }
+        }
+        None
+    }
+
+    fn broken_promise(&self) -> Option<&'static str> {
+        let Self { site, history, .. } = self;
+        if site.directory.is_locked {
+            return history.breaks_a(site).then_some("A");
+        }
+        site.binds.is_empty().then(|| history.broken_b(site)).flatten()
+    }
+
+    fn fingerprint(&self) -> u64 {
+        let mut fingerprint = Fingerprint::default();
+        fingerprint.add((&self.history, &self.left));
+        fingerprint.add_site(&self.site);
+        fingerprint.finish()
+    }
+}
