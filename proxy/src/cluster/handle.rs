@@ -201,6 +201,12 @@ impl ClusterHandle {
             && owners.as_ref().is_some_and(|owners| matches!(owners.owner_of(credential), Owner::Other(_)))
     }
 
+    /// Returns the number of members that serve binds, with this one.
+    #[must_use]
+    pub fn members(&self) -> u32 {
+        self.owners.load().as_ref().map_or(1, |owners| owners.count())
+    }
+
     /// Returns whether a bind is refused when the owner of its name cannot be asked.
     #[must_use]
     pub fn is_strict(&self) -> bool {

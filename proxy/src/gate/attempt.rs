@@ -68,6 +68,10 @@ impl Driver for Presented<'_> {
         self.gate.cluster().is_some_and(|cluster| cluster.is_owned_by_another(credential))
     }
 
+    fn members(&self) -> u32 {
+        self.gate.cluster().map_or(1, |cluster| cluster.members())
+    }
+
     fn sprays(&self) -> Option<&dyn SprayCheck> {
         self.sprays
     }

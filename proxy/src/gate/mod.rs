@@ -8,6 +8,7 @@ mod account_lock;
 mod attempt;
 mod failure_stats;
 mod learned;
+mod login_slots;
 mod reading_account;
 mod settlement;
 mod spraying;
@@ -25,6 +26,7 @@ pub use self::account_lock::AccountGuard;
 pub use self::attempt::{Attempt, Presented, Step, await_equal};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
+pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
 pub use self::reading_account::ReadingAccount;
 pub use self::spraying::SprayWatch;
 use crate::clock::Clock;
@@ -40,6 +42,7 @@ pub struct Gate {
     pub time: Arc<ClusterClock>,
     /// The states of accounts that were read lately.
     pub accounts: Accounts,
+    pub login_slots: LoginSlots,
     pub sprays: SprayWatch,
     has_news: AtomicBool,
     clock: Clock,
@@ -61,6 +64,7 @@ impl Gate {
             cache: Arc::new(cache),
             time: Arc::new(time),
             accounts: Accounts::default(),
+            login_slots: LoginSlots::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
             has_news: AtomicBool::new(false),
             clock,

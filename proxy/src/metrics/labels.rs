@@ -150,6 +150,8 @@ core_label! {
         HiddenLock = "hidden_lock",
         HiddenChange = "hidden_change",
         UnknownPolicy = "unknown_policy",
+        TooManyLogins = "too_many_logins",
+        LastAttempt = "last_attempt",
     }
 }
 

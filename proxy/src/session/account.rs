@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{AccountState, Lockout};
+use bindproxy_core::account::{AccountState, ClockSample, Lockout};
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTag;
 
@@ -26,13 +26,12 @@ impl Session {
     ///
     /// # Errors
     /// There is no connection to a directory.
-    pub(super) async fn read_account(&mut self, bind: &Bind) -> Result<Read, Unanswered> {
+    pub(super) async fn read_account(&mut self, bind: &Bind, is_needed: bool) -> Result<Read, Unanswered> {
         let worker = self.worker.clone();
-        let (reader, timeout, written, has_soft_lockout) = worker.with_settings(|settings| {
+        let (reader, timeout, written) = worker.with_settings(|settings| {
             let written = settings.config.lockout_policy.as_ref().map(Lockout::from);
-            (settings.targets.reader.clone(), settings.request_timeout, written, settings.config.soft_lockout.is_some())
+            (settings.targets.reader.clone(), settings.request_timeout, written)
         });
-        let is_needed = has_soft_lockout && !self.is_in_shadow();
         let Some(reader) = reader else {
             // A reload has removed `directory` since the bind began.
             let server = ServerTag::of(&self.attach_for_bind(bind).await?.target().name);
@@ -41,6 +40,7 @@ impl Session {
         let began = worker.now();
         loop {
             let (server, read) = self.read_once(bind, &reader, if is_needed { timeout } else { LIMIT }).await?;
+            let server_tag = ServerTag::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
                 Err(ReadError::NotFound) => Found::Nobody,
@@ -53,7 +53,15 @@ impl Session {
             };
             let directory = reader.directory(&server);
             let (kind, lockout) = (directory.as_ref().map(|it| it.kind), directory.and_then(|it| it.lockout));
-            return Ok(Read { found, server: ServerTag::of(&server), kind, lockout: lockout.or(written) });
+            return Ok(Read { found, server: server_tag, kind, lockout: lockout.or(written) });
+        }
+    }
+
+    /// Tells the reader what a failure has shown about the clock of the server that has just answered.
+    pub(super) fn measure_clock(&self, sample: ClockSample) {
+        let reader = self.worker.with_settings(|settings| settings.targets.reader.clone());
+        if let Some((reader, attached)) = reader.zip(self.attached.as_ref()) {
+            reader.measure_clock(&attached.target().name, sample);
         }
     }
 

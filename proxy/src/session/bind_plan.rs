@@ -106,13 +106,6 @@ impl Session {
         }
     }
 
-    /// Returns true if every bind of this client is forwarded.
-    pub(super) fn is_in_shadow(&self) -> bool {
-        let mode = self.listener.cache_mode;
-        let mode = mode.unwrap_or_else(|| self.worker.with_settings(|settings| settings.config.cache.mode));
-        mode == CacheMode::Shadow
-    }
-
     fn plan_sasl(&self, mechanism: &[u8]) -> BindPlan {
         // An EXTERNAL bind takes the identity of the connection, which here is the proxy's. If it were forwarded, every
         // client would become the proxy (on ldapi, even root). It is safe only if the proxy's connections have no

@@ -4,18 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::AccountLock;
-use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, Settlement};
+use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, Settlement, SlotResult};
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, Outcome, Verdict};
+use tokio::sync::oneshot;
 
 use super::Session;
 use super::forward_bind::{Answer, Unanswered};
 use super::simple_bind::SimpleBind;
 use crate::codec::bind::Bind;
 use crate::codec::code;
-use crate::gate::{AccountGuard, Attempt, Step, await_equal};
+use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
 use crate::logged_name::LoggedName;
-use crate::metrics::{BindDecision, BindResult};
+use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::CheckoutError;
 use crate::upstream::select::affinity::NameHash;
@@ -23,7 +24,7 @@ use crate::upstream::select::affinity::NameHash;
 impl Session {
     pub(super) async fn decide(&mut self, bind: &Bind, mut attempt: Attempt, mut step: Step) {
         let Some(simple) = bind.parsed().as_ref().and_then(SimpleBind::of) else { return };
-        let (mut lock, mut answer, mut unanswered) = (None, None, None);
+        let (mut lock, mut slot, mut answer, mut unanswered) = (None, None, None, None);
         loop {
             let counts_apart = |_: &_| self.worker.with_settings(|settings| settings.targets.counts_apart());
             self.counted_at = attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
@@ -31,33 +32,48 @@ impl Session {
             let happened = match step {
                 Step::AwaitEqual(ticket) => Box::pin(await_equal(ticket, self.prepare_to_wait())).await,
                 Step::AskOwner => Box::pin(attempt.ask_owner(self.prepare_to_wait())).await,
-                Step::Lock(wanted) => Box::pin(self.lock_account(wanted, &mut lock)).await,
-                Step::Read { after } => {
+                Step::Lock(wanted) => {
+                    slot = None;
+                    Box::pin(self.lock_account(wanted, &mut lock)).await
+                }
+                Step::TakeSlot(slots) => {
+                    drop(slot);
+                    let result;
+                    (slot, result) = match self.worker.shared.gate.login_slots.request(slots) {
+                        SlotRequest::Granted(guard, result) => (Some(guard), result),
+                        SlotRequest::Queued(queued) => Box::pin(self.await_slot(queued)).await,
+                    };
+                    Happened::Slot(result)
+                }
+                Step::Read { after, is_needed } => {
                     if !after.is_zero() {
                         Box::pin(tokio::time::sleep(after)).await;
                     }
-                    let read = Box::pin(self.read_account(bind)).await;
+                    let read = Box::pin(self.read_account(bind, is_needed)).await;
                     Happened::Read(read.map_err(|error| unanswered = Some(error)).ok())
                 }
                 Step::Send { unprotected } => {
                     if let Some(reason) = unprotected {
-                        self.worker.shared.metrics.unprotected_attempt(reason);
+                        self.note_unprotected(bind, reason);
                     }
                     let sent = self.ask_directory(bind).await.map_err(|error| unanswered = Some(error));
                     answer = sent.ok();
                     Happened::Answered(answer.as_mut().map_or(Outcome::Fault, Answer::take_outcome))
                 }
                 Step::PassAnswer(settlement) => {
-                    drop(lock);
+                    drop((lock, slot));
                     self.note_spray_evidence(&simple, credential.name, settlement.spray_evidence);
                     self.count_failure(bind, credential, &settlement);
+                    if let Some(sample) = settlement.clock_sample {
+                        self.measure_clock(sample);
+                    }
                     return match answer {
                         Some(answer) => self.pass_answer(bind, answer).await,
                         None => self.answer_error(bind, FlowError::NoDirectory, unanswered),
                     };
                 }
                 Step::Refuse { verdict, reason, spray_evidence } => {
-                    drop(lock);
+                    drop((lock, slot));
                     self.note_spray_evidence(&simple, credential.name, spray_evidence);
                     let password = PasswordCounter::one(&credential.digest);
                     return Box::pin(self.answer_refusal(bind, &verdict, reason, password)).await;
@@ -85,6 +101,31 @@ impl Session {
         self.detach();
         let limit = self.worker.with_settings(|settings| settings.request_timeout);
         Happened::Locked(self.worker.shared.gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)))
+    }
+
+    async fn await_slot(&mut self, queued: oneshot::Receiver<SlotGuard>) -> (Option<SlotGuard>, SlotResult) {
+        self.prepare_to_wait();
+        await_slot(queued).await.map_or((None, SlotResult::Missed), |guard| (Some(guard), SlotResult::AmongOthers))
+    }
+
+    fn note_unprotected(&self, bind: &Bind, reason: UnprotectedAttempt) {
+        let metrics = &self.worker.shared.metrics;
+        metrics.unprotected_attempt(reason);
+        let reader = self.worker.with_settings(|settings| settings.targets.reader.clone());
+        if reason != UnprotectedAttempt::TooManyLogins || reader.is_none_or(|reader| !reader.note_too_many_logins()) {
+            return;
+        }
+        metrics.lockout_safe(false);
+        tracing::warn!(
+            name = %self.logged_name(bind),
+            "an account logs in faster than the directory answers, so a change of its password could lock it; exempt it \
+             from the lockout policy"
+        );
+    }
+
+    fn logged_name<'b>(&self, bind: &'b Bind) -> LoggedName<'b> {
+        let name = self.worker.shared.gate.cache.name_key(bind.name());
+        LoggedName::new(bind.name(), name.short(), self.worker.with_settings(|it| it.config.logging.redact_names))
     }
 
     /// Records a password that the directory has refused, for the reports.
@@ -130,10 +171,8 @@ impl Session {
     }
 
     fn log_holding_back(&self, bind: &Bind, failures: u32) {
-        let name = self.worker.shared.gate.cache.name_key(bind.name());
-        let redact = self.worker.with_settings(|settings| settings.config.logging.redact_names);
         tracing::warn!(
-            name = %LoggedName::new(bind.name(), name.short(), redact),
+            name = %self.logged_name(bind),
             source = %self.source,
             failures,
             "passwords that were not right before are held back, because more failures would lock the account"

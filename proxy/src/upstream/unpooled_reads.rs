@@ -111,7 +111,8 @@ pub async fn run(
                 told.insert(target.name.clone(), news);
             }
         }
-        metrics.lockout_safe(all_safe);
+        // A login may have missed its slot while a later server was surveyed.
+        metrics.lockout_safe(all_safe && !has_too_many_logins(&targets));
         let lockouts: Option<Vec<Lockout>> = lockouts.into_iter().collect();
         tell(lockouts.and_then(|lockouts| lockouts.into_iter().reduce(Lockout::strictest)));
         told.retain(|name, _| targets.iter().any(|target| target.name == *name));
@@ -177,9 +178,14 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
         {
             Safety::Unprotected { gap }
         }
+        _ if has_too_many_logins(targets) => Safety::Unprotected { gap: UnprotectedReason::TooManyLogins },
         // Failures are remembered until the account changes if that can be seen.
         (Some(lockout), _) => bindproxy_core::account::safety::of(lockout, readable.is_none().then_some(targets.ttls)),
         (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     }
+}
+
+fn has_too_many_logins(targets: &Targets) -> bool {
+    targets.reader.as_ref().is_some_and(|reader| reader.has_too_many_logins())
 }

@@ -81,6 +81,9 @@ impl fmt::Display for Safety {
                 "in shadow mode every bind reaches the directory, so an old password locks its owner's account as without \
                  bindproxy; write cache.mode: Enforce when the report shows no refused right password",
             ),
+            Self::Unprotected { gap: gap @ UnprotectedReason::TooManyLogins } => {
+                write!(f, "not every account is protected: {gap}; the log names it, exempt it from the lockout policy")
+            }
             Self::Unprotected { gap } => {
                 write!(f, "not every account is protected: {gap}; `bindproxy check --connect` says what to do")
             }

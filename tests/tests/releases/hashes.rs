@@ -170,7 +170,7 @@ fn tree_of_record() -> String {
         EventKind::Named(name),
         EventKind::Succeeded { password: PasswordTag(1), version: Some(version) },
         EventKind::Failed(FailedAttempt { presented, validity, until: NOW, level: 1, spent: 2, shown_by }),
-        EventKind::HeldBack(presented),
+        EventKind::HeldBack { presented, tries: 0 },
         EventKind::HoldBegan { spent: 2 },
         EventKind::ChangedUnseen(version),
         EventKind::FailuresForgotten,

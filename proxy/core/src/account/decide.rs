@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::kind::Kind;
 use super::lockout::ROUNDING;
-use super::state::{AccountState, AccountStatus, Lock, PasswordChange, PasswordVersion, UnknownStatus};
+use super::state::{AccountState, AccountStatus, Lock, PasswordVersion, UnknownStatus};
+use super::time::DirectoryTime;
 
 /// The decision about a password that is remembered as wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,6 @@ pub struct RememberedFailure {
     pub expired: bool,
     /// False if it has ended, by its TTL or early. Each [`RetryDecision::StillWrong`] moves that end.
     pub is_live: bool,
-    /// True if the password was forwarded once more, and failed again.
-    pub has_failed_again: bool,
     /// Time since the directory last checked the password.
     pub age: Duration,
 }
@@ -45,12 +43,8 @@ pub struct RememberedFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentVersion {
     version: PasswordVersion,
-    /// The password version of this account before its first change.
-    unchanged: PasswordVersion,
-    shows_changes: bool,
-    failures: u32,
-    /// The further failures that would not lock the account.
-    room: u32,
+    /// True if nothing but a change of the version can have made a wrong password right.
+    is_conclusive: bool,
 }
 
 /// A password may be kept where no attribute shows its change, and nothing has given that away yet.
@@ -67,69 +61,41 @@ pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
 
 impl CurrentVersion {
     /// The directory has no account of the name. It may have one at the next read.
-    pub(crate) const NOBODY: Self = Self {
-        version: PasswordVersion::NO_ACCOUNT,
-        unchanged: PasswordVersion::NO_ACCOUNT,
-        shows_changes: false,
-        failures: 0,
-        room: u32::MAX,
-    };
+    pub(crate) const NOBODY: Self = Self { version: PasswordVersion::NO_ACCOUNT, is_conclusive: false };
 
     /// `changes_unseen`: the password is known to have changed under this same state.
     #[must_use]
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
-        let shows_changes = match state.changed {
-            PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
-            // OpenLDAP shows the same for a password that it leaves to another service, as with {SASL}.
-            PasswordChange::Never => state.directory != Kind::OpenLdap,
-            PasswordChange::Hidden => false,
-        };
-        let failures = state.failures.unwrap_or(0);
-        Self {
-            version: state.password_version,
-            unchanged: PasswordVersion::of(state.account, PasswordChange::Never),
-            shows_changes: shows_changes && !changes_unseen,
-            failures,
-            room: state.policy.limits().map_or(u32::MAX, |policy| policy.max_failures.saturating_sub(failures + 1)),
-        }
+        let is_conclusive = state.shows_changes() && !changes_unseen && !state.is_edited_since_failure;
+        Self { version: state.password_version, is_conclusive }
     }
 
     /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
     #[must_use]
     pub fn holds(self, version: PasswordVersion) -> Option<bool> {
-        if version == self.version && self.shows_changes {
-            Some(true)
-        } else if version == self.version || version == for_ttl(self.version) {
-            (!self.may_retry()).then_some(true)
-        } else {
-            Some(false)
+        if version == self.version && self.is_conclusive {
+            return Some(true);
         }
+        (!is_same(version, self.version)).then_some(false)
     }
+}
 
-    /// A retry never locks the account, and only the first one may take the last failure that does not.
-    fn may_retry(self) -> bool {
-        self.failures == 0 || self.room >= self.failures.min(2)
-    }
+/// Returns true if a failure was stored under the `current` version, for its TTL or until a change.
+#[must_use]
+pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool {
+    stored == current || stored == for_ttl(current)
 }
 
 /// Decides about a password that is remembered as wrong. `present` is `None` if the account cannot be read.
 #[must_use]
 pub fn repeated(remembered: &RememberedFailure, present: Option<CurrentVersion>) -> RetryDecision {
-    let RememberedFailure { password_version, expired, is_live, has_failed_again, age } = *remembered;
+    let RememberedFailure { password_version, expired, is_live, age } = *remembered;
     let Some(present) = present else { return if expired { RetryDecision::Retry } else { RetryDecision::Refuse } };
     match present.holds(password_version) {
-        Some(true) if password_version != present.version || !present.shows_changes => RetryDecision::Refuse,
-        Some(true) if age >= RETRY_INTERVAL && (present.failures == 0 || present.room >= 2) => RetryDecision::NewChance,
-        Some(true) => RetryDecision::StillWrong,
+        Some(true) if age < RETRY_INTERVAL => RetryDecision::StillWrong,
+        Some(_) => RetryDecision::NewChance,
         None if is_live => RetryDecision::Refuse,
         None => RetryDecision::Retry,
-        Some(false) => {
-            // Something may change all the time: a job that writes to every entry, or replicas that disagree.
-            let was_retried_by_ttl =
-                password_version == for_ttl(password_version) || password_version == present.unchanged;
-            let survived_a_change = has_failed_again && !was_retried_by_ttl;
-            if survived_a_change && is_live && !expired { RetryDecision::Refuse } else { RetryDecision::NewChance }
-        }
     }
 }
 
@@ -166,20 +132,12 @@ impl Retention {
 }
 
 /// After a change, replicas may disagree, and a second change may carry the same time.
-const SETTLING: Duration = Duration::from_secs(2);
+pub(crate) const SETTLING: Duration = Duration::from_secs(2);
 
 /// Returns true if the password was changed a moment ago.
 #[must_use]
 pub(crate) fn is_settling(state: &AccountState) -> bool {
     state.changed.time().is_some_and(|changed| state.read_at.since(changed) < SETTLING)
-}
-
-/// Returns true if a failure of this `age` was remembered briefly only because the account was settling, and a second one
-/// would lock it.
-#[must_use]
-pub(crate) fn is_retry_too_risky(state: &AccountState, age: Duration) -> bool {
-    let was_settling = state.changed.time().is_some_and(|at| state.read_at.since(at) < age + SETTLING + ROUNDING);
-    was_settling && CurrentVersion::of(state, false).room == 0
 }
 
 /// A bind that was answered with a bare 49, with the states that were read on its connection.
@@ -218,56 +176,71 @@ impl Refused<'_> {
         matches!(self.was_right, WasRight::Yes(Some(version)) if version != self.after.password_version)
     }
 
-    /// OpenLDAP answers every password in the same way while it does not check them, and records no failure then. The
-    /// other directories name the reason in their answer.
+    /// Returns the time that the directory has written for this failure, which measures its clock.
+    #[must_use]
+    pub(crate) fn failed_at(&self) -> Option<DirectoryTime> {
+        self.after.last_failure.filter(|last| self.before.is_some_and(|before| before.last_failure < Some(*last)))
+    }
+
+    /// Returns for how long the refusal makes the password wrong.
     #[must_use]
     pub fn retention(&self) -> Retention {
-        let Self { before, after, elapsed: _, was_right } = *self;
-        let hides_locks = after.directory == Kind::OpenLdap;
-        let checks_nothing = |state: &AccountState| {
-            state.lock.is_in_force()
-                || matches!(
-                    state.status,
-                    AccountStatus::NotNow | AccountStatus::Expired | AccountStatus::Unsure(UnknownStatus::Idle)
-                )
-        };
-        // A lock whose time is over stays in the entry until a bind is checked, or a little longer at a consumer.
-        let has_just_ended = after.lock == Lock::Over
-            && after
-                .last_failure
-                .zip(after.policy.limits().and_then(|policy| policy.lockout))
-                .is_none_or(|(last, lock)| after.read_at.since(last) < lock + 2 * ROUNDING);
-        let was_unchecked = match before {
-            Some(before) => !self.was_counted() && (checks_nothing(before) || checks_nothing(after) || has_just_ended),
-            None => checks_nothing(after) || after.lock == Lock::Over,
-        };
-        if hides_locks && was_unchecked {
+        let after = self.after;
+        if self.was_unchecked() {
             return Retention::Nothing;
         }
-        if !self.is_former() && (before.is_none() || was_right != WasRight::No) {
+        if !self.is_former() && (self.before.is_none() || self.was_right != WasRight::No) {
             return Retention::AsWithoutState;
         }
-        // Another bind may have locked the account first, so that this password was not checked.
-        let was_locked_meanwhile = hides_locks && after.lock.is_in_force();
-        let has_changed_meanwhile = before.is_some_and(|before| before.password_version != after.password_version);
-        // Active Directory gives the same answer for a domain that it does not know. 389 DS may count a moment later.
-        let counts_at_once = matches!(after.directory, Kind::OpenLdap | Kind::ActiveDirectory);
-        if has_changed_meanwhile || is_settling(after) || was_locked_meanwhile {
-            Retention::Briefly
-        } else if counts_at_once && !self.was_counted() {
-            Retention::ForTtl(after.password_version)
-        } else {
-            Retention::UntilChange(after.password_version)
+        if self.is_overtaken() {
+            return Retention::Briefly;
         }
+        if !after.directory.counts_late() && !self.was_counted() {
+            return Retention::ForTtl(after.password_version);
+        }
+        Retention::UntilChange(after.password_version)
     }
+
+    /// A directory that hides its locks refuses the right password too, and records no failure then.
+    fn was_unchecked(&self) -> bool {
+        let after = self.after;
+        if !after.directory.hides_locks() {
+            return false;
+        }
+        let Some(before) = self.before else { return checks_nothing(after) || after.lock == Lock::Over };
+        !self.was_counted() && (checks_nothing(before) || checks_nothing(after) || has_lock_just_ended(after))
+    }
+
+    /// The refusal may belong to another password version than the one that was read, or to a lock that another bind set.
+    fn is_overtaken(&self) -> bool {
+        let after = self.after;
+        let was_locked_meanwhile = after.directory.hides_locks() && after.lock.is_in_force();
+        let has_changed_meanwhile = self.before.is_some_and(|it| it.password_version != after.password_version);
+        was_locked_meanwhile || has_changed_meanwhile || is_settling(after)
+    }
+}
+
+fn checks_nothing(state: &AccountState) -> bool {
+    state.lock.is_in_force()
+        || matches!(
+            state.status,
+            AccountStatus::NotNow | AccountStatus::Expired | AccountStatus::Unsure(UnknownStatus::Idle)
+        )
+}
+
+/// A lock whose time is over stays in the entry until a bind is checked, or a little longer at a consumer.
+fn has_lock_just_ended(state: &AccountState) -> bool {
+    let lock_time = state.policy.limits().and_then(|policy| policy.lockout);
+    let is_recent = |(last, lock)| state.read_at.since(last) < lock + 2 * ROUNDING;
+    state.lock == Lock::Over && state.last_failure.zip(lock_time).is_none_or(is_recent)
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::account::kind::Kind;
     use crate::account::lockout::{AccountPolicy, Lockout, LockoutPolicy};
-    use crate::account::state::AccountId;
-    use crate::account::time::DirectoryTime;
+    use crate::account::state::{AccountId, PasswordChange};
 
     pub(crate) const NOW: i64 = 1_000_000;
 
@@ -289,9 +262,11 @@ pub(crate) mod tests {
             policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             failures_began: None,
+            is_edited_since_failure: false,
             lock,
             status: AccountStatus::Usable,
             directory,
+            server: None,
             read_at: at(NOW),
         }
     }
@@ -299,46 +274,36 @@ pub(crate) mod tests {
     #[test]
     fn a_remembered_password_is_refused_until_the_account_changes() {
         use RetryDecision::{NewChance, Refuse, Retry, StillWrong};
-        let state = |changed, failures| account(Kind::OpenLdap, changed, failures, Lock::Open);
-        let read = |changed, failures| Some(CurrentVersion::of(&state(changed, failures), false));
-        let (known, never) = (state(5, 0).password_version, state(0, 0).password_version);
-        let remembered = |password_version, expired: bool, has_failed_again, hours: u64| RememberedFailure {
+        let state = |changed| account(Kind::OpenLdap, changed, 1, Lock::Open);
+        let read = |changed| Some(CurrentVersion::of(&state(changed), false));
+        let (known, never) = (state(5).password_version, state(0).password_version);
+        let remembered = |password_version, expired: bool, hours: u64| RememberedFailure {
             password_version,
             expired,
             is_live: !expired,
-            has_failed_again,
             age: Duration::from_secs(hours * 3600),
         };
-        let (unseen, nobody) = (Some(CurrentVersion::of(&state(5, 0), true)), for_ttl(PasswordVersion::NO_ACCOUNT));
+        let (unseen, nobody) = (Some(CurrentVersion::of(&state(5), true)), for_ttl(PasswordVersion::NO_ACCOUNT));
+        let edited = Some(CurrentVersion::of(&AccountState { is_edited_since_failure: true, ..state(5) }, false));
         for (why, remembered, present, decision) in [
-            ("nothing read", remembered(known, false, false, 1), None, Refuse),
-            ("nothing read, TTL over", remembered(known, true, false, 1), None, Retry),
-            ("same state", remembered(known, true, true, 23), read(5, 0), StillWrong),
-            ("same state, once a day", remembered(known, false, false, 24), read(5, 2), NewChance),
-            ("same state, close to a lock", remembered(known, false, false, 99), read(5, 3), StillWrong),
-            ("changed", remembered(known, false, false, 0), read(6, 3), NewChance),
-            ("changed again", remembered(known, false, true, 99), read(6, 0), Refuse),
-            ("changed again, TTL over", remembered(known, true, true, 1), read(6, 0), NewChance),
-            ("no change shows", remembered(never, false, false, 0), read(0, 1), Refuse),
-            ("no change shows, TTL over", remembered(never, true, false, 0), read(0, 2), Retry),
-            ("no change shows, close to a lock", remembered(never, true, false, 0), read(0, 3), Refuse),
-            ("the first change", remembered(never, false, true, 0), read(6, 0), NewChance),
-            ("changes are unseen, TTL over", remembered(known, true, false, 0), unseen, Retry),
-            ("not counted, TTL over", remembered(for_ttl(known), true, false, 0), read(5, 0), Retry),
-            ("not counted, changed", remembered(for_ttl(known), false, true, 0), read(6, 0), NewChance),
-            ("no account", remembered(nobody, false, true, 0), Some(CurrentVersion::NOBODY), Refuse),
-            ("a new account", remembered(nobody, false, true, 0), read(0, 0), NewChance),
+            ("nothing read", remembered(known, false, 1), None, Refuse),
+            ("nothing read, TTL over", remembered(known, true, 1), None, Retry),
+            ("same state", remembered(known, true, 23), read(5), StillWrong),
+            ("same state, once a day", remembered(known, false, 24), read(5), NewChance),
+            ("changed", remembered(known, false, 0), read(6), NewChance),
+            ("no change shows", remembered(never, false, 0), read(0), Refuse),
+            ("no change shows, TTL over", remembered(never, true, 0), read(0), Retry),
+            ("the first change", remembered(never, false, 0), read(6), NewChance),
+            ("changes are unseen, TTL over", remembered(known, true, 0), unseen, Retry),
+            ("edited", remembered(known, false, 0), edited, Refuse),
+            ("edited, TTL over", remembered(known, true, 0), edited, Retry),
+            ("not counted, TTL over", remembered(for_ttl(known), true, 0), read(5), Retry),
+            ("not counted, changed", remembered(for_ttl(known), false, 0), read(6), NewChance),
+            ("no account", remembered(nobody, false, 0), Some(CurrentVersion::NOBODY), Refuse),
+            ("a new account", remembered(nobody, false, 0), read(0), NewChance),
         ] {
             assert_eq!(repeated(&remembered, present), decision, "{why}");
         }
-    }
-
-    #[test]
-    fn a_failure_right_after_a_change_is_not_repeated_into_a_lock() {
-        let is_risky = |changed, failures| {
-            is_retry_too_risky(&account(Kind::OpenLdap, changed, failures, Lock::Open), Duration::from_secs(10))
-        };
-        assert_eq!([is_risky(NOW - 11, 4), is_risky(NOW - 11, 3), is_risky(NOW - 60, 4)], [true, false, false]);
     }
 
     #[test]

@@ -1,16 +1,15 @@
 //! The facts about a directory that are needed to read its accounts.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use bindproxy_status::UnprotectedReason;
 
+use super::clock::ClockLead;
 use super::expiry::ExpiryPolicy;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 use super::policy::Policies;
 use super::state::Unreadable;
-use super::time::DirectoryTime;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Directory {
@@ -34,8 +33,8 @@ pub struct Directory {
     pub shown: BTreeSet<&'static str>,
     /// True if the time of a password's change is known. 389 DS may tell only that of the entry.
     pub tracks_passwords: bool,
-    /// The lead of the directory's clock over this host's, in microseconds.
-    pub clock_ahead: i64,
+    /// The lead of the directory's clock over this host's. `None` if the directory does not tell its time.
+    pub clock_lead: Option<ClockLead>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,14 +71,8 @@ impl Directory {
             hides_references: false,
             shown: BTreeSet::new(),
             tracks_passwords: true,
-            clock_ahead: 0,
+            clock_lead: None,
         }
-    }
-
-    /// Converts the time of this host to that of the directory.
-    #[must_use]
-    pub fn time(&self, since_1970: Duration) -> DirectoryTime {
-        DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.clock_ahead))
     }
 
     /// Returns the strictest policy, which is for names whose account is not known.

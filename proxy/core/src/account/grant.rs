@@ -66,7 +66,8 @@ pub fn rule(kind: Kind, reader: &str) -> String {
             format!(
                 "to attrs=entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
                  pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,\
-                 pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd by {who} read by * break"
+                 pwdPolicySubentry,pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp \
+                 by {who} read by * break"
             )
         }
         Kind::DirectoryServer389 => {

@@ -20,4 +20,69 @@ impl Kind {
             Self::OpenLdap | Self::DirectoryServer389 => false,
         }
     }
+
+    /// Returns true if the former password goes on working for a while after a change, and its failures are not counted.
+    #[must_use]
+    pub(crate) fn spares_former_password(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
+    /// Returns true if a right password under a name that the directory does not take is refused like a wrong one, as with
+    /// a foreign domain.
+    #[must_use]
+    pub(crate) fn refuses_names_like_passwords(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
+    /// Returns true if the failures at all servers add up, but each shows only its own.
+    #[must_use]
+    pub fn counts_apart(self) -> bool {
+        match self {
+            Self::ActiveDirectory => true,
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => false,
+        }
+    }
+
+    /// Returns true if a plugin counts a failure a moment after the answer.
+    #[must_use]
+    pub(crate) fn counts_late(self) -> bool {
+        match self {
+            Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::OpenLdap | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if an entry has the time of each failure, and loses them all at an unlock. A consumer has them only
+    /// once they have come back from its provider.
+    #[must_use]
+    pub(crate) fn lists_failures(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if a locked or barred account gets the answer to a wrong password.
+    #[must_use]
+    pub(crate) fn hides_locks(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
+
+    /// Returns true if an entry that shows no change may leave its password to another service, as with `{SASL}`.
+    #[must_use]
+    pub(crate) fn may_pass_passwords_on(self) -> bool {
+        match self {
+            Self::OpenLdap => true,
+            Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
+        }
+    }
 }

@@ -84,6 +84,18 @@ impl LockoutPolicy {
         configured.min(self.max_failures.saturating_sub(2)).max(1)
     }
 
+    /// Returns the threshold less the reserve in force.
+    #[must_use]
+    pub fn budget(&self, configured_reserve: u32) -> u32 {
+        self.max_failures.saturating_sub(self.reserve(configured_reserve))
+    }
+
+    /// Returns true if one more failure after so many locks the account.
+    #[must_use]
+    pub fn would_lock(&self, failures: u32) -> bool {
+        failures.saturating_add(1) >= self.max_failures
+    }
+
     /// Returns whether a failure at `failed` still counts at `now`.
     pub(super) fn counts(&self, failed: DirectoryTime, now: DirectoryTime) -> bool {
         self.window.is_none_or(|window| now.since(failed) <= window + ROUNDING)

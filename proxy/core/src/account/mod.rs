@@ -5,6 +5,7 @@
 //! search, and [`read`] turns the found entry into an [`AccountState`]. [`decide`] says what follows for a bind.
 
 mod active_directory;
+mod clock;
 pub mod decide;
 pub mod directory;
 mod directory_server_389;
@@ -25,6 +26,7 @@ pub mod survey;
 pub mod time;
 pub mod visible_entry;
 
+pub use clock::{ClockLead, ClockSample};
 pub use directory::Directory;
 pub use kind::Kind;
 pub use lockout::{AccountPolicy, Lockout, LockoutPolicy, ROUNDING};

@@ -23,6 +23,7 @@ pub(super) const STATE: &[&str] = &[
     "pwdEndTime",
     "pwdLastSuccess",
     "pwdAccountTmpLockoutEnd",
+    "modifyTimestamp",
 ];
 pub(super) const POLICY: &[&str] = &["pwdLockout", "pwdMaxFailure", "pwdFailureCountInterval", "pwdLockoutDuration"];
 
@@ -53,13 +54,16 @@ pub(super) fn facts<'e>(
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
     let heeds_locks = policy.in_force().is_none_or(|policy| policy.heeds_locks);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
+    let last_failure = failures.clone().max();
     Ok(EntryFacts {
         id,
         change,
         key_version: None,
         failures: (!sight.hides("pwdFailureTime")).then(|| u32::try_from(counting.count()).unwrap_or(u32::MAX)),
-        last_failure: failures.clone().max(),
+        last_failure,
         failures_began: failures.min(),
+        // slapd moves `modifyTimestamp` with each failure, and when it clears them.
+        is_edited_since_failure: last_failure.is_some() && sight.time("modifyTimestamp") > last_failure,
         lock: if heeds_locks { lock(sight, lock_time, now) } else { Lock::Open },
         status: status(entry, heeds_locks, directory, now),
     })

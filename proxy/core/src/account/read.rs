@@ -155,7 +155,17 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
     let is_exempt = directory.kind == Kind::FreeIpa && !sight.entry.has_value("objectClass", free_ipa::PRINCIPAL);
     let kind = if is_exempt { Kind::DirectoryServer389 } else { directory.kind };
     let policy = if is_exempt { exempt(directory) } else { applied(sight, directory) };
-    let EntryFacts { id, change, key_version, failures, last_failure, failures_began, lock, status } = match kind {
+    let EntryFacts {
+        id,
+        change,
+        key_version,
+        failures,
+        last_failure,
+        failures_began,
+        is_edited_since_failure,
+        lock,
+        status,
+    } = match kind {
         Kind::OpenLdap => openldap::facts(sight, policy, directory, now),
         Kind::DirectoryServer389 => directory_server_389::facts(sight, policy, directory, now),
         Kind::FreeIpa => free_ipa::facts(sight, policy, now),
@@ -178,10 +188,12 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
         failures,
         last_failure,
         failures_began,
+        is_edited_since_failure,
         lock,
         status: gap.filter(|_| is_unsure).map_or(status, |gap| AccountStatus::Unsure(UnknownStatus::Gap(gap))),
         policy: policy.kept,
         directory: kind,
+        server: None,
         read_at: now,
     };
     Ok(Reading { state, gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled) })

@@ -32,6 +32,7 @@ pub(super) struct EntryFacts<'e> {
     pub(super) failures: Option<u32>,
     pub(super) last_failure: Option<DirectoryTime>,
     pub(super) failures_began: Option<DirectoryTime>,
+    pub(super) is_edited_since_failure: bool,
     pub(super) lock: Lock,
     pub(super) status: AccountStatus,
 }
@@ -51,10 +52,15 @@ pub struct AccountState {
     pub last_failure: Option<DirectoryTime>,
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.
     pub failures_began: Option<DirectoryTime>,
+    /// True if somebody has written to the entry since its last failure, at a directory that has no flag for a disabled
+    /// account. The refusal may have come from an access rule that no longer applies.
+    pub is_edited_since_failure: bool,
     pub lock: Lock,
     pub status: AccountStatus,
     pub policy: AccountPolicy,
     pub directory: Kind,
+    /// The name that the server gives itself, where several behind one address may count apart.
+    pub server: Option<Arc<str>>,
     /// The time of the read, by the directory's clock.
     pub read_at: DirectoryTime,
 }
@@ -124,6 +130,18 @@ pub enum Lock {
     Hidden,
 }
 
+impl AccountState {
+    /// Returns true if a change of the password would change [`Self::password_version`].
+    #[must_use]
+    pub(crate) fn shows_changes(&self) -> bool {
+        match self.changed {
+            PasswordChange::Password(_) | PasswordChange::Entry(_) => true,
+            PasswordChange::Never => !self.directory.may_pass_passwords_on(),
+            PasswordChange::Hidden => false,
+        }
+    }
+}
+
 impl AccountId {
     /// Creates the ID from the value that the directory uses.
     #[must_use]
@@ -136,6 +154,7 @@ impl PasswordVersion {
     /// The state of a name that has no account.
     pub const NO_ACCOUNT: Self = Self(NonZeroU64::MIN);
 
+    #[cfg(test)]
     pub(super) fn of(account: AccountId, change: PasswordChange) -> Self {
         Self::of_version(account, change, None)
     }

@@ -4,6 +4,7 @@ use bindproxy_codec::dn::Dn;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 use bindproxy_status::UnprotectedReason;
 
+use super::clock::ClockLead;
 use super::directory::{Directory, Domain};
 use super::expiry::{self, ExpiryPolicy};
 use super::kind::Kind;
@@ -323,7 +324,7 @@ fn suffixes(root: &Entry) -> Vec<String> {
 /// The directory cuts its time down to whole seconds, so failures count up to a second longer.
 fn set_clock(directory: &mut Directory, told: Option<&str>, asked_at: DirectoryTime) {
     if let Some(told) = told.and_then(DirectoryTime::from_generalized) {
-        directory.clock_ahead = told.0.saturating_sub(asked_at.0);
+        directory.clock_lead = Some(ClockLead::between(told, asked_at));
     }
 }
 
@@ -378,7 +379,7 @@ mod tests {
         let own: &[(&str, &str)] = &[("nETBIOSName", "CORP"), ("dnsRoot", "corp.example")];
         let alone = survey(&root, &[(SurveyQuery::UsualPolicy, policy), (SurveyQuery::Domains, own)]);
         let expected = LockoutPolicy { max_failures: 5, window: Some(Duration::from_secs(1800)), lockout: None };
-        assert_eq!((alone.policy(), alone.clock_ahead), (Some(expected), 4_500_000));
+        assert_eq!((alone.policy(), alone.clock_lead), (Some(expected), Some(ClockLead(4_500_000))));
         assert_eq!((alone.domain.netbios.as_str(), alone.gaps.len()), ("CORP", 0));
 
         let child: &[(&str, &str)] = &[("nETBIOSName", "EU"), ("dnsRoot", "eu.corp.example")];

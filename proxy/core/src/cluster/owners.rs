@@ -49,6 +49,12 @@ impl Owners {
         if best.1 == self.myself { Owner::Myself } else { Owner::Other(best.1) }
     }
 
+    /// Returns the number of members that may own names, with this one.
+    #[must_use]
+    pub fn count(&self) -> u32 {
+        u32::try_from(self.others.len() + 1).unwrap_or(u32::MAX)
+    }
+
     /// Returns whether another member may own names.
     #[must_use]
     pub fn has(&self, node: NodeId) -> bool {

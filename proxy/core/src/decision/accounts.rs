@@ -1,18 +1,20 @@
-//! The states of accounts that were read lately, and their effect on a remembered failure.
+//! The states of accounts that were read lately, which save the next read.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::account::decide::{self, CurrentVersion, RetryDecision};
-use crate::account::{AccountId, AccountState, Kind, Lockout, PasswordVersion};
+use crate::account::decide::CurrentVersion;
+use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
 use crate::store::record::{RecordKey, ServerTag};
-use crate::store::{BindCache, Credential, NameKey, StoreEffect};
+use crate::store::{BindCache, NameKey};
 use crate::time::Tick;
 
-/// Names whose last state is kept. Two that share a slot replace each other, which costs one more read.
-const SLOTS: usize = 4096;
+/// Names whose last state is kept. Two that share a place replace each other, which costs one more read.
+const PLACES: usize = 4096;
+/// An account whose logins overlap is read this often, so that a change of its policy is noticed.
+const POLICY_LIFETIME: Duration = Duration::from_secs(60);
 
 /// One read of an account, on the connection that carries the bind.
 #[derive(Clone, Debug)]
@@ -43,87 +45,121 @@ impl Read {
             Found::Nobody | Found::Unreadable | Found::Late => None,
         }
     }
+
+    /// Returns the record that belongs to a name, if the read tells.
+    pub(super) fn record_key(&self, name: NameKey) -> Option<RecordKey> {
+        match &self.found {
+            Found::Account(state) => Some(RecordKey::Account(state.account)),
+            Found::Nobody => Some(RecordKey::Name(name)),
+            Found::Unreadable | Found::Late => None,
+        }
+    }
+
+    /// Returns the policy that the account is kept to, or `None` if it is unknown or locks nobody.
+    #[must_use]
+    pub(super) fn policy(&self) -> Option<LockoutPolicy> {
+        match self.state().map(|state| state.policy) {
+            Some(AccountPolicy::Own(lockout) | AccountPolicy::Assumed(lockout)) => lockout.policy(),
+            Some(AccountPolicy::Unknown) | None => self.lockout?.policy(),
+        }
+    }
 }
 
 /// The states that were read lately.
 pub struct Accounts {
     /// A proxy that reads no accounts never allocates it.
-    seen: OnceLock<Box<[Mutex<Option<Seen>>]>>,
-    slots: usize,
+    seen: OnceLock<Box<[Mutex<Option<LastRead>>]>>,
+    places: usize,
 }
 
+/// What the last read of a name has shown.
 #[derive(Clone, Copy)]
-struct Seen {
+pub(super) struct LastRead {
     name: NameKey,
-    account: Option<AccountId>,
-    present: CurrentVersion,
-    at: Tick,
+    pub(super) account: Option<AccountId>,
+    /// `None` if the account could not be read.
+    pub(super) present: Option<CurrentVersion>,
+    /// `None` if no policy is known that locks the account.
+    pub(super) threshold: Option<u32>,
+    /// True if a stale password was held back on the strength of this read.
+    pub(super) holds_stale_back: bool,
+    pub(super) at: Tick,
+    policy_due_at: Tick,
+}
+
+impl LastRead {
+    /// Returns whether a failure under `version` holds, or `None` if its TTL decides. A read is used for `within`.
+    pub(super) fn holds(&self, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
+        let Some(present) = self.present.filter(|_| (self.at..self.at.after(within)).contains(&now)) else {
+            return Some(false);
+        };
+        present.holds(version).or(self.holds_stale_back.then_some(true))
+    }
 }
 
 impl Default for Accounts {
     fn default() -> Self {
-        Self::with_slots(SLOTS)
+        Self::with_places(PLACES)
     }
 }
 
 impl Accounts {
-    pub(super) fn with_slots(slots: usize) -> Self {
-        Self { seen: OnceLock::new(), slots }
+    pub(super) fn with_places(places: usize) -> Self {
+        Self { seen: OnceLock::new(), places }
     }
 
-    /// Returns what the last read of a name has shown, and its time.
-    pub(super) fn last_read(&self, name: &NameKey) -> Option<(CurrentVersion, Tick)> {
-        self.slot(name).lock().filter(|seen| seen.name == *name).map(|seen| (seen.present, seen.at))
-    }
-
-    /// Returns whether a failure under `version` holds by a read of less than `within` ago, or `None` if its TTL decides.
-    #[must_use]
-    pub fn holds(&self, name: &NameKey, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
-        let fresh = self.last_read(name).filter(|(_, at)| (*at..at.after(within)).contains(&now));
-        fresh.map_or(Some(false), |(present, _)| present.holds(version))
+    pub(super) fn last_read(&self, name: &NameKey) -> Option<LastRead> {
+        self.place(name).lock().filter(|seen| seen.name == *name)
     }
 
     /// Returns the account that has this name, if it was read before.
     #[must_use]
     pub fn id(&self, name: &NameKey) -> Option<AccountId> {
-        self.slot(name).lock().as_ref().filter(|seen| seen.name == *name)?.account
+        self.last_read(name)?.account
     }
 
     /// Notes what the directory said about a name. Returns that, unless it said nothing.
-    pub fn note<W>(&self, cache: &BindCache<W>, name: NameKey, read: &Read, now: Tick) -> Option<CurrentVersion> {
-        let (account, present) = match &read.found {
-            Found::Account(state) => {
-                let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.password_version);
-                (Some(state.account), CurrentVersion::of(state, unseen.is_some()))
-            }
-            Found::Nobody => (None, CurrentVersion::NOBODY),
-            Found::Unreadable | Found::Late => return None,
-        };
-        *self.slot(&name).lock() = Some(Seen { name, account, present, at: now });
-        Some(present)
-    }
-
-    /// Decides about a password that failed before by a read of its account. Returns true if it is refused again, and
-    /// what the other members must know.
-    pub fn recheck<W>(
+    pub(super) fn note<W>(
         &self,
         cache: &BindCache<W>,
-        (credential, failure): (&Credential, &decide::RememberedFailure),
-        read: Option<&Read>,
+        name: NameKey,
+        read: &Read,
         now: Tick,
-    ) -> (bool, Option<StoreEffect>) {
-        let present = read.and_then(|read| self.note(cache, credential.name, read, now));
-        match decide::repeated(failure, present) {
-            // It waits for room before a lock, unless it is right under another name. Only the record tells that.
-            RetryDecision::Refuse if present.is_some() && !failure.is_live => (false, None),
-            decision @ (RetryDecision::StillWrong | RetryDecision::Refuse) => {
-                cache.confirm(credential, decision == RetryDecision::StillWrong, now);
-                (true, None)
+    ) -> Option<CurrentVersion> {
+        let policy_threshold = read.policy().map(|policy| policy.max_failures);
+        let (account, present, threshold) = match &read.found {
+            Found::Account(state) => {
+                let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.password_version);
+                (Some(state.account), Some(CurrentVersion::of(state, unseen.is_some())), policy_threshold)
             }
-            RetryDecision::Retry => (false, None),
-            // Otherwise the owner of the name would answer with the failure that is in doubt.
-            RetryDecision::NewChance => (false, cache.account_changed(credential, now)),
+            Found::Nobody => (None, Some(CurrentVersion::NOBODY), policy_threshold),
+            Found::Unreadable | Found::Late => match self.last_read(&name) {
+                Some(earlier) => (earlier.account, None, earlier.threshold),
+                None => (None, None, policy_threshold),
+            },
+        };
+        let policy_due_at = now.after(POLICY_LIFETIME);
+        *self.place(&name).lock() =
+            Some(LastRead { name, account, present, threshold, holds_stale_back: false, at: now, policy_due_at });
+        present
+    }
+
+    /// Notes that the account has no room for a stale password, so that a device causes no read with each try.
+    pub(super) fn hold_stale_back(&self, name: &NameKey) {
+        if let Some(seen) = self.place(name).lock().as_mut().filter(|seen| seen.name == *name) {
+            seen.holds_stale_back = true;
         }
+    }
+
+    /// Returns true, to one caller, if the policy of this name's account has to be read.
+    pub(super) fn takes_policy_read(&self, name: &NameKey, now: Tick) -> bool {
+        let mut place = self.place(name).lock();
+        let Some(seen) = place.as_mut().filter(|seen| seen.name == *name) else { return true };
+        let is_due = now >= seen.policy_due_at;
+        if is_due {
+            seen.policy_due_at = now.after(POLICY_LIFETIME);
+        }
+        is_due
     }
 
     /// Returns the names under which clients have lately tried these accounts.
@@ -133,23 +169,23 @@ impl Accounts {
             return Vec::new();
         }
         let all =
-            self.all_slots().iter().filter_map(|slot| slot.lock().as_ref().and_then(|seen| Some((seen.account?, seen.name))));
+            self.all_places().iter().filter_map(|place| place.lock().and_then(|seen| Some((seen.account?, seen.name))));
         all.filter(|(account, _)| accounts.contains(account)).collect()
     }
 
-    fn slot(&self, name: &NameKey) -> &Mutex<Option<Seen>> {
-        &self.all_slots()[name.short() as usize % self.slots]
+    fn place(&self, name: &NameKey) -> &Mutex<Option<LastRead>> {
+        &self.all_places()[name.short() as usize % self.places]
     }
 
-    fn all_slots(&self) -> &[Mutex<Option<Seen>>] {
-        self.seen.get_or_init(|| (0..self.slots).map(|_| Mutex::new(None)).collect())
+    fn all_places(&self) -> &[Mutex<Option<LastRead>>] {
+        self.seen.get_or_init(|| (0..self.places).map(|_| Mutex::new(None)).collect())
     }
 }
 
 #[cfg(test)]
 impl Clone for Accounts {
     fn clone(&self) -> Self {
-        let seen: Box<[_]> = self.all_slots().iter().map(|slot| Mutex::new(*slot.lock())).collect();
-        Self { seen: seen.into(), slots: self.slots }
+        let seen: Box<[_]> = self.all_places().iter().map(|place| Mutex::new(*place.lock())).collect();
+        Self { seen: seen.into(), places: self.places }
     }
 }

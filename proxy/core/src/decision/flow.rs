@@ -8,7 +8,7 @@
 //!    ├─ an equal bind is under way: await it ─────────────────────► refuse, or go on
 //!    ├─ remembered, but the account may have changed: read ───────► refuse, or go on
 //!    ▼
-//! ask the owner ──► admit (lock, read) ──► send ──► read ──► learn ► pass the answer
+//! ask the owner ──► admit (lock, slot, read) ──► send ──► read ──► learn ► pass the answer
 //! ```
 
 use std::mem;
@@ -20,9 +20,10 @@ use super::accounts::Read;
 use super::admit::{Admission, Admit, AdmitStep};
 use super::ask_owner::Permit;
 use super::forwarded::{Answered, Forwarded};
-use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Step};
+use super::standing::note_device;
+use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, SlotResult, Step};
 use crate::account::AccountId;
-use crate::account::decide::Retention;
+use crate::account::decide::{self, Retention, RetryDecision};
 use crate::store::sprays::SprayEvidence;
 use crate::store::{
     BindCache, CachedFailure, Conclusion, Credential, Decision, Lease, Outcome, Release, Settled, Source, Verdict,
@@ -52,6 +53,7 @@ enum Stage {
     Rechecking(CachedFailure),
     AskingOwner,
     Locking(AccountLock),
+    TakingSlot,
     ReadingBefore,
     Sent(Forwarded),
     ReadingAfter { forwarded: Forwarded, verdict: Verdict, upstream: Arc<str>, reads: usize },
@@ -76,7 +78,14 @@ impl Flow {
     ) -> Begun<D::Ticket> {
         let (cache, now) = (driver.cache(), driver.now());
         out.effects = cache.align_twins(credential, now);
-        let holds = |version| driver.accounts().holds(&credential.name, version, protection.check_after?, now);
+        let mut reached_threshold = None;
+        let holds = |version: Option<_>, hits: u32| {
+            let within = protection.check_after?;
+            let Some(last) = driver.accounts().last_read(&credential.name) else { return version.map(|_| false) };
+            // With its failure and with this try.
+            reached_threshold = last.threshold.filter(|threshold| *threshold == hits.saturating_add(2));
+            last.holds(version?, within, now)
+        };
         let (mut ticket, mut would_be_refused) = (None, None);
         let lease = if protection.is_shadow {
             let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
@@ -84,7 +93,12 @@ impl Flow {
             Some(lease)
         } else {
             match cache.decide_by_state(credential, source, holds, now, || waiter(driver, &mut ticket)) {
-                Decision::Answer(verdict) => return Begun::Remembered(verdict),
+                Decision::Answer(verdict) => {
+                    if let Some(threshold) = reached_threshold {
+                        out.effects.extend(note_device(cache, credential, driver.request().secret, threshold));
+                    }
+                    return Begun::Remembered(verdict);
+                }
                 Decision::Lead(lease) => Some(lease),
                 Decision::Wait => None,
             }
@@ -117,15 +131,15 @@ impl Flow {
             (Stage::AwaitingEqual, Happened::Released(release)) => self.released(driver, release, out),
             (Stage::Rechecking(remembered), Happened::Read(read)) => self.rechecked(driver, remembered, read, out),
             (Stage::AskingOwner, Happened::OwnerAnswered(permit)) => self.owner_answered(driver, permit, out),
-            (Stage::Locking(AccountLock::Budget(_)), Happened::Locked(Err(error))) => self.fail(driver, error, out),
-            (Stage::Locking(_), Happened::Locked(_)) => self.admit(driver, out, |admit| admit.locked()),
+            (Stage::Locking(lock), Happened::Locked(result)) => self.locked(driver, lock, result, out),
+            (Stage::TakingSlot, Happened::Slot(result)) => self.slot_taken(driver, result, out),
             (Stage::ReadingBefore, Happened::Read(Some(read))) => self.admit(driver, out, |admit| admit.read(read)),
             (Stage::ReadingBefore, Happened::Read(None)) => self.fail(driver, FlowError::NoDirectory, out),
             (Stage::Sent(forwarded), Happened::Answered(Outcome::Verdict { verdict, upstream }))
                 if forwarded.needs_read(&verdict) =>
             {
                 self.stage = Stage::ReadingAfter { forwarded, verdict, upstream, reads: 1 };
-                Step::Read { after: Duration::ZERO }
+                self.read_after(Duration::ZERO)
             }
             (Stage::Sent(forwarded), Happened::Answered(outcome)) => self.learn(driver, &forwarded, outcome, None, out),
             (Stage::ReadingAfter { forwarded, verdict, upstream, reads }, Happened::Read(read)) => {
@@ -133,7 +147,7 @@ impl Flow {
                     return self.learn(driver, &forwarded, Outcome::Verdict { verdict, upstream }, read, out);
                 };
                 self.stage = Stage::ReadingAfter { forwarded, verdict, upstream, reads: reads + 1 };
-                Step::Read { after }
+                self.read_after(after)
             }
             // The driver has reported the result of another step. Nothing is sent or learned after that.
             (_, _) => self.fail(driver, FlowError::NoDirectory, out),
@@ -177,7 +191,7 @@ impl Flow {
             && let Some(remembered) = driver.cache().remembered(&self.credential, driver.now())
         {
             self.stage = Stage::Rechecking(remembered);
-            return Step::Read { after: Duration::ZERO };
+            return self.read_after(Duration::ZERO);
         }
         self.ask_owner(driver).unwrap_or_else(|| self.start_admission(driver, out))
     }
@@ -216,11 +230,18 @@ impl Flow {
         read: Option<Read>,
         out: &mut Output<D::Waiter>,
     ) -> Step<D::Ticket> {
-        let (refuses, effect) =
-            driver.accounts().recheck(driver.cache(), (&self.credential, &failure), read.as_ref(), driver.now());
-        out.effects.extend(effect);
-        if refuses {
+        let (cache, credential, now) = (driver.cache(), &self.credential, driver.now());
+        let present = read.as_ref().and_then(|read| driver.accounts().note(cache, credential.name, read, now));
+        let decision = decide::repeated(&failure, present);
+        if decision.refuses() {
+            cache.confirm(credential, decision == RetryDecision::StillWrong, now);
+            let threshold = read.as_ref().and_then(Read::policy).map(|policy| policy.max_failures);
+            out.effects.extend(threshold.and_then(|it| note_device(cache, credential, driver.request().secret, it)));
             return self.refuse(driver, verdict, RefusalReason::StillWrong, out);
+        }
+        if decision == RetryDecision::NewChance {
+            // Otherwise the owner of the name would answer with the failure that is in doubt.
+            out.effects.extend(cache.account_changed(credential, now));
         }
         self.ask_owner(driver).unwrap_or_else(|| self.after_waiting(driver, out))
     }
@@ -262,6 +283,44 @@ impl Flow {
         Step::AwaitEqual(ticket)
     }
 
+    fn locked<D: Driver>(
+        &mut self,
+        driver: &D,
+        lock: AccountLock,
+        result: Result<(), FlowError>,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        match (lock, result) {
+            (AccountLock::Budget(_), Err(error)) if !self.admission.is_good => return self.fail(driver, error, out),
+            (AccountLock::Budget(_), Err(_)) => self.admission.is_out_of_turn = true,
+            (AccountLock::Budget(_) | AccountLock::Password(..), _) => {}
+        }
+        self.admit(driver, out, |admit| admit.locked())
+    }
+
+    /// The binds that had the slots may have found the password wrong.
+    fn slot_taken<D: Driver>(
+        &mut self,
+        driver: &D,
+        result: SlotResult,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        if result != SlotResult::Alone
+            && let Some(verdict) = driver.cache().stored_verdict(&self.credential, driver.now())
+        {
+            return self.refuse(driver, verdict, RefusalReason::Coalesced, out);
+        }
+        if let Some(lease) = self.lease.as_mut().filter(|_| result != SlotResult::Alone) {
+            lease.begin_again(driver.now());
+        }
+        self.admit(driver, out, |admit| admit.slot_taken(result))
+    }
+
+    fn read_after<Ticket>(&self, after: Duration) -> Step<Ticket> {
+        let is_unsent_login = self.admission.is_good && matches!(self.stage, Stage::ReadingBefore);
+        Step::Read { after, is_needed: self.protection.enforced_soft_lockout().is_some() && !is_unsent_login }
+    }
+
     fn rehash<D: Driver>(&mut self, driver: &D) -> bool {
         let (cache, Some(lease)) = (driver.cache(), &mut self.lease) else { return false };
         let hash = || Some(driver.request()).map(|it| cache.credential(it.version, it.name, it.secret));
@@ -288,6 +347,7 @@ impl Flow {
             credential: &self.credential,
             secret: driver.request().secret,
             source: self.source,
+            members: &|| driver.members(),
             now: driver.now(),
             admission: &mut self.admission,
             effects: &mut out.effects,
@@ -299,7 +359,11 @@ impl Flow {
             }
             AdmitStep::Read { after } => {
                 self.stage = Stage::ReadingBefore;
-                Step::Read { after }
+                self.read_after(after)
+            }
+            AdmitStep::TakeSlot(slots) => {
+                self.stage = Stage::TakingSlot;
+                Step::TakeSlot(slots)
             }
             AdmitStep::Send(forwarded) => {
                 self.would_be_refused = self.would_be_refused.map(|would| would || forwarded.was_known_wrong);
@@ -343,14 +407,16 @@ impl Flow {
         settled.effects.extend(forwarded.record(&answered, (class, retention), &settled.effects));
         pass_on(settled, out);
         let spray_evidence = driver.sprays().and(class).and_then(|class| forwarded.spray_evidence(&answered, class));
-        let settlement = Settlement { has_locked, spray_evidence, ..self.settlement(code.zip(class), retention) };
+        let clock_sample = forwarded.clock_sample(&answered);
+        let settlement =
+            Settlement { has_locked, spray_evidence, clock_sample, ..self.settlement(code.zip(class), retention) };
         out.settlement = Some(settlement);
         Step::PassAnswer(settlement)
     }
 
     fn settlement(&self, answer: Option<(u32, VerdictClass)>, retention: Retention) -> Settlement {
         let would_be_refused = self.would_be_refused;
-        Settlement { answer, retention, would_be_refused, has_locked: false, spray_evidence: None }
+        Settlement { answer, retention, would_be_refused, has_locked: false, spray_evidence: None, clock_sample: None }
     }
 
     /// Ends the flow with an answer that equal binds get too.
@@ -399,8 +465,8 @@ fn pass_on<W>(Settled { class: _, conclusion, released, effects }: Settled<W>, o
 
 #[cfg(test)]
 impl Flow {
-    /// Returns what tells two flows of one login apart, and the time at which the bind was decided on.
-    pub(super) fn progress(&self) -> (impl std::hash::Hash, Option<Tick>) {
+    /// Returns what tells two flows of one login apart.
+    pub(super) fn progress(&self) -> impl std::hash::Hash {
         let sent = match &self.stage {
             Stage::Sent(forwarded) | Stage::ReadingAfter { forwarded, .. } => Some(forwarded),
             _ => None,
@@ -408,6 +474,6 @@ impl Flow {
         let before = sent.and_then(|sent| sent.before.as_ref()?.state()).map(|it| (it.password_version, it.failures));
         let lease = self.lease.as_ref().map(Lease::is_shared);
         let known = (mem::discriminant(&self.stage), format!("{:?}", self.admission), lease, before);
-        ((known, sent.map(|sent| sent.spent)), sent.map(|sent| sent.sent_at))
+        (known, sent.map(|sent| sent.spent))
     }
 }

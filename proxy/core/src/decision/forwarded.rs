@@ -7,7 +7,7 @@ use bindproxy_codec::code;
 
 use super::accounts::{Accounts, Found, Read};
 use crate::account::decide::{self, Refused, Retention, WasRight};
-use crate::account::{AccountState, Kind, Lock, PasswordVersion};
+use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
 use crate::store::sprays::SprayEvidence;
 use crate::store::{BindCache, Credential, PasswordTags, Source, StoreEffect, Verdict, VerdictClass};
@@ -27,6 +27,10 @@ pub enum UnprotectedAttempt {
     HiddenLock,
     HiddenChange,
     UnknownPolicy,
+    /// A login got no slot in time.
+    TooManyLogins,
+    /// A good password met an account that one failure would lock, and a change could have gone unnoticed.
+    LastAttempt,
 }
 
 /// A bind that may be sent, with what was known before.
@@ -38,6 +42,8 @@ pub(super) struct Forwarded {
     pub(super) unprotected: Option<UnprotectedAttempt>,
     pub(super) reads_accounts: bool,
     pub(super) was_last_good: bool,
+    pub(super) was_good: bool,
+    pub(super) is_stale: bool,
     /// `None` for the usual login, whose success changes no record.
     pub(super) record_key: Option<RecordKey>,
     /// The failures before this attempt. Set if the soft lockout has counted them.
@@ -79,10 +85,9 @@ impl Forwarded {
     #[must_use]
     pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: usize) -> Option<Duration> {
         let (before, after) = (self.before()?, after?.state()?);
-        let counts_late = matches!(after.directory, Kind::DirectoryServer389 | Kind::FreeIpa);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
         let pause = RECOUNT_PAUSES.get(reads.checked_sub(1)?).copied();
-        pause.filter(|_| self.spent.is_some() && counts_late && is_missing)
+        pause.filter(|_| self.spent.is_some() && after.directory.counts_late() && is_missing)
     }
 
     /// Returns true if the account was open before the bind, and is locked now.
@@ -92,15 +97,22 @@ impl Forwarded {
         is_locked(self.before()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
     }
 
+    /// Returns the time that the directory has written for the failure, if both reads came from one server.
+    #[must_use]
+    pub(super) fn clock_sample<W>(&self, answered: &Answered<'_, W>) -> Option<ClockSample> {
+        let refused = self.refused(answered, WasRight::No)?;
+        Some(ClockSample { written: refused.failed_at()?, elapsed: refused.elapsed })
+    }
+
     /// Returns for how long the name remembers the password, if it was wrong.
     #[must_use]
     pub(super) fn retention<W>(&self, answered: &Answered<'_, W>) -> Retention {
         let read = answered.after.as_ref().or(self.before.as_deref());
-        if read.is_some_and(|read| matches!(read.found, Found::Nobody)) && !self.was_last_good {
+        if read.is_some_and(|read| matches!(read.found, Found::Nobody)) {
             return Retention::ForTtl(PasswordVersion::NO_ACCOUNT);
         }
         let subject = answered.after.as_ref().and_then(|_| self.subject(answered));
-        let refused = subject.as_ref().and_then(|subject| self.refused(answered, subject));
+        let refused = subject.as_ref().and_then(|subject| self.refused(answered, self.was_right(subject)));
         refused.map_or(Retention::AsWithoutState, |refused| refused.retention())
     }
 
@@ -158,7 +170,8 @@ impl Forwarded {
 
     fn subject<W>(&self, answered: &Answered<'_, W>) -> Option<Subject> {
         let Answered { cache, credential, password, after, .. } = answered;
-        let read = after.as_ref().and_then(Read::state).map(|state| RecordKey::Account(state.account));
+        // A name belongs to an account only while the directory says so.
+        let read = after.as_ref().and_then(|read| read.record_key(credential.name));
         let known = || Some(cache.record_of(credential).filter(|_| self.reads_accounts)?.0);
         let record_key = read.or(self.record_key).or_else(known)?;
         let record = cache.record(record_key);
@@ -169,13 +182,16 @@ impl Forwarded {
         is_needed.then(|| Subject { record_key, record, password: cache.password_tags(record_key, password) })
     }
 
-    fn refused<'a, W>(&'a self, answered: &'a Answered<'_, W>, subject: &Subject) -> Option<Refused<'a>> {
-        let after = answered.after.as_ref()?;
-        let was_right = match subject.record.good_password(subject.password) {
+    fn was_right(&self, Subject { record_key: _, record, password }: &Subject) -> WasRight {
+        match record.good_password(*password) {
             Some(right) => WasRight::Yes(right.version),
-            None if self.was_last_good && subject.record.failure(subject.password).is_none() => WasRight::Yes(None),
+            None if self.was_last_good && record.failure(*password).is_none() => WasRight::Yes(None),
             None => WasRight::No,
-        };
+        }
+    }
+
+    fn refused<'a, W>(&'a self, answered: &'a Answered<'_, W>, was_right: WasRight) -> Option<Refused<'a>> {
+        let after = answered.after.as_ref()?;
         let before = self.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
         Some(Refused { before, after: after.state()?, elapsed: answered.now.since(self.sent_at), was_right })
     }
@@ -194,8 +210,12 @@ impl Forwarded {
         {
             return Vec::new();
         }
-        // A failure that was answered meanwhile may have come after it, and must keep counting.
         let failed = record.failure(*password);
+        if self.was_good && failed.is_some() {
+            // It has failed while this bind was in flight, which may have reached the directory just before a change.
+            return Vec::new();
+        }
+        // A failure of another password that was answered meanwhile may have come after it, and must keep counting.
         let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(ONE_TICK);
         let version = read.or_else(|| known?.version);
         let mut events = vec![(EventKind::Succeeded { password: password.current, version }, at)];
@@ -218,49 +238,82 @@ impl Forwarded {
         retention: Retention,
         learned: &[StoreEffect],
     ) -> Vec<(EventKind, Tick)> {
+        if retention == Retention::Nothing {
+            return Vec::new();
+        }
         let Subject { record_key: _, record, password } = subject;
-        let refused = self.refused(answered, subject);
+        let refused = self.refused(answered, self.was_right(subject));
         let state = refused.map(|refused| refused.after).or(self.before());
         let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
         let is_former = refused.is_some_and(|refused| refused.is_former());
-        let is_active_directory = state.is_some_and(|state| state.directory == Kind::ActiveDirectory);
-        let learned_ttl = learned.iter().find_map(|effect| match effect {
+        let earlier = record.failure(*password);
+        let is_stale = self.is_stale || is_former || earlier.is_some_and(|(_, it)| it.presented.is_stale);
+        let source = answered.source.tag();
+        let mut failed = FailedAttempt {
+            presented: PresentedPassword { password: password.current, source, version, is_stale },
+            validity: Validity::ThisNameOnly,
+            until: answered.now,
+            level: 0,
+            spent: self.spent_with(refused),
+            shown_by: answered.after.as_ref().map(|after| after.server).filter(|_| was_counted),
+        };
+        let learned = learned.iter().find_map(|effect| match effect {
             StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),
             _ => None,
         });
-        let validity = match learned_ttl {
-            None => Validity::ThisNameOnly,
-            // Active Directory gives the same answer to a right password with a domain that it does not know.
-            Some(_) if is_active_directory && !was_counted && !is_former => Validity::ThisNameOnly,
-            Some((_, _, tied)) if tied.is_some() && tied == version => Validity::UntilChange,
-            Some(_) if is_former && state.is_some_and(decide::is_settling) => Validity::Settling,
-            Some(_) => Validity::ForTtl,
-        };
-        let counter = refused.and_then(|refused| refused.after.failures);
-        let spent = match counter {
-            Some(_) if is_active_directory && !was_counted => 0,
-            _ => self.spent.unwrap_or(0).saturating_add(1).max(counter.unwrap_or(0)),
-        };
-        let shown_by = answered.after.as_ref().map(|after| after.server).filter(|_| was_counted);
+        let equal = earlier.filter(|(at, it)| *at >= self.sent_at && it.presented.version == version);
+        if let Some((_, equal)) = equal.filter(|(_, equal)| equal.validity != Validity::ThisNameOnly) {
+            // An equal bind was in flight too, and has said all about the password.
+            failed = FailedAttempt { spent: failed.spent.max(equal.spent), shown_by: failed.shown_by, ..equal };
+        } else if let Some((ttl, level, tied_to)) = learned {
+            let validity = validity(state, tied_to, was_counted, is_former);
+            failed = FailedAttempt { validity, until: answered.now.after(ttl), level, ..failed };
+        } else if is_former {
+            // A success that was in flight beside it has kept the failure from its name. The change says which was first.
+            failed.validity = Validity::Settling;
+        }
         // A success that was sent in the same tick must not look like the later one.
         let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
-        let (ttl, level, _) = learned_ttl.unwrap_or_default();
-        let presented = PresentedPassword {
-            password: password.current,
-            source: answered.source.tag(),
-            version,
-            is_stale: record.is_stale(*password, version),
-        };
-        let wrong = FailedAttempt { presented, validity, until: answered.now.after(ttl), level, spent, shown_by };
-        // Active Directory takes the former password for a while after a change, and then no more.
-        let was_changed_unseen = was_counted
-            && !is_active_directory
-            && record
-                .good_password(*password)
-                .is_some_and(|right| right.version == version && record.failures_forgotten_at() < Some(right.at));
-        let unseen = version.filter(|_| was_changed_unseen).map(EventKind::ChangedUnseen);
-        let events = unseen.into_iter().chain([EventKind::Failed(wrong)]);
-        events.filter(|_| retention != Retention::Nothing).map(|kind| (kind, at)).collect()
+        let unseen = state.filter(|state| was_counted && was_changed_unseen(subject, state));
+        let unseen = unseen.map(|state| EventKind::ChangedUnseen(state.password_version));
+        let changed = version.filter(|_| is_former && record.last_version() != version).map(EventKind::Changed);
+        unseen.into_iter().chain(changed).chain([EventKind::Failed(failed)]).map(|kind| (kind, at)).collect()
     }
+
+    /// Returns the failures of the account with this one, or 0 if the directory is known not to have counted it.
+    fn spent_with(&self, refused: Option<Refused<'_>>) -> u32 {
+        let own_count = self.spent.unwrap_or(0).saturating_add(1);
+        let Some((refused, counter)) = refused.and_then(|it| Some((it, it.after.failures?))) else { return own_count };
+        if refused.after.directory.spares_former_password() && !refused.was_counted() {
+            0
+        } else {
+            own_count.max(counter)
+        }
+    }
+}
+
+/// Returns for how long a failure holds under the other names. `tied_to` is the version that its own name has for it.
+fn validity(
+    state: Option<&AccountState>,
+    tied_to: Option<PasswordVersion>,
+    was_counted: bool,
+    is_former: bool,
+) -> Validity {
+    let Some(state) = state else { return Validity::ForTtl };
+    if state.directory.refuses_names_like_passwords() && !was_counted && !is_former {
+        return Validity::ThisNameOnly;
+    }
+    if tied_to == Some(state.password_version) {
+        return Validity::UntilChange;
+    }
+    if is_former && decide::is_settling(state) { Validity::Settling } else { Validity::ForTtl }
+}
+
+/// Returns true if a password that has failed was good under this same version, and nothing explains that.
+fn was_changed_unseen(Subject { record_key: _, record, password }: &Subject, state: &AccountState) -> bool {
+    let Some(good) = record.good_password(*password) else { return false };
+    !state.directory.spares_former_password()
+        && good.version == Some(state.password_version)
+        && record.failures_forgotten_at() < Some(good.at)
 }

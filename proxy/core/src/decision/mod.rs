@@ -1,7 +1,8 @@
 //! Decides whether a bind may go to a directory, and what its answer says about the name and the account.
 //!
-//! [`flow`] is the only way in, and [`step`] its interface. The rules for accounts are in `admit` before the bind is sent,
-//! in [`budget`] for the soft lockout, and in [`forwarded`] after it.
+//! [`flow`] is the only way in, and [`step`] its interface. Before a bind is sent, `admit` gives its password a standing:
+//! good, wrong (`wrong`), or stale or new (`standing`), and [`budget`] says which of those are sent. [`forwarded`] learns
+//! from the answer.
 
 pub mod account_lock;
 mod accounts;
@@ -12,7 +13,12 @@ pub mod budget;
 mod exhaustive;
 pub mod flow;
 pub mod forwarded;
+mod spent;
+mod standing;
 pub mod step;
+#[cfg(test)]
+mod tests;
+mod wrong;
 
 pub use accounts::{Accounts, Found, Read};
 pub use admit::LOGIN_ENDS;

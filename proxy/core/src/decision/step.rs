@@ -9,13 +9,17 @@ use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::ask_owner::Permit;
 use super::forwarded::UnprotectedAttempt;
-use crate::account::AccountId;
 use crate::account::decide::Retention;
+use crate::account::{AccountId, ClockSample};
+use crate::store::record::RecordKey;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, StoreEffect, Verdict, VerdictClass,
 };
 use crate::time::Tick;
+
+/// The longest that a login waits for a slot. A busy service must not stand still because its directory is slow.
+pub const SLOT_WAIT: Duration = Duration::from_secs(1);
 
 /// A member at one moment, with the bind that it serves. The flow keeps nothing of it, so no password leaves the driver.
 pub trait Driver {
@@ -31,6 +35,8 @@ pub trait Driver {
     fn now(&self) -> Tick;
     fn new_waiter(&self) -> (Self::Waiter, Self::Ticket);
     fn is_owned_by_another(&self, credential: &Credential) -> bool;
+    /// Returns the number of members, with this one.
+    fn members(&self) -> u32;
 
     /// Returns `None` without `spraying`.
     fn sprays(&self) -> Option<&dyn SprayCheck> {
@@ -92,12 +98,16 @@ pub enum Step<Ticket> {
     AwaitEqual(Ticket),
     /// Ask the owner of the name ([`super::ask_owner`]), and report [`Happened::OwnerAnswered`].
     AskOwner,
-    /// Give up an earlier lock, wait for this one, and report [`Happened::Locked`]. Keep it until the flow has ended and
-    /// its [`Output`] has been passed on.
+    /// Give up an earlier lock and slot, wait for this lock, and report [`Happened::Locked`]. Keep it until the flow has
+    /// ended and its [`Output`] has been passed on.
     Lock(AccountLock),
+    /// Give up an earlier slot, wait up to [`SLOT_WAIT`] for one of these, and report [`Happened::Slot`]. Keep it as a lock.
+    TakeSlot(Slots),
     /// Wait so long, read the account on the connection that carries the bind, and report [`Happened::Read`].
     Read {
         after: Duration,
+        /// True if the bind cannot go on without the read. Otherwise give up soon.
+        is_needed: bool,
     },
     /// Send the bind, once, and report [`Happened::Answered`].
     Send {
@@ -115,6 +125,23 @@ pub enum Step<Ticket> {
     Fail(FlowError),
 }
 
+/// Limits the logins with a good password that this member has in flight: after a change they would all fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Slots {
+    pub account: RecordKey,
+    /// A slot is free while fewer than so many binds of the account have one, and none has waited longer.
+    pub count: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SlotResult {
+    /// No other bind of the account had a slot.
+    Alone,
+    AmongOthers,
+    /// None became free in time.
+    Missed,
+}
+
 /// The result of a [`Step`].
 #[derive(Debug)]
 pub enum Happened {
@@ -122,6 +149,7 @@ pub enum Happened {
     Released(Option<Release>),
     OwnerAnswered(Permit),
     Locked(Result<(), FlowError>),
+    Slot(SlotResult),
     /// `None` if there is no connection to a directory.
     Read(Option<Read>),
     Answered(Outcome),
@@ -161,6 +189,7 @@ pub struct Settlement {
     /// True if the account was open before the bind, and is locked now.
     pub has_locked: bool,
     pub spray_evidence: Option<SprayEvidence>,
+    pub clock_sample: Option<ClockSample>,
 }
 
 /// What the driver passes on after each call, in the order of the fields: the other members must have the outcome of a

@@ -247,17 +247,17 @@ impl<W> BindCache<W> {
 
     /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
     pub fn decide(&self, credential: &Credential, source: Source, now: Tick, waiter: impl FnOnce() -> W) -> Decision {
-        self.decide_by_state(credential, source, |_| None, now, waiter)
+        self.decide_by_state(credential, source, |_, _| None, now, waiter)
     }
 
-    /// Like [`Self::decide`], for callers that can read the state of the account. `is_same` tells whether the state
-    /// under which a password failed is the present one. Unless it returns true, the attempt leads, and
-    /// [`Self::remembered`] has the failure for a decision after the account was read.
+    /// Like [`Self::decide`], for callers that can read the state of the account. `holds` gets the password version of a
+    /// stored failure and its hits so far, and returns `None` if the TTL decides. If the failure does not hold, the
+    /// attempt leads, and [`Self::remembered`] has it for a decision after the account was read.
     pub fn decide_by_state(
         &self,
         credential: &Credential,
         source: Source,
-        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
+        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
         waiter: impl FnOnce() -> W,
     ) -> Decision {
@@ -266,12 +266,12 @@ impl<W> BindCache<W> {
         if let Some((name, digest)) = &credential.previous {
             // The two shards are locked one after the other. If an attempt under the previous key ends at the very
             // moment of a rotation, an identical one may therefore be sent once more.
-            if let Some(decision) = self.shard(name).join(name, digest, |_| None, source, now, &mut waiter) {
+            if let Some(decision) = self.shard(name).join(name, digest, |_, _| None, source, now, &mut waiter) {
                 return decision;
             }
         }
         let mut shard = self.shard(&credential.name);
-        let decision = shard.join(&credential.name, &credential.digest, is_same, source, now, &mut waiter);
+        let decision = shard.join(&credential.name, &credential.digest, holds, source, now, &mut waiter);
         decision.unwrap_or_else(|| Decision::Lead(shard.flights.lead(*credential, source, now)))
     }
 
@@ -281,13 +281,13 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
+        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
         let Credential { name, digest, previous, twins: _ } = *credential;
-        let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_| None, now);
+        let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_, _| None, now);
         let answer = previous.and_then(by_previous);
-        let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, is_same, now));
+        let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, holds, now));
         (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
     }
 
@@ -304,10 +304,15 @@ impl<W> BindCache<W> {
                 password_version: fact.password_version?,
                 expired: now >= sent.after(ttls.of_level(fact.level)),
                 is_live: now < fact.expires,
-                has_failed_again: fact.level > 1,
                 age: now.since(sent),
             },
         })
+    }
+
+    /// Returns how often this member has refused the password from its entry.
+    #[must_use]
+    pub(crate) fn hits(&self, credential: &Credential) -> u32 {
+        self.shard(&credential.name).entries.hits(&credential.name, &credential.digest)
     }
 
     /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.

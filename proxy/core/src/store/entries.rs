@@ -196,18 +196,18 @@ impl Entries {
         self.evicted
     }
 
-    /// Returns the stored answer to an attempt, and counts a hit. If the state of the account is known for the failure,
-    /// `is_same` tells whether it is still the present one, or returns `None` if only the TTL can decide.
+    /// Returns the stored answer to an attempt, and counts a hit. `holds` gets the password version of the failure and its
+    /// hits so far, and returns `None` if only the TTL can decide.
     pub(super) fn answer(
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
+        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
     ) -> Option<Arc<Verdict>> {
         let slot = self.find(name, digest)?;
         let entry = self.slab.get_mut(slot)?;
-        if !entry.password_version.and_then(is_same).unwrap_or(entry.expires > now) {
+        if !holds(entry.password_version, entry.hits).unwrap_or(entry.expires > now) {
             return None;
         }
         entry.hit(now);
@@ -218,6 +218,11 @@ impl Entries {
     pub(super) fn peek(&self, name: &NameKey, digest: &Digest, now: Tick) -> Option<Arc<Verdict>> {
         let entry = self.slab.get(self.find(name, digest)?)?;
         (entry.expires > now).then(|| Arc::clone(&entry.verdict))
+    }
+
+    /// Returns how often an entry has answered a bind.
+    pub(super) fn hits(&self, name: &NameKey, digest: &Digest) -> u32 {
+        self.find(name, digest).and_then(|slot| self.slab.get(slot)).map_or(0, |entry| entry.hits)
     }
 
     /// Returns the state of a digest's entry, unless it is too old to count.

@@ -42,6 +42,11 @@ impl Lease {
         self.is_one_time = ends_with_code(password);
     }
 
+    /// Lets the attempt count as sent from `now` on, so that the successes for which it has waited do not void its failure.
+    pub(crate) fn begin_again(&mut self, now: Tick) {
+        self.sent_at = now;
+    }
+
     #[must_use]
     pub fn name(&self) -> NameKey {
         self.credential.name

@@ -148,8 +148,14 @@ impl<W> BindCache<W> {
     /// would try it once.
     #[must_use]
     pub fn has_just_succeeded(&self, credential: &Credential, now: Tick) -> bool {
+        self.has_succeeded_within(credential, RECENT_SUCCESS, now)
+    }
+
+    /// Returns whether the credential is the last good one of its name and succeeded less than `time` ago.
+    #[must_use]
+    pub(crate) fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
         let Credential { name, digest, previous, twins: _ } = *credential;
-        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, RECENT_SUCCESS, now);
+        let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, time, now);
         was((name, digest)) || previous.is_some_and(was)
     }
 

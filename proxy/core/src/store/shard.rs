@@ -77,17 +77,17 @@ impl<W> Shard<W> {
     }
 
     /// Returns the stored answer, or lets the client wait for an identical attempt. Takes `waiter` only in the second
-    /// case. `is_same` is that of [`Entries::answer`].
+    /// case. `holds` is that of [`Entries::answer`].
     pub(super) fn join(
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        is_same: impl FnOnce(PasswordVersion) -> Option<bool>,
+        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
         source: Source,
         now: Tick,
         waiter: &mut Option<impl FnOnce() -> W>,
     ) -> Option<Decision> {
-        if let Some(verdict) = self.entries.answer(name, digest, is_same, now) {
+        if let Some(verdict) = self.entries.answer(name, digest, holds, now) {
             return Some(Decision::Answer(verdict));
         }
         let flight = self.flights.open(digest)?;

@@ -129,7 +129,7 @@ pub(super) fn of_event(AccountFact { record_key, event }: &AccountFact) -> u64 {
         EventKind::Failed(wrong) => {
             (4 | u64::from(wrong.shown_by.map_or(0, |server| server.0)) << 8, wrong.presented.password.0)
         }
-        EventKind::HeldBack(presented) => (5, presented.password.0),
+        EventKind::HeldBack { presented, tries: _ } => (5, presented.password.0),
         EventKind::HoldBegan { spent } => (6, spent.into()),
         EventKind::ChangedUnseen(version) => (7, version.bits()),
         EventKind::FailuresForgotten => (8, 0),

@@ -1,7 +1,7 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
-use bindproxy_core::decision::budget::{AttemptsLeft, Budget};
+use bindproxy_core::decision::budget::{AttemptsLeft, Budget, FailureCount};
 use bindproxy_core::store::record::{Record, ServerTag};
 use bindproxy_core::time::Tick;
 
@@ -108,19 +108,19 @@ impl Protection {
     #[must_use]
     pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
         let Some(policy) = state.policy.limits() else { return Self::default() };
-        let (server, failures_forgotten_at) = (ServerTag::of(server), record.failures_forgotten_at());
-        let budget = Budget { policy, reserve, record, state: Some(state), server, failures_forgotten_at, now };
+        let server = ServerTag::of_read(server, Some(state));
+        let count = FailureCount { policy, record, state: Some(state), server, now };
+        let budget = Budget { count, reserve, forgotten_at: record.failures_forgotten_at() };
         // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
-        let has_guesses =
-            record.attempts_since_success().any(|presented| !presented.is_stale) || !budget.welcomes_newcomers();
+        let has_guesses = record.attempts_since_success().any(|presented| !presented.is_stale);
         let is_known =
-            record.last_success().is_some_and(|at| record.held_back().all(|(held, it)| held < at || it.is_stale));
+            record.last_success().is_some_and(|at| record.held_back().all(|it| it.at < at || it.presented.is_stale));
         let held_back = match budget.left() {
             AttemptsLeft::Free => None,
             AttemptsLeft::Reserved => (has_guesses && !is_known).then_some(HeldBack::Repeated),
             AttemptsLeft::Nothing => Some(HeldBack::Unproven),
         };
-        Self { held_back_from: Some(budget.limit()), held_back }
+        Self { held_back_from: Some(budget.size()), held_back }
     }
 }
 

@@ -71,6 +71,8 @@ pub struct UpstreamConnection {
     /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(super) server_state: ServerState,
+    /// The name of the domain controller at the other end, once it was asked.
+    pub(super) controller: Option<Arc<str>>,
     clock: Clock,
     last_answer: Tick,
     state: PoolState,
@@ -93,6 +95,7 @@ impl UpstreamConnection {
             transport,
             target,
             unread: Vec::new(),
+            controller: None,
             slot: None,
             bound_as,
             server_state: ServerState::None,

@@ -44,7 +44,8 @@ pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> 
         UnprotectedReason::HiddenCounter
         | UnprotectedReason::HiddenLock
         | UnprotectedReason::HiddenChange
-        | UnprotectedReason::Unreadable => Some(0),
+        | UnprotectedReason::Unreadable
+        | UnprotectedReason::TooManyLogins => Some(0),
         UnprotectedReason::HiddenPolicy => Some(1),
         // Only the soft lockout needs to know the account of a name.
         UnprotectedReason::OtherDomains => {

@@ -87,7 +87,7 @@ impl Inquiry<'_> {
     }
 
     async fn read_sample(&mut self, search: Search) -> Result<(), ReadError> {
-        let now = self.reader.time_of(&self.directory);
+        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
         let mut sample = self.entries(search.clone()).await?;
         // Many directories let an account read everything of its own entry.
         let own = FoldedName::new(self.reader.name().as_bytes());
@@ -112,7 +112,7 @@ impl Inquiry<'_> {
     async fn recheck_accounts(&mut self) -> Result<(), ReadError> {
         let (server, to_recheck) = (self.connection.target.name.clone(), &self.reader.to_recheck);
         for (finding, dn) in to_recheck.of(&server) {
-            let now = self.reader.time_of(&self.directory);
+            let now = self.reader.time_of(&self.connection.target.name, &self.directory);
             let holds = match self.find(dn.as_bytes()).await {
                 Ok(account) => {
                     let gap = self.judge(&account, now).await?;

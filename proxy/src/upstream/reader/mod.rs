@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 mod attempts;
+mod clocks;
 pub(crate) mod coordinator;
 mod error;
 mod inquiry;
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::survey::Configured;
-use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Lockout};
+use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout};
 use bindproxy_core::time::Tick;
 use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
@@ -45,6 +46,8 @@ const MAX_ENTRIES: usize = 200;
 const OTHER: u32 = 80;
 /// Samba counts a time limit from the last full second, so it would end a search with the limit 1 at the next one.
 const MIN_TIME_LIMIT_SECONDS: u32 = 2;
+/// Longer than the usual interval of a scrape.
+const TOO_MANY_LOGINS_SHOW_FOR: Duration = Duration::from_secs(60);
 
 /// Reads accounts as `directory` of the configuration says. All workers share it.
 pub struct Reader {
@@ -64,6 +67,10 @@ pub struct Reader {
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     /// A reload keeps them.
     to_recheck: Arc<AccountsToRecheck>,
+    /// By name of the server, for those that do not tell their time. A reload keeps them.
+    measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
+    /// When a login last got no slot.
+    too_many_logins_at: Mutex<Option<Tick>>,
     /// One survey at a time.
     surveying: Semaphore,
 }
@@ -98,6 +105,8 @@ impl Reader {
             reads: metrics.account_reads(),
             surveys: Mutex::default(),
             to_recheck: previous.map(|previous| previous.to_recheck.clone()).unwrap_or_default(),
+            measured_clocks: previous.map(|previous| previous.measured_clocks.clone()).unwrap_or_default(),
+            too_many_logins_at: Mutex::default(),
             surveying: Semaphore::new(1),
         }))
     }
@@ -142,9 +151,14 @@ impl Reader {
         deadline: Tick,
     ) -> Result<AccountState, ReadError> {
         let directory = self.begin(connection, deadline).await?;
-        // Taken before the answer, so that a change just now never looks old.
-        let now = self.time_of(&directory);
+        let controller = if self.soft_lockout.is_some() && directory.kind.counts_apart() {
+            Some(self.controller(connection, deadline).await?)
+        } else {
+            None
+        };
         let server = connection.target.name.clone();
+        // Taken before the answer, so that a change just now never looks old.
+        let now = self.time_of(&server, &directory);
         let mut inquiry = Inquiry { reader: self, connection, deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
         let reading = inquiry.reading(&account, now).await;
@@ -162,7 +176,7 @@ impl Reader {
         if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
             self.to_recheck.note(&server, Finding::Gap(gap), &account.entry.dn);
         }
-        let state = reading?.state;
+        let state = AccountState { server: controller, ..reading?.state };
         let surveyed = directory.lockout.unwrap_or(Lockout::Never);
         if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed)) {
             self.to_recheck.note(&server, Finding::StricterPolicy, &state.dn);
@@ -184,8 +198,28 @@ impl Reader {
         }
     }
 
-    pub(super) fn time_of(&self, directory: &Directory) -> DirectoryTime {
-        directory.time(self.clock.since_1970())
+    /// Returns the name that a domain controller gives itself. One address may be several, so each connection asks.
+    async fn controller(&self, connection: &mut UpstreamConnection, deadline: Tick) -> Result<Arc<str>, ReadError> {
+        const NAME: &str = "dsServiceName";
+        if let Some(known) = &connection.controller {
+            return Ok(Arc::clone(known));
+        }
+        let root = self.search(connection, Search::of_entry("", &[NAME]), deadline).await?;
+        let told = root.entries.first().ok_or(ReadError::Failed(root.code))?.text(NAME);
+        let name = told.map_or_else(|| Arc::clone(&connection.target.name), Arc::from);
+        Ok(Arc::clone(connection.controller.insert(name)))
+    }
+
+    /// Notes that a login got no slot. Returns true if that is news.
+    pub fn note_too_many_logins(&self) -> bool {
+        let is_news = !self.has_too_many_logins();
+        *self.too_many_logins_at.lock() = Some(self.clock.now());
+        is_news
+    }
+
+    #[must_use]
+    pub fn has_too_many_logins(&self) -> bool {
+        self.too_many_logins_at.lock().is_some_and(|at| self.clock.now().since(at) < TOO_MANY_LOGINS_SHOW_FOR)
     }
 
     pub(super) fn deadline(&self, limit: Duration) -> Tick {

@@ -37,7 +37,7 @@ impl Reader {
     ) -> Result<Found, ReadError> {
         let deadline = self.deadline(limit);
         let directory = self.begin(connection, deadline).await?;
-        let now = self.time_of(&directory);
+        let now = self.time_of(&connection.target.name, &directory);
         let mut found = Found { now, entries: Vec::new(), truncated: false, directory };
         for search in searches(&found.directory) {
             let answer = self.search(connection, search, deadline).await?;

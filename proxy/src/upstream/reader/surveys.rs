@@ -28,6 +28,7 @@ impl Reader {
     /// Forgets the surveys of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
+        self.measured_clocks.lock().retain(|server, _| is_kept(server));
         if let Some(login) = &self.login {
             login.attempts.lock().retain_servers(&is_kept);
         }

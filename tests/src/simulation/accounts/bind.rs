@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use bindproxy::config::SoftLockout;
+use bindproxy::gate::SlotRequest;
 use bindproxy_core::account::Lock;
 use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
 use bindproxy_core::decision::ask_owner::Permit;
 use bindproxy_core::decision::flow::{Begun, Flow};
-use bindproxy_core::decision::step::{Driver, Happened, Output, Protection, RefusalReason, Request, Step};
+use bindproxy_core::decision::step::{Driver, Happened, Output, Protection, RefusalReason, Request, SlotResult, Step};
 use bindproxy_core::decision::{Accounts, Found, Read};
 use bindproxy_core::store::{BindCache, Credential, Outcome, Release, StoreEffect};
 use bindproxy_core::time::Tick;
@@ -57,6 +58,10 @@ impl Driver for Presented<'_> {
     fn is_owned_by_another(&self, _: &Credential) -> bool {
         true
     }
+
+    fn members(&self) -> u32 {
+        self.world.members.len() as u32
+    }
 }
 
 impl World {
@@ -82,7 +87,7 @@ impl World {
         let Begun::Open(mut flow, mut step) = Flow::begin(&presented, &credential, source, protection, &mut out) else {
             return Told::Remembered;
         };
-        let (mut _owner, mut _lock, mut server) = (None, None, self.server_of(name));
+        let (mut _owner, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
         // Whether the last read has shown the account, if there was one.
         let (mut was_read, mut check) = (None, None);
         loop {
@@ -106,12 +111,21 @@ impl World {
                     Happened::OwnerAnswered(Permit::Go)
                 }
                 Step::Lock(lock) => {
-                    _lock = None;
+                    (_lock, _slot) = (None, None);
                     _lock = self.lock(member, lock).await;
                     server = self.server_of(name);
                     Happened::Locked(Ok(()))
                 }
-                Step::Read { after } => {
+                Step::TakeSlot(slots) => {
+                    _slot = None;
+                    let result;
+                    (_slot, result) = match self.members[member].login_slots.request(slots) {
+                        SlotRequest::Granted(guard, result) => (Some(guard), result),
+                        SlotRequest::Queued(queued) => (queued.await.ok(), SlotResult::AmongOthers),
+                    };
+                    Happened::Slot(result)
+                }
+                Step::Read { after, is_needed: _ } => {
                     self.time.sleep(after).await;
                     let read = self.with_fault(self.read(server, name).await, login, check);
                     was_read = Some(read.state().is_some());

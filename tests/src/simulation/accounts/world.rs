@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy::gate::LoginSlots;
 use bindproxy_core::account::Lockout;
 use bindproxy_core::account::decide::Retention;
 use bindproxy_core::decision::account_lock::AccountLock;
@@ -44,6 +45,7 @@ const NEWS: Duration = Duration::from_millis(20);
 pub(super) struct Member {
     pub(super) cache: BindCache<Waiter>,
     pub(super) accounts: Accounts,
+    pub(super) login_slots: LoginSlots,
 }
 
 /// What one session at a time may do.
@@ -116,7 +118,11 @@ pub(super) struct World {
 pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Report, Violation> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let plan = Plan::new(&mut random);
-    let member = |_| Member { cache: BindCache::new(1 << 20, policy(TTLS, 3, None)), accounts: Accounts::default() };
+    let member = |_| Member {
+        cache: BindCache::new(1 << 20, policy(TTLS, 3, None)),
+        accounts: Accounts::default(),
+        login_slots: LoginSlots::default(),
+    };
     let world = Rc::new(World {
         fault,
         time: Timeline::starting(START),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! 0 holder 16 | 16 holder is a name 1 | 17 kind 1 | 18 time 8 | 26 name 16, or password 8 and state of the account 8 |
-//! 42 source 4 | 46 is old 1 | 47 holds 1 | 48 until 8 | 56 level 1 | 57 spent 4 | 61 shown by 4
+//! 42 source 4 | 46 is old 1 | 47 holds 1 | 48 until 8 | 56 level or tries 1 | 57 spent 4 | 61 shown by 4
 //! ```
 
 use super::octets::part;
@@ -26,7 +26,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
         EventKind::Named(_) => 2,
         EventKind::Succeeded { .. } => 3,
         EventKind::Failed(_) => 4,
-        EventKind::HeldBack(_) => 5,
+        EventKind::HeldBack { .. } => 5,
         EventKind::HoldBegan { .. } => 6,
         EventKind::ChangedUnseen(_) => 7,
         EventKind::FailuresForgotten => 8,
@@ -41,7 +41,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
             set(26, &password.0.to_le_bytes());
             set(34, &bits(version));
         }
-        EventKind::Failed(FailedAttempt { presented, .. }) | EventKind::HeldBack(presented) => {
+        EventKind::Failed(FailedAttempt { presented, .. }) | EventKind::HeldBack { presented, .. } => {
             let PresentedPassword { password, source, version, is_stale } = presented;
             set(26, &password.0.to_le_bytes());
             set(34, &bits(version));
@@ -51,6 +51,9 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
         EventKind::HoldBegan { spent } => set(57, &spent.to_le_bytes()),
         EventKind::ChangedUnseen(version) | EventKind::Changed(version) => set(34, &bits(Some(version))),
         EventKind::FailuresForgotten => {}
+    }
+    if let EventKind::HeldBack { presented: _, tries } = kind {
+        set(56, &[tries]);
     }
     if let EventKind::Failed(FailedAttempt { presented: _, validity, until, level, spent, shown_by }) = kind {
         set(47, &[VALIDITIES.iter().take_while(|known| **known != validity).count() as u8]);
@@ -85,7 +88,7 @@ pub(super) fn read(record: &[u8; RECORD], tick: fn(u64) -> Tick) -> Option<Accou
             spent,
             shown_by: Some(ServerTag(short(61))).filter(|server| server.0 != 0),
         }),
-        5 => EventKind::HeldBack(presented),
+        5 => EventKind::HeldBack { presented, tries: record[56] },
         6 => EventKind::HoldBegan { spent },
         7 => EventKind::ChangedUnseen(version?),
         8 => EventKind::FailuresForgotten,

@@ -19,9 +19,23 @@ pub(super) const WINDOW: Duration = Duration::from_secs(1_200);
 /// 0 is right at first, and each change takes the next one. Guesses are far above.
 pub(super) type Password = u32;
 
+/// The reason why a counter is too low.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Distortion {
+    None,
+    /// One address leads each member to a controller of its own, which shows only the failures that it has seen.
+    ControllerForEachMember,
+    /// The directory's clock is behind by more than the window, and nobody has measured that.
+    ClockBehind,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Directory {
     kind: Kind,
+    distortion: Distortion,
+    /// By member, for [`Distortion::ControllerForEachMember`].
+    pub(super) local_failures: [u32; 2],
+    former: Option<Password>,
     pub(super) threshold: u32,
     pub(super) right: Password,
     changes: u64,
@@ -34,9 +48,21 @@ pub(super) struct Directory {
 }
 
 impl Directory {
-    pub(super) fn new(kind: Kind, threshold: u32) -> Self {
-        let (changed, last_failure) = (Tick(0), None);
-        Self { kind, threshold, right: 0, changes: 0, changed, failures: 0, last_failure, is_counting: false, is_locked: false }
+    pub(super) fn new(kind: Kind, threshold: u32, distortion: Distortion) -> Self {
+        Self {
+            kind,
+            distortion,
+            local_failures: [0; 2],
+            former: None,
+            threshold,
+            right: 0,
+            changes: 0,
+            changed: Tick(0),
+            failures: 0,
+            last_failure: None,
+            is_counting: false,
+            is_locked: false,
+        }
     }
 
     pub(super) fn failures(&self, now: Tick) -> u32 {
@@ -44,6 +70,7 @@ impl Directory {
     }
 
     pub(super) fn change(&mut self, password: Password, now: Tick) {
+        self.former = Some(self.right).filter(|_| self.kind == Kind::ActiveDirectory);
         (self.right, self.changes, self.changed) = (password, self.changes + 1, now);
         if !self.kind.keeps_failures_after_change() {
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
@@ -51,11 +78,13 @@ impl Directory {
     }
 
     /// Returns the answer, and whether it lets the client in.
-    pub(super) fn bind(&mut self, password: Password, now: Tick) -> (Outcome, bool) {
+    pub(super) fn bind(&mut self, member: usize, password: Password, now: Tick) -> (Outcome, bool) {
         let is_right = password == self.right && !self.is_locked;
         if is_right {
+            self.local_failures[member] = 0;
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
-        } else if !self.is_locked {
+        } else if !self.is_locked && self.former != Some(password) {
+            self.local_failures[member] += u32::from(self.distortion == Distortion::ControllerForEachMember);
             (self.failures, self.last_failure) = (self.failures(now) + 1, Some(now));
             self.is_counting = matches!(self.kind, Kind::DirectoryServer389 | Kind::FreeIpa);
             self.is_locked = self.failures >= self.threshold;
@@ -69,24 +98,33 @@ impl Directory {
         (Outcome::Verdict { verdict, upstream: "dc".into() }, is_right)
     }
 
-    pub(super) fn read(&mut self, now: Tick) -> Read {
-        let time = |at: Tick| DirectoryTime::of_unix(Duration::from_millis(at.0));
-        let lockout = Lockout::After(LockoutPolicy { max_failures: self.threshold, window: Some(WINDOW), lockout: None });
+    pub(super) fn read(&mut self, member: usize, now: Tick) -> Read {
+        let own_time = |at: Tick| DirectoryTime::of_unix(Duration::from_millis(at.0));
+        let (failures, server, behind) = match self.distortion {
+            Distortion::None => (self.failures(now), 1, Duration::ZERO),
+            Distortion::ControllerForEachMember => (self.local_failures[member], member as u32 + 1, Duration::ZERO),
+            Distortion::ClockBehind => (0, 1, WINDOW * 2),
+        };
+        let time = |at| own_time(at).before(behind);
+        let lockout =
+            Lockout::After(LockoutPolicy { max_failures: self.threshold, window: Some(WINDOW), lockout: None });
         let is_late = std::mem::take(&mut self.is_counting);
         let state = AccountState {
             account: AccountId([1; 16]),
             dn: "uid=alice".into(),
             password_version: PasswordVersion::from_bits(self.changes + 2).unwrap(),
             changed: PasswordChange::Password(time(self.changed)),
-            failures: Some(self.failures(now).saturating_sub(is_late.into())),
+            failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),
             failures_began: None,
             lock: if self.is_locked { Lock::ForGood } else { Lock::Open },
             status: AccountStatus::Usable,
             policy: AccountPolicy::Own(lockout),
             directory: self.kind,
-            read_at: time(now),
+            server: None,
+            is_edited_since_failure: false,
+            read_at: own_time(now),
         };
-        Read { found: Found::Account(state), server: ServerTag(1), kind: Some(self.kind), lockout: Some(lockout) }
+        Read { found: Found::Account(state), server: ServerTag(server), kind: Some(self.kind), lockout: Some(lockout) }
     }
 }

@@ -25,14 +25,12 @@ impl Fingerprint {
     pub(super) fn add_site(&mut self, site: &Site) {
         let (directory, now) = (&site.directory, site.now);
         self.add((directory.right, directory.failures(now), directory.is_counting, directory.is_locked));
+        self.add(directory.local_failures);
         self.times.extend([Some(directory.changed), directory.last_failure]);
         site.members.iter().for_each(|member| self.add_member(member, now, directory.threshold));
-        for OpenBind { login, flow, step, release, has_lease, lock, .. } in &site.binds {
-            self.add((login, discriminant(step), release.as_ref().map(discriminant), has_lease, lock));
-            let (stage, sent_at) = flow.progress();
-            self.add(stage);
-            self.times.push(sent_at);
-        }
+        let mut binds: Vec<_> = site.binds.iter().map(progress).collect();
+        binds.sort_unstable();
+        self.add(binds);
         let mut ordered = self.times.clone();
         ordered.sort_unstable();
         ordered.dedup();
@@ -54,12 +52,21 @@ impl Fingerprint {
         }
         for name in NAMES {
             let entries = cache.explain(NameQuery::Name(name.as_bytes()), now).into_iter().flat_map(|it| it.entries);
-            let mut hits: Vec<_> = entries.map(|entry| (entry.digest.table_hash(), entry.hits.min(threshold))).collect();
+            let mut hits: Vec<_> =
+                entries.map(|entry| (entry.digest.table_hash(), entry.hits.min(threshold))).collect();
             hits.sort_unstable();
             let read = accounts.last_read(&cache.name_key(name.as_bytes()));
-            self.add((hits, read.map(|(version, at)| (version, now.since(at).as_secs()))));
+            self.add((hits, read.map(|it| (it.present, it.holds_stale_back, now.since(it.at).as_secs()))));
         }
     }
+}
+
+/// Equal binds can be exchanged, so their order and their times are left out.
+fn progress(OpenBind { login, flow, step, release, has_lease, lock, has_slot, .. }: &OpenBind) -> u64 {
+    let mut progress = Fingerprint::default();
+    progress.add((login, discriminant(step), release.as_ref().map(discriminant), has_lease, lock, has_slot));
+    progress.add(flow.progress());
+    progress.finish()
 }
 
 /// Returns a hash of what a fact says apart from its times, and those.

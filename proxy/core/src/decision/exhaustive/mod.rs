@@ -5,6 +5,8 @@
 //! * **B2, B3.** While an attempt is left, a new password passes at the first try from a source that has not been
 //!   failing, and at the second try from any.
 //! * **C.** Stale passwords, and a source that goes on guessing, leave an attempt.
+//! * **D.** Without the soft lockout, a password that comes for the first time is always sent, and no bind locks the account
+//!   that a proxy without `directory` would have kept back.
 //!
 //! `make exhaustive` checks larger worlds.
 
@@ -14,6 +16,7 @@ mod promises;
 mod site;
 mod world;
 
+use self::directory::Distortion;
 use self::world::Action::{self, Change, Device, Flush, Guess, LongPause, Owner, Pause};
 use self::world::World;
 use crate::account::Kind;
@@ -26,20 +29,28 @@ fn is_large() -> bool {
     std::env::var_os("BINDPROXY_EXHAUSTIVE_LARGE").is_some()
 }
 
-/// Checks the world at directories of each kind, and at each threshold. `cast` gets the threshold.
-fn check(name: &str, members: u64, parallel: usize, prologue: &[Action], cast: impl Fn(u32) -> Vec<(Action, u32)>) {
+/// One proxy with the soft lockout, at which the owner has logged in, and one bind at a time.
+fn usual(kind: Kind, threshold: u32) -> World {
+    let (distortion, prologue, cast) = (Distortion::None, vec![OWNER], Vec::new());
+    World { kind, threshold, distortion, has_soft_lockout: true, members: 1, parallel: 1, prologue, cast }
+}
+
+/// Checks what `world` makes of the usual one at directories of each kind, and at each threshold.
+fn check(name: &str, world: impl Fn(World) -> Option<World>) {
     let kinds = [Kind::OpenLdap, Kind::ActiveDirectory, Kind::DirectoryServer389, Kind::FreeIpa];
     let all = kinds.into_iter().flat_map(|kind| (2..=5).map(move |threshold| (kind, threshold)));
-    let few = [(Kind::OpenLdap, 5), (Kind::FreeIpa, 3)];
-    let (mut states, mut broken) = (0, Vec::new());
-    for (kind, threshold) in all.filter(|world| is_large() || few.contains(world)) {
-        match (World { kind, threshold, members, parallel, prologue: prologue.to_vec(), cast: cast(threshold) }).check() {
+    let few = [(Kind::OpenLdap, 5), (Kind::ActiveDirectory, 4), (Kind::FreeIpa, 3)];
+    let chosen = all.filter(|world| is_large() || few.contains(world));
+    let (mut worlds, mut states, mut broken) = (0, 0, Vec::new());
+    for world in chosen.filter_map(|(kind, threshold)| world(usual(kind, threshold))) {
+        worlds += 1;
+        match world.check() {
             Ok(count) => states += count,
             Err(story) => broken.push(story),
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
-    println!("{name}: {states} states");
+    println!("{name}: {worlds} worlds, {states} states");
     assert!(states > 100, "{states}");
 }
 
@@ -48,48 +59,92 @@ fn times(small: u32, large: u32) -> u32 {
     if is_large() { large } else { small }
 }
 
+fn device(password: u32, times: u32) -> Action {
+    Device { password, name: 1, source: 1, times }
+}
+
 #[test]
 fn promises_hold_while_forgotten_devices_meet_a_change() {
-    let forgotten = |password| Device { password, name: 1, source: password as u8, times: 1 };
-    check("forgotten devices", 1, 1, &[OWNER], |_| {
-        let rare = [(Flush, times(0, 1)), (OWNER, times(0, 1))];
-        [(forgotten(7), 1), (forgotten(8), 1), (PHONE, times(1, 2)), (Change(1), 1), (Pause, 1)].into_iter().chain(rare).collect()
+    check("forgotten devices", |world| {
+        let forgotten = |password| (Device { password, name: 1, source: password as u8, times: 1 }, 1);
+        let mut cast = vec![forgotten(7), forgotten(8), (PHONE, times(1, 2)), (Change(1), 1), (Pause, 1)];
+        cast.extend([(Flush, times(0, 1)), (OWNER, times(0, 1))]);
+        Some(World { cast, ..world })
     });
 }
 
 #[test]
 fn promises_hold_while_stale_devices_keep_trying() {
-    check("stale devices", 1, 1, &[OWNER], |threshold| {
-        let device = |password| (Device { password, name: 1, source: 1, times: threshold }, 2);
-        vec![device(7), device(8), (PHONE, times(0, 1)), (Change(1), 1), (Pause, 1), (LongPause, times(0, 1))]
+    check("stale devices", |world| {
+        let mut cast = vec![(device(7, world.threshold), 2), (device(8, world.threshold), times(1, 2))];
+        cast.extend([(PHONE, times(0, 1)), (Change(1), 1), (Pause, 1), (LongPause, times(0, 1))]);
+        Some(World { cast, ..world })
     });
 }
 
 #[test]
 fn promises_hold_while_somebody_guesses() {
-    check("guesses", 1, 1, &[OWNER], |_| {
-        let guesses = [(Guess { source: 1 }, times(2, 3)), (Guess { source: 2 }, times(1, 2))];
-        guesses.into_iter().chain([(PHONE, 1), (Change(1), 1), (Flush, 1), (Pause, times(0, 1))]).collect()
+    check("guesses", |world| {
+        let mut cast = vec![(Guess { source: 1 }, times(2, 3)), (Guess { source: 2 }, times(1, 2))];
+        cast.extend([(PHONE, 1), (Change(1), 1), (Flush, 1), (Pause, times(0, 1))]);
+        Some(World { cast, ..world })
     });
 }
 
 #[test]
 fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
-    check("resets", times(1, 2).into(), 1, &[], |_| {
-        let tried = Device { password: 1, name: 0, source: 1, times: 1 };
-        vec![(tried, 2), (Guess { source: 1 }, 2), (Change(1), 1), (Pause, 1), (Flush, times(0, 1))]
+    check("resets", |world| {
+        let cast = vec![(device(1, 1), 2), (Guess { source: 1 }, 2), (Change(1), 1), (Pause, 1), (Flush, times(0, 1))];
+        Some(World { members: times(1, 2).into(), prologue: Vec::new(), cast, ..world })
     });
 }
 
 #[test]
 fn promises_hold_when_the_password_of_a_busy_account_is_changed() {
-    check("rotation", 1, 6, &[OWNER], |_| vec![(PHONE, times(6, 7)), (Change(1), 1)]);
+    check("rotation", |world| Some(World { parallel: 6, cast: vec![(PHONE, times(6, 7)), (Change(1), 1)], ..world }));
+}
+
+#[test]
+fn promises_hold_when_a_change_meets_logins_and_guesses_in_flight() {
+    check("rotation with guesses", |world| {
+        let cast = vec![(PHONE, times(1, 2)), (Guess { source: 2 }, 1), (Guess { source: 3 }, 1), (Change(1), 1)];
+        Some(World { parallel: times(2, 3) as usize, cast, ..world }).filter(has_room)
+    });
 }
 
 #[test]
 fn promises_hold_for_parallel_binds_at_two_members() {
-    check("two members", 2, 2, &[OWNER], |_| {
-        let second_name = Device { password: 0, name: 1, source: 1, times: 1 };
-        vec![(Guess { source: 2 }, times(1, 2)), (PHONE, times(0, 1)), (second_name, 1), (Change(1), 1)]
+    check("two members", |world| {
+        let cast = vec![(Guess { source: 2 }, times(1, 2)), (PHONE, times(0, 1)), (device(0, 1), 1), (Change(1), 1)];
+        Some(World { members: 2, parallel: 2, cast, ..world }).filter(has_room)
+    });
+}
+
+/// Each member may have one login in flight. With more members than room, the product says that it cannot be sure.
+fn has_room(world: &World) -> bool {
+    world.members + 2 <= world.threshold.into()
+}
+
+#[test]
+fn promises_hold_where_the_counter_is_too_low() {
+    check("low counters", |world| {
+        let distortion = match world.kind {
+            Kind::ActiveDirectory => Distortion::ControllerForEachMember,
+            Kind::OpenLdap => Distortion::ClockBehind,
+            Kind::DirectoryServer389 | Kind::FreeIpa => return None,
+        };
+        let cast =
+            (1..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1)).chain([(Guess { source: 9 }, 2)]);
+        Some(World { distortion, members: 2, cast: cast.collect(), ..world })
+    });
+}
+
+#[test]
+fn reading_accounts_alone_makes_nothing_worse() {
+    check("no soft lockout", |world| {
+        let mut cast =
+            vec![(device(7, 1), times(2, 3)), (device(8, world.threshold), times(0, 2)), (Guess { source: 1 }, 2)];
+        cast.extend([(PHONE, times(0, 1)), (Change(1), 1), (Pause, 1)]);
+        Some(World { has_soft_lockout: false, cast, ..world })
     });
 }

@@ -34,8 +34,8 @@ pub(super) struct History {
     standings: BTreeMap<Password, Standing>,
     /// By password, member and name.
     tries: BTreeMap<(Password, usize, usize), u32>,
-    /// The sources of which a new password has failed or was held back, with no pause or second chance since.
-    failing: BTreeSet<u8>,
+    /// The new passwords that have failed since the last success, change or flush, after their sources.
+    failing: BTreeSet<(u8, Password)>,
     /// True if a change or a flush has come that no login and no failure beyond the budget has followed.
     has_extra_attempt: bool,
     /// True once a member has said that it may lock the account.
@@ -45,6 +45,10 @@ pub(super) struct History {
 impl History {
     fn standing(&self, password: Password) -> Standing {
         self.standings.get(&password).copied().unwrap_or_default()
+    }
+
+    pub(super) fn is_untried(&self, password: Password) -> bool {
+        self.tries.keys().all(|(other, ..)| *other != password)
     }
 
     pub(super) fn presented(&mut self, login: Login, threshold: u32) {
@@ -58,7 +62,7 @@ impl History {
         if is_right {
             self.failing.clear();
         } else if self.standing(login.password) == Standing::New {
-            self.failing.insert(login.source);
+            self.failing.insert((login.source, login.password));
         }
         self.has_extra_attempt &= !is_right && site.directory.failures(site.now) <= budget(site);
         let was_in_use = matches!(self.standing(login.password), Standing::Former | Standing::Stale);
@@ -70,6 +74,8 @@ impl History {
 
     pub(super) fn changed(&mut self, threshold: u32) {
         self.second_chance(threshold, Standing::Stale);
+        // A member cannot see a change of an account that it has never met, and the budget is whole then.
+        self.has_extra_attempt = !self.tries.is_empty();
         for standing in self.standings.values_mut().filter(|standing| **standing == Standing::Good) {
             *standing = Standing::Former;
         }
@@ -112,7 +118,7 @@ impl History {
         let (password, member) = (site.directory.right, site.members.len() - 1);
         let from = |source| Login { member, name: 1, source, password };
         let gets_in = |site: &mut Site, source| site.bind(from(source)).is_some();
-        let failing = self.failing.first().copied();
+        let failing = self.failing.first().map(|(source, _)| *source);
         match self.standing(password) {
             Standing::Good if !gets_in(&mut site, failing.unwrap_or(FRESH_SOURCE)) => Some("B1"),
             Standing::New if self.has_attempt(&site) => {
@@ -134,12 +140,13 @@ impl History {
     }
 
     /// Returns true if a failure of this login must leave an attempt: that of a stale password, or one more guess of a
-    /// source that has been failing.
-    pub(super) fn must_leave_attempt(&self, login: Login) -> bool {
-        let is_first_try = self.tries.keys().all(|(password, ..)| *password != login.password);
+    /// source that has been guessing. A password that has come as often as the threshold is a device's, and no guess.
+    pub(super) fn must_leave_attempt(&self, login: Login, threshold: u32) -> bool {
+        let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
+        let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.standing(login.password) {
             Standing::Former | Standing::Stale => true,
-            Standing::New => is_first_try && self.failing.contains(&login.source),
+            Standing::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
             Standing::Good | Standing::Wrong | Standing::Doubtful => false,
         }
     }

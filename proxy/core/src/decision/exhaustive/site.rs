@@ -1,7 +1,8 @@
 //! Members in front of the directory, with the binds that are under way at them.
 //!
 //! What a member learns reaches the others at once, and leases and locks are granted to one bind at a time: the
-//! simulation of the cluster shows when that holds.
+//! simulation of the cluster shows when that holds. A login that was sent without a lock is answered within
+//! [`LOGIN_ENDS`](crate::decision::LOGIN_ENDS).
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use crate::decision::Accounts;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
-use crate::decision::step::{Driver, Happened, Output, Protection, Request, Step};
+use crate::decision::step::{Driver, Happened, Output, Protection, Request, SlotResult, Step};
 use crate::store::{BindCache, Credential, FlushScope, LdapVersion, Origin, Release, Source, StoreEffect, fixture};
 use crate::time::Tick;
 
@@ -51,6 +52,7 @@ pub(super) struct OpenBind {
     pub(super) release: Option<Release>,
     pub(super) has_lease: bool,
     pub(super) lock: Option<AccountLock>,
+    pub(super) has_slot: bool,
 }
 
 #[derive(Clone)]
@@ -97,6 +99,10 @@ impl Driver for Presented<'_> {
     fn is_owned_by_another(&self, _: &Credential) -> bool {
         self.site.members.len() > 1
     }
+
+    fn members(&self) -> u32 {
+        self.site.members.len() as u32
+    }
 }
 
 impl Site {
@@ -104,7 +110,7 @@ impl Site {
         let member = |number| {
             let cache = BindCache::new(100, fixture::policy());
             cache.set_origin(Origin::new(number));
-            Member { cache, accounts: Accounts::with_slots(61) }
+            Member { cache, accounts: Accounts::with_places(61) }
         };
         let (members, now) = ((0..members).map(member).collect(), Tick(1_000_000_000));
         Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }
@@ -145,8 +151,18 @@ impl Site {
         let Request { name, secret, .. } = presented.request();
         let credential = presented.cache().credential(LdapVersion::V3, name, secret);
         let source = Source::from(IpAddr::from([10, 0, 0, login.source]));
-        if let Begun::Open(flow, step) = Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out) {
-            self.binds.push(OpenBind { number, login, flow, step, release: None, has_lease: false, lock: None });
+        if let Begun::Open(flow, step) = Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out)
+        {
+            self.binds.push(OpenBind {
+                number,
+                login,
+                flow,
+                step,
+                release: None,
+                has_lease: false,
+                lock: None,
+                has_slot: false,
+            });
         }
         self.pass_on(login.member, out);
     }
@@ -162,8 +178,16 @@ impl Site {
                     && (other.login.name, other.login.password) == (bind.login.name, bind.login.password)
             }),
             Step::Lock(lock) => others.all(|other| other.lock != Some(*lock)),
+            Step::TakeSlot(slots) => self.slots_taken(bind.login.member) < slots.count,
+            Step::Read { after, .. } if !after.is_zero() => {
+                others.all(|other| !matches!(other.step, Step::Send { .. }))
+            }
             _ => true,
         }
+    }
+
+    fn slots_taken(&self, member: usize) -> u32 {
+        self.binds.iter().filter(|bind| bind.has_slot && bind.login.member == member).count() as u32
     }
 
     /// Performs the next step of a bind.
@@ -180,12 +204,17 @@ impl Site {
                 bind.lock = Some(lock);
                 Happened::Locked(Ok(()))
             }
-            Step::Read { after } => {
+            Step::TakeSlot(_) => {
+                bind.has_slot = true;
+                let is_alone = self.slots_taken(bind.login.member) == 0;
+                Happened::Slot(if is_alone { SlotResult::Alone } else { SlotResult::AmongOthers })
+            }
+            Step::Read { after, is_needed: _ } => {
                 self.wait(after);
-                Happened::Read(Some(self.directory.read(self.now)))
+                Happened::Read(Some(self.directory.read(bind.login.member, self.now)))
             }
             Step::Send { unprotected } => {
-                let (outcome, is_right) = self.directory.bind(bind.login.password, self.now);
+                let (outcome, is_right) = self.directory.bind(bind.login.member, bind.login.password, self.now);
                 sent = Some(Sent { login: bind.login, is_right, is_unprotected: unprotected.is_some() });
                 Happened::Answered(outcome)
             }
@@ -193,8 +222,10 @@ impl Site {
         };
         let (login, mut out) = (bind.login, Output::default());
         bind.step = bind.flow.advance(&self.present(login, bind.number), happened, &mut out);
-        if let Step::Lock(_) = bind.step {
-            bind.lock = None;
+        match bind.step {
+            Step::Lock(_) => (bind.lock, bind.has_slot) = (None, false),
+            Step::TakeSlot(_) => bind.has_slot = false,
+            _ => {}
         }
         self.binds.insert(index, bind);
         self.pass_on(login.member, out);

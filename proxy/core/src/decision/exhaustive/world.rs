@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_config::SoftLockout;
 
-use super::directory::{Directory, Password, WINDOW};
+use super::directory::{Directory, Distortion, Password, WINDOW};
 use super::fingerprint::Fingerprint;
 use super::promises::{History, PAUSE, sends_new_password};
 use super::site::{Login, Site};
@@ -17,11 +17,21 @@ const FIRST_GUESS: Password = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     /// The password that is right at this moment.
-    Owner { name: usize, source: u8 },
+    Owner {
+        name: usize,
+        source: u8,
+    },
     /// This password, so many times in a row.
-    Device { password: Password, name: usize, source: u8, times: u32 },
+    Device {
+        password: Password,
+        name: usize,
+        source: u8,
+        times: u32,
+    },
     /// Another password each time.
-    Guess { source: u8 },
+    Guess {
+        source: u8,
+    },
     /// The password is set at the directory.
     Change(Password),
     Flush,
@@ -35,6 +45,9 @@ pub(super) enum Action {
 pub(super) struct World {
     pub(super) kind: Kind,
     pub(super) threshold: u32,
+    pub(super) distortion: Distortion,
+    /// Without it, the same story is also played at a proxy without `directory`.
+    pub(super) has_soft_lockout: bool,
     pub(super) members: u64,
     /// The most binds that are under way at once.
     pub(super) parallel: usize,
@@ -55,6 +68,7 @@ enum Move {
 #[derive(Clone)]
 struct State {
     site: Site,
+    without_directory: Option<Site>,
     history: History,
     /// By place in the cast.
     left: Vec<u32>,
@@ -76,7 +90,7 @@ impl World {
                     continue;
                 }
                 let story = [&story[..], &[next]].concat();
-                match broken.or_else(|| after.broken_promise()) {
+                match broken.or_else(|| after.broken_promise(self)) {
                     Some(promise) => return Err(self.tell(promise, &story)),
                     None if after.site.directory.is_locked => {}
                     None => queue.push_back(story),
@@ -87,11 +101,15 @@ impl World {
     }
 
     fn replay(&self, story: &[Move]) -> State {
-        let soft_lockout = Some(SoftLockout::default());
+        let soft_lockout = self.has_soft_lockout.then(SoftLockout::default);
         let protection = Protection { check_after: Some(Duration::from_secs(2)), soft_lockout, is_shadow: false };
-        let site = Site::new(Directory::new(self.kind, self.threshold), self.members, protection);
+        let site = |protection| {
+            Site::new(Directory::new(self.kind, self.threshold, self.distortion), self.members, protection)
+        };
+        let without_directory = (!self.has_soft_lockout).then(|| site(Protection::default()));
         let left = self.cast.iter().map(|(_, times)| *times).collect();
-        let mut state = State { site, history: History::default(), left, guesses: 0 };
+        let mut state =
+            State { site: site(protection), without_directory, history: History::default(), left, guesses: 0 };
         for action in &self.prologue {
             state.act(*action, 0, false, false);
         }
@@ -147,55 +165,65 @@ impl World {
 
 impl State {
     fn act(&mut self, action: Action, member: usize, is_parallel: bool, is_judged: bool) -> Option<&'static str> {
-        let Self { site, history, guesses, .. } = self;
-        let threshold = site.directory.threshold;
         let (login, times) = match action {
-            Action::Owner { name, source } => (Login { member, name, source, password: site.directory.right }, 1),
+            Action::Owner { name, source } => (Login { member, name, source, password: self.site.directory.right }, 1),
             Action::Device { password, name, source, times } => (Login { member, name, source, password }, times),
             Action::Guess { source } => {
-                *guesses += 1;
-                (Login { member, name: 0, source, password: FIRST_GUESS + *guesses }, 1)
+                self.guesses += 1;
+                (Login { member, name: 0, source, password: FIRST_GUESS + self.guesses }, 1)
             }
             Action::Change(password) => {
-                site.change(password);
-                history.changed(threshold);
-                return None;
+                self.history.changed(self.site.directory.threshold);
+                return self.everywhere(|site| site.change(password));
             }
             Action::Flush => {
-                site.flush();
-                history.flushed(threshold);
-                return None;
+                self.history.flushed(self.site.directory.threshold);
+                return self.everywhere(Site::flush);
             }
-            Action::Pause => {
-                site.wait(PAUSE);
-                return None;
-            }
+            Action::Pause => return self.everywhere(|site| site.wait(PAUSE)),
             Action::LongPause => {
-                site.wait(WINDOW + PAUSE);
-                history.waited_long();
-                return None;
+                self.history.waited_long();
+                return self.everywhere(|site| site.wait(WINDOW + PAUSE));
             }
         };
-        for _ in 0..times {
-            if is_parallel {
-                history.presented(login, threshold);
-                site.begin(login);
-                continue;
-            }
-            // With a threshold of 2, the first failure leaves nothing, whatever it is.
-            let must_leave_attempt = is_judged && threshold > 2 && history.must_leave_attempt(login);
-            history.presented(login, threshold);
-            let Some(sent) = site.bind(login) else { continue };
-            history.sent(sent, site);
-            if must_leave_attempt && !sent.is_right && !sent.is_unprotected && !sends_new_password(site) {
-                return Some("C");
-            }
+        if is_parallel {
+            self.history.presented(login, self.site.directory.threshold);
+            self.site.begin(login);
+            return None;
         }
+        (0..times).find_map(|_| self.bind(login, is_judged))
+    }
+
+    fn everywhere(&mut self, happen: impl Fn(&mut Site)) -> Option<&'static str> {
+        self.without_directory.iter_mut().chain([&mut self.site]).for_each(happen);
         None
     }
 
-    fn broken_promise(&self) -> Option<&'static str> {
+    fn bind(&mut self, login: Login, is_judged: bool) -> Option<&'static str> {
+        let Self { site, without_directory, history, .. } = self;
+        let threshold = site.directory.threshold;
+        // With a threshold of 2, the first failure leaves nothing, whatever it is.
+        let must_leave_attempt = is_judged && threshold > 2 && history.must_leave_attempt(login, threshold);
+        let is_untried = history.is_untried(login.password);
+        history.presented(login, threshold);
+        let sent = site.bind(login);
+        if let Some(sent) = sent {
+            history.sent(sent, site);
+        }
+        if let Some(other) = without_directory {
+            let is_kept_back_there = other.bind(login).is_none();
+            let has_harmed = site.directory.is_locked && is_kept_back_there;
+            return (has_harmed || (is_untried && sent.is_none())).then_some("D");
+        }
+        let has_failed = sent.is_some_and(|sent| !sent.is_right && !sent.is_unprotected);
+        (must_leave_attempt && has_failed && !sends_new_password(site)).then_some("C")
+    }
+
+    fn broken_promise(&self, world: &World) -> Option<&'static str> {
         let Self { site, history, .. } = self;
+        if !world.has_soft_lockout {
+            return None;
+        }
         if site.directory.is_locked {
             return history.breaks_a(site).then_some("A");
         }
@@ -205,7 +233,7 @@ impl State {
     fn fingerprint(&self) -> u64 {
         let mut fingerprint = Fingerprint::default();
         fingerprint.add((&self.history, &self.left));
-        fingerprint.add_site(&self.site);
+        self.without_directory.iter().chain([&self.site]).for_each(|site| fingerprint.add_site(site));
         fingerprint.finish()
     }
 }

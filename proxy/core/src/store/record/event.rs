@@ -1,6 +1,6 @@
 //! The events of which the record of an account consists. Members exchange them one by one.
 
-use crate::account::{AccountId, PasswordVersion};
+use crate::account::{AccountId, AccountState, PasswordVersion};
 use crate::store::key::{NameKey, PasswordTag};
 use crate::time::Tick;
 
@@ -53,7 +53,11 @@ pub enum EventKind {
         version: Option<PasswordVersion>,
     },
     Failed(FailedAttempt),
-    HeldBack(PresentedPassword),
+    HeldBack {
+        presented: PresentedPassword,
+        /// How often it was held back. 0 from a member that does not count that.
+        tries: u8,
+    },
     /// The soft lockout began to hold passwords back, at so many failures.
     HoldBegan {
         spent: u32,
@@ -73,7 +77,7 @@ pub struct PresentedPassword {
     pub source: SourceTag,
     /// The account's password version at that time, if it was read.
     pub version: Option<PasswordVersion>,
-    /// True if it had failed before, or was in use before the last change. Such a password comes from a device.
+    /// True if it was stale, or has failed and then come as often as the threshold. Such a password comes from a device.
     pub is_stale: bool,
 }
 
@@ -108,7 +112,7 @@ pub enum Validity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceTag(pub u32);
 
-/// Stands for the configured name of a directory server. Never 0.
+/// Stands for the name of a directory server. Never 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServerTag(pub u32);
 
@@ -117,6 +121,12 @@ impl ServerTag {
     pub fn of(server: &str) -> Self {
         let [a, b, c, d, ..] = *blake3::hash(server.as_bytes()).as_bytes();
         Self(u32::from_le_bytes([a, b, c, d]).max(1))
+    }
+
+    /// Returns the tag of the server that has shown `state`, on a connection to the `configured` one.
+    #[must_use]
+    pub fn of_read(configured: &str, state: Option<&AccountState>) -> Self {
+        Self::of(state.and_then(|state| state.server.as_deref()).unwrap_or(configured))
     }
 }
 
@@ -129,7 +139,7 @@ impl EventKind {
             Self::LoggedInAs(_) | Self::Failed(_) => 16,
             Self::Named(_) => 32,
             // So many guesses may come between two tries of the owner.
-            Self::HeldBack(_) => 1024,
+            Self::HeldBack { .. } => 1024,
         }
     }
 
@@ -140,7 +150,9 @@ impl EventKind {
     /// Returns true if a record keeps only one of the two.
     pub(super) fn has_subject_of(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::HeldBack(one), Self::HeldBack(two)) => one.password == two.password,
+            (Self::HeldBack { presented: one, .. }, Self::HeldBack { presented: two, .. }) => {
+                one.password == two.password
+            }
             (
                 Self::Failed(FailedAttempt { presented: one, .. }),
                 Self::Failed(FailedAttempt { presented: two, .. }),
@@ -150,7 +162,7 @@ impl EventKind {
     }
 
     pub(in crate::store) fn is_held_back(&self) -> bool {
-        matches!(self, Self::HeldBack(_))
+        matches!(self, Self::HeldBack { .. })
     }
 
     /// Returns true for the events that are kept, however old they are.
@@ -172,9 +184,18 @@ impl EventKind {
         }
     }
 
+    /// Returns the password version that was read with the event.
+    pub(super) fn version(&self) -> Option<PasswordVersion> {
+        match self {
+            Self::Succeeded { version, .. } => *version,
+            Self::Changed(version) => Some(*version),
+            other => other.presented()?.version,
+        }
+    }
+
     pub(super) fn presented(&self) -> Option<&PresentedPassword> {
         match self {
-            Self::Failed(FailedAttempt { presented, .. }) | Self::HeldBack(presented) => Some(presented),
+            Self::Failed(FailedAttempt { presented, .. }) | Self::HeldBack { presented, .. } => Some(presented),
             _ => None,
         }
     }

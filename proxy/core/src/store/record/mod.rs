@@ -33,6 +33,15 @@ pub struct GoodPassword {
     pub version: Option<PasswordVersion>,
 }
 
+/// A password that was not sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HeldPassword {
+    /// The last time.
+    pub at: Tick,
+    pub presented: PresentedPassword,
+    pub tries: u8,
+}
+
 impl Record {
     /// Returns false if the record has this event, or later ones in its place.
     fn add(&mut self, new: AccountEvent) -> bool {
@@ -103,25 +112,24 @@ impl Record {
     }
 
     /// Returns the passwords that were held back, the latest first.
-    pub fn held_back(&self) -> impl Iterator<Item = (Tick, PresentedPassword)> {
+    pub fn held_back(&self) -> impl Iterator<Item = HeldPassword> {
         self.parts().1.iter().rev().filter_map(|event| match event.kind {
-            EventKind::HeldBack(presented) => Some((event.at, presented)),
+            EventKind::HeldBack { presented, tries } => Some(HeldPassword { at: event.at, presented, tries }),
             _ => None,
         })
+    }
+
+    /// Returns when this password was last held back.
+    #[must_use]
+    pub fn held(&self, password: PasswordTags) -> Option<HeldPassword> {
+        self.held_back().find(|held| password.has(held.presented.password))
     }
 
     /// Returns the passwords that failed or were held back since the last success.
     pub fn attempts_since_success(&self) -> impl Iterator<Item = PresentedPassword> {
         let success = self.last_success();
-        let held_back = self.held_back().take_while(move |(at, _)| Some(*at) >= success).map(|(_, held)| held);
-        // A password that has been sent again since comes from a device.
-        let has_come_again = |password| {
-            let mut all = self.events.iter().filter_map(|event| event.kind.presented());
-            all.any(|other| other.password == password && other.is_stale)
-        };
-        let failed = self.since_last_success().filter_map(|event| event.kind.presented());
-        held_back
-            .chain(failed.map(move |failed| PresentedPassword { is_stale: has_come_again(failed.password), ..*failed }))
+        let held_back = self.held_back().take_while(move |held| Some(held.at) >= success).map(|held| held.presented);
+        held_back.chain(self.since_last_success().filter_map(|event| event.kind.presented().copied()))
     }
 
     /// Returns true if no password has failed or was held back since the last success.
@@ -170,13 +178,11 @@ impl Record {
         self.without_held_back().rev().find(|event| event.kind.password().is_some_and(|tag| password.has(tag)))
     }
 
-    /// Returns true if the password has failed, or was in use under another password version than `version`.
+    /// Returns true if a password was presented under another version than this one, and none has succeeded under this one.
     #[must_use]
-    pub fn is_stale(&self, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
-        let differs = |then: Option<PasswordVersion>| then.zip(version).is_some_and(|(then, now)| then != now);
-        self.failure(password).is_some()
-            || self.good_password(password).is_some_and(|right| differs(right.version))
-            || self.held_back().any(|(_, held)| password.has(held.password) && (held.is_stale || differs(held.version)))
+    pub(crate) fn awaits_login_after_change(&self, current: PasswordVersion) -> bool {
+        let mut versions = self.events.iter().filter_map(|event| event.kind.version());
+        versions.any(|version| version != current) && !self.has_success_under(current, Tick(0))
     }
 
     /// Returns true if a password has succeeded after `time`, under this password version.
@@ -189,13 +195,12 @@ impl Record {
     /// Returns the password version that was read last, before or after a bind.
     #[must_use]
     pub(crate) fn last_version(&self) -> Option<PasswordVersion> {
-        let version = |kind: &EventKind| match kind {
-            EventKind::Succeeded { version, .. } => *version,
-            EventKind::Changed(version) => Some(*version),
-            other => other.presented()?.version,
-        };
-        let held_back = self.held_back().next().and_then(|(at, held)| Some((at, held.version?)));
-        self.latest(version).into_iter().chain(held_back).max_by_key(|(at, _)| *at).map(|(_, version)| version)
+        let held_back = self.held_back().next().and_then(|held| Some((held.at, held.presented.version?)));
+        self.latest(EventKind::version)
+            .into_iter()
+            .chain(held_back)
+            .max_by_key(|(at, _)| *at)
+            .map(|(_, version)| version)
     }
 
     /// Returns when a read showed a change, unless a password has succeeded since.
@@ -237,13 +242,12 @@ mod tests {
             (0..5_u64).prop_map(|tag| EventKind::Succeeded { password: PasswordTag(tag), version: None }),
             (0..40_u8).prop_map(|name| EventKind::LoggedInAs(NameKey([name; 16]))),
             (0..3_u32).prop_map(|spent| EventKind::HoldBegan { spent }),
-            (0..5_u64).prop_map(|tag| {
-                EventKind::HeldBack(PresentedPassword {
-                    password: PasswordTag(tag),
-                    source: SourceTag(1),
-                    version: None,
-                    is_stale: false,
-                })
+            (0..5_u64, 0..3_u8).prop_map(|(tag, tries)| {
+                let (password, source) = (PasswordTag(tag), SourceTag(1));
+                EventKind::HeldBack {
+                    presented: PresentedPassword { password, source, version: None, is_stale: false },
+                    tries,
+                }
             }),
             Just(EventKind::FailuresForgotten),
         ];

@@ -163,7 +163,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
                     record.good_password(tags("right")).is_some() && record.failure(tags("stale")).is_some(),
                     "{user}"
                 );
-                assert!(record.held_back().any(|(_, held)| tags("guess").has(held.password)), "{user}");
+                assert!(record.held(tags("guess")).is_some(), "{user}");
             }
         }
     }

@@ -1,0 +1,58 @@
+//! Compares the clock of a directory with this host's.
+
+use std::time::Duration;
+
+use super::lockout::ROUNDING;
+use super::time::DirectoryTime;
+
+/// The lead of a directory's clock over this host's, in microseconds. It is 0 until something has shown another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClockLead(pub i64);
+
+/// The time that a directory has written for a failed bind of ours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockSample {
+    pub written: DirectoryTime,
+    /// The time since the bind was sent.
+    pub elapsed: Duration,
+}
+
+impl ClockLead {
+    /// Returns the lead of a directory that showed `told` when this host had `own`.
+    #[must_use]
+    pub fn between(told: DirectoryTime, own: DirectoryTime) -> Self {
+        Self(told.0.saturating_sub(own.0))
+    }
+
+    /// Converts the time of this host to that of the directory.
+    #[must_use]
+    pub fn time(self, since_1970: Duration) -> DirectoryTime {
+        DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.0))
+    }
+
+    /// Returns this lead if it agrees with the sample, or else the least that does: failures then count too long rather
+    /// than too short.
+    #[must_use]
+    pub fn corrected(self, ClockSample { written, elapsed }: ClockSample, since_1970: Duration) -> Self {
+        if (written.before(ROUNDING)..=written.after(elapsed + ROUNDING)).contains(&self.time(since_1970)) {
+            return self;
+        }
+        Self::between(written, DirectoryTime::of_unix(since_1970))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lead_stays_until_a_failure_contradicts_it() {
+        let corrected = |lead: i64, written| {
+            let sample =
+                ClockSample { written: DirectoryTime::from_unix_seconds(written), elapsed: Duration::from_secs(2) };
+            ClockLead(lead * 1_000_000).corrected(sample, Duration::from_secs(1_000)).0 / 1_000_000
+        };
+        assert_eq!([996, 997, 1_001, 1_002, 700].map(|written| corrected(0, written)), [-4, 0, 0, 2, -300]);
+        assert_eq!([699, 1_000].map(|written| corrected(-300, written)), [-300, 0]);
+    }
+}

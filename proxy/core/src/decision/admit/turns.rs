@@ -1,0 +1,149 @@
+//! What a bind waits for, so that the binds in flight for an account cannot lock it together.
+
+use std::time::Duration;
+
+use super::{Admit, AdmitStep, READ};
+use crate::decision::account_lock::AccountLock;
+use crate::decision::accounts::{Found, Read};
+use crate::decision::step::Slots;
+use crate::store::PasswordTags;
+use crate::store::record::{Record, RecordKey};
+
+/// Replicas may disagree for a while about the account that a name leads to.
+const MAX_LOCKS: u32 = 4;
+/// The time in which a login that was sent without a lock has failed, and all members know.
+pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
+
+impl<W> Admit<'_, W> {
+    /// Returns the next step while no read holds.
+    pub(super) fn judge_unread(&mut self) -> AdmitStep {
+        let (name, is_last_good) = (self.credential.name, self.admission.is_last_good);
+        let record_key = match self.admission.record_key {
+            Some((record_key, _)) => record_key,
+            None => match self.cache.record_of(self.credential) {
+                Some((record_key, record)) if is_last_good && self.is_usual(&record) => {
+                    return self.send_good(record_key);
+                }
+                Some((record_key, _)) => record_key,
+                None if is_last_good => return self.send_good(RecordKey::Name(name)),
+                None => match self.accounts.id(&name) {
+                    Some(account) => RecordKey::Account(account),
+                    None => return READ,
+                },
+            },
+        };
+        let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
+        self.admission.is_good = self.is_known_good(&record, password, record.last_version());
+        let is_trusted = self.admission.is_good && is_last_good;
+        // After a change, the former password would otherwise fail under all of its names at the same moment.
+        let may_race = self.has_other_logins(&record) && !self.cache.has_just_succeeded(self.credential, self.now);
+        if let Some(lock) =
+            self.missing_lock(record_key, password, self.admission.is_good).filter(|_| may_race || !is_trusted)
+        {
+            return self.wait_for(lock);
+        }
+        if is_trusted && (self.protection.enforced_soft_lockout().is_none() || record.has_no_attempts_since_success()) {
+            return self.send_good(record_key);
+        }
+        self.missing_slot(record_key, 1).filter(|_| self.admission.is_good).map_or(READ, |slots| self.take(slots))
+    }
+
+    fn has_other_logins(&self, record: &Record) -> bool {
+        record.logins().any(|name| !self.credential.name_keys().has(name))
+    }
+
+    /// Returns true if the last good password of the name needs no look at the record.
+    fn is_usual(&self, record: &Record) -> bool {
+        record.has_no_attempts_since_success()
+            && record.changed_since_login().is_none()
+            && !self.has_other_logins(record)
+    }
+
+    /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
+    fn send_good(&mut self, record_key: RecordKey) -> AdmitStep {
+        self.admission.is_good = true;
+        if self.protection.enforced_soft_lockout().is_some() && self.admission.slots.is_none() {
+            let share = |threshold: u32| (threshold.saturating_sub(2) / (self.members)()).max(1);
+            let count =
+                self.accounts.last_read(&self.credential.name).map_or(1, |it| it.threshold.map_or(u32::MAX, share));
+            if let Some(slots) = self.missing_slot(record_key, count) {
+                return self.take(slots);
+            }
+        }
+        AdmitStep::Send(self.forwarded(None))
+    }
+
+    /// Returns what the bind has to wait for, so that the read still holds when it is sent.
+    pub(super) fn wait_for_turn(
+        &mut self,
+        record_key: RecordKey,
+        record: &Record,
+        password: PasswordTags,
+        read: &Read,
+    ) -> Option<AdmitStep> {
+        let (is_good, has_soft_lockout) = (self.admission.is_good, self.protection.enforced_soft_lockout().is_some());
+        if matches!(read.found, Found::Late | Found::Unreadable) && (is_good || !has_soft_lockout) {
+            return None;
+        }
+        if matches!(read.found, Found::Late) {
+            return Some(AdmitStep::Busy);
+        }
+        let is_safe = is_good && !self.may_lock_beside(record, read, (self.members)());
+        // A name that logged in last with this password has taken its turn with the other names before the read.
+        let is_trusted = is_safe && self.admission.is_last_good;
+        if let Some(lock) = self.missing_lock(record_key, password, is_safe).filter(|_| !is_trusted) {
+            return Some(self.wait_for(lock));
+        }
+        if is_good {
+            return self.missing_slot(record_key, 1).filter(|_| read.policy().is_some()).map(|slots| self.take(slots));
+        }
+        // Until a change is noted, the former password is sent without a lock, so it may be failing at this moment.
+        let pause = self.now.until(record.changed_since_login()?.after(LOGIN_ENDS)).min(LOGIN_ENDS);
+        let matters = has_soft_lockout || (record.good_password(password).is_some() && !self.protection.is_shadow);
+        if !matters || pause.is_zero() || std::mem::replace(&mut self.admission.has_waited_for_logins, true) {
+            return None;
+        }
+        Some(AdmitStep::Read { after: pause })
+    }
+
+    /// Returns true if a good password may be outdated although the read shows no change, and would then lock the account
+    /// together with so many `others` in flight.
+    pub(super) fn may_lock_beside(&self, record: &Record, read: &Read, others: u32) -> bool {
+        let (Some(state), Some(policy)) = (read.state(), read.policy()) else { return false };
+        let kind = state.directory;
+        let may_count =
+            !state.shows_changes() || (kind.keeps_failures_after_change() && !kind.spares_former_password());
+        let spent = self.count(policy, record, read).spent();
+        may_count && spent > 0 && !state.lock.is_in_force() && policy.would_lock(spent.saturating_add(others))
+    }
+
+    /// Returns the lock that the bind needs and does not have. `is_safe`: its failure is not expected, or cannot lock.
+    fn missing_lock(&self, record_key: RecordKey, password: PasswordTags, is_safe: bool) -> Option<AccountLock> {
+        let needed = if self.protection.enforced_soft_lockout().is_some() && !is_safe {
+            AccountLock::Budget(record_key)
+        } else if self.protection.is_shadow || record_key.account().is_none() {
+            return None;
+        } else {
+            AccountLock::Password(record_key, password.current)
+        };
+        let has_it = [Some(needed), Some(AccountLock::Budget(record_key))].contains(&self.admission.lock);
+        (!has_it).then_some(needed)
+    }
+
+    fn wait_for(&mut self, lock: AccountLock) -> AdmitStep {
+        (self.admission.lock, self.admission.slots) = (Some(lock), None);
+        self.admission.locks_taken += 1;
+        if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
+    }
+
+    fn missing_slot(&self, account: RecordKey, count: u32) -> Option<Slots> {
+        let has_one = self.admission.slots.is_some_and(|slots| slots.count <= count);
+        let needs_one = self.protection.enforced_soft_lockout().is_some() && !self.admission.is_out_of_turn;
+        (needs_one && !has_one).then_some(Slots { account, count })
+    }
+
+    fn take(&mut self, slots: Slots) -> AdmitStep {
+        self.admission.slots = Some(slots);
+        AdmitStep::TakeSlot(slots)
+    }
+}

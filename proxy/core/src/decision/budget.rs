@@ -1,0 +1,186 @@
+//! Says which passwords are sent while failures count for their account.
+//!
+//! The budget is the threshold less the reserve. Its last attempt is kept for the owner's new password. Beyond it there is
+//! one more after a flush, after a change, and whenever the directory's own lock would have ended; but never one whose
+//! failure would lock the account.
+
+use std::time::Duration;
+
+pub use super::spent::FailureCount;
+use super::standing::{Standing, is_held_as_stale};
+use crate::account::{AccountState, Lock, PasswordChange};
+use crate::store::record::{HeldPassword, PresentedPassword, SourceTag};
+use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
+use crate::time::Tick;
+
+/// A person needs at least this long to send a password again. A guesser does not send it again at all.
+const MIN_RETYPE_PAUSE: Duration = Duration::from_secs(1);
+/// A source has stopped guessing when none of its passwords was held back for this time.
+const GUESSING_ENDS_AFTER: Duration = Duration::from_secs(10);
+/// Where a lock has no end, the attempt that is kept for the owner is free for anybody after this time.
+const MAX_RESERVATION: Duration = Duration::from_secs(900);
+/// The reserve that a second chance leaves without `softLockout`.
+pub(super) const RETRY_RESERVE: u32 = 2;
+
+/// The budget of one account at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget<'a> {
+    pub count: FailureCount<'a>,
+    /// As configured. See [`crate::account::LockoutPolicy::reserve`].
+    pub reserve: u32,
+    /// The last flush, or change of the password through a member.
+    pub forgotten_at: Option<Tick>,
+}
+
+/// A password that is not wrong at present.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Candidate {
+    pub(super) password: PasswordTags,
+    pub(super) source: SourceTag,
+    pub(super) standing: Standing,
+}
+
+/// The attempts that are left for new passwords.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AttemptsLeft {
+    /// Every one is tried.
+    Free,
+    /// One attempt, for the owner.
+    Reserved,
+    Nothing,
+}
+
+impl Budget<'_> {
+    /// Returns the number of failures from which passwords are held back.
+    #[must_use]
+    pub fn size(&self) -> u32 {
+        self.count.policy.budget(self.reserve)
+    }
+
+    #[must_use]
+    pub fn left(&self) -> AttemptsLeft {
+        let spent = self.count.spent();
+        if self.is_harmless(spent) || spent.saturating_add(1) < self.size() {
+            return AttemptsLeft::Free;
+        }
+        let has_attempt = if self.would_lock(spent) {
+            self.is_own_count_overruled()
+        } else {
+            spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
+        };
+        if has_attempt { AttemptsLeft::Reserved } else { AttemptsLeft::Nothing }
+    }
+
+    /// Returns true if the soft lockout sends the password.
+    pub(super) fn allows(&self, candidate: &Candidate) -> bool {
+        let spent = self.count.spent();
+        match (candidate.standing, self.left()) {
+            (Standing::Good, _) | (_, AttemptsLeft::Free) => true,
+            (Standing::ProbablyGood, _) => !self.would_lock(spent),
+            (Standing::Stale, _) => self.leaves_extra_attempt(spent),
+            (Standing::New, AttemptsLeft::Reserved) => {
+                self.is_repeated(candidate) || !self.is_failing(candidate, spent)
+            }
+            (Standing::New, AttemptsLeft::Nothing) => false,
+        }
+    }
+
+    /// Returns true if a password that has failed is sent again without the soft lockout.
+    pub(super) fn allows_retry(&self, standing: Standing) -> bool {
+        let spent = self.count.spent();
+        if self.is_harmless(spent) {
+            return true;
+        }
+        if standing == Standing::Stale { spent < self.size() } else { !self.would_lock(spent) }
+    }
+
+    fn would_lock(&self, spent: u32) -> bool {
+        self.count.policy.would_lock(spent)
+    }
+
+    /// Every password is sent at no failure, or nobody could log in at a threshold of 1. A directory counts nothing during
+    /// a lock, and does not lock again for the first failure after [`Lock::Over`].
+    fn is_harmless(&self, spent: u32) -> bool {
+        let lock = self.count.state.map_or(Lock::Open, |state| state.lock);
+        spent == 0 || lock.is_in_force() || (lock == Lock::Over && !self.count.has_unshown_failure())
+    }
+
+    /// A stale password may take the last attempt of the budget while there is one more for the owner.
+    fn leaves_extra_attempt(&self, spent: u32) -> bool {
+        spent < self.size() && !self.would_lock(spent.saturating_add(1)) && self.has_extra_attempt()
+    }
+
+    /// The members' own count misses unlocks and logins elsewhere, so without a counter an administrator knows better.
+    fn is_own_count_overruled(&self) -> bool {
+        self.count.counter().is_none() && self.forgotten_at >= self.last_failure() && self.has_attempt_of_flush()
+    }
+
+    fn has_extra_attempt(&self) -> bool {
+        self.has_attempt_of_flush() || self.count.state.is_some_and(|state| self.has_attempt_of_change(state))
+    }
+
+    fn has_attempt_of_flush(&self) -> bool {
+        let (Some(flushed), FailureCount { record, now, .. }) = (self.forgotten_at, self.count) else { return false };
+        let is_used = record.last_success() > Some(flushed)
+            || record.failures().any(|(at, failed)| at > flushed && failed.spent > self.size());
+        now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && !is_used
+    }
+
+    fn has_attempt_of_change(&self, state: &AccountState) -> bool {
+        let (record, current) = (self.count.record, state.password_version);
+        let mut since_change = record.failures().filter(|(_, failed)| failed.presented.version == Some(current));
+        if since_change.any(|(_, failed)| failed.spent > self.size()) {
+            return false;
+        }
+        // Members that have never met the account know of the change only if no failure has come since.
+        let follows_failures = match (state.changed, state.last_failure) {
+            (PasswordChange::Password(changed), Some(failed)) => failed <= changed,
+            _ => false,
+        };
+        follows_failures || record.awaits_login_after_change(current)
+    }
+
+    fn last_failure(&self) -> Option<Tick> {
+        self.count.record.failures().next_back().map(|(at, _)| at)
+    }
+
+    /// Returns true if the directory's own lock would be over, had the last failure set it.
+    fn has_held_long_enough(&self, spent: u32) -> bool {
+        let FailureCount { policy, record, now, .. } = self.count;
+        let Some(lock_time) = policy.lockout.or((spent < self.size()).then_some(MAX_RESERVATION)) else { return false };
+        let shown = self.count.last_shown();
+        let is_last_ours = record.failures().next_back().is_some_and(|(_, failed)| failed.spent >= spent);
+        let since =
+            if shown.is_some() || is_last_ours { shown.max(self.last_failure()) } else { record.hold_began(spent) };
+        since.is_some_and(|since| now >= since.after(lock_time))
+    }
+
+    /// Returns true if another new password of the source was held back lately, or has failed since the last success,
+    /// change or flush. Stale ones do not count: a mail server sends them beside the owner's.
+    fn is_failing(&self, candidate: &Candidate, spent: u32) -> bool {
+        let FailureCount { policy, record, state, now, .. } = self.count;
+        let is_other = |it: &PresentedPassword| it.source == candidate.source && !candidate.password.has(it.password);
+        let is_guess = |held: HeldPassword| {
+            let comes_from_device = u32::from(held.tries) >= policy.max_failures;
+            is_other(&held.presented) && !is_held_as_stale(held.presented, state, comes_from_device)
+        };
+        let lately = policy.lockout.map_or(GUESSING_ENDS_AFTER, |lock_time| GUESSING_ENDS_AFTER.min(lock_time / 2));
+        if record.held_back().take_while(|held| now < held.at.after(lately)).any(is_guess) {
+            return true;
+        }
+        let renewed = record.last_success().max(self.forgotten_at);
+        let mut failed = record.failures().filter(|(at, _)| Some(*at) > renewed).map(|(_, failed)| failed.presented);
+        failed.any(|it| is_other(&it) && !it.is_stale && self.is_since_change(&it)) && !self.has_held_long_enough(spent)
+    }
+
+    /// A flush takes longer than the pause.
+    fn is_repeated(&self, candidate: &Candidate) -> bool {
+        let Some(held) = self.count.record.held(candidate.password) else { return false };
+        let has_paused = self.count.now >= held.at.after(MIN_RETYPE_PAUSE) || self.forgotten_at >= Some(held.at);
+        has_paused && self.is_since_change(&held.presented)
+    }
+
+    fn is_since_change(&self, presented: &PresentedPassword) -> bool {
+        self.count.state.zip(presented.version).is_none_or(|(state, version)| version == state.password_version)
+    }
+}

@@ -1,0 +1,100 @@
+//! Works out how many failures count for an account: those of its counter, and those that the counter cannot show yet.
+
+use std::time::Duration;
+
+use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange, ROUNDING};
+use crate::store::record::{FailedAttempt, Record, ServerTag};
+use crate::time::Tick;
+
+/// The time for which a failure may be on its way to the counter that is read: from another server, ...
+const REPLICATION_DELAY: Duration = Duration::from_secs(60);
+/// ... from the provider of an OpenLDAP consumer, which does not count by itself, ...
+const CONSUMER_DELAY: Duration = Duration::from_secs(300);
+/// ... and from a plugin that counts after the answer.
+const PLUGIN_DELAY: Duration = Duration::from_secs(2);
+
+/// The failures of one account, as one server shows them at one moment.
+#[derive(Clone, Copy, Debug)]
+pub struct FailureCount<'a> {
+    pub policy: LockoutPolicy,
+    pub record: &'a Record,
+    /// `None` if the account could not be read.
+    pub state: Option<&'a AccountState>,
+    pub server: ServerTag,
+    pub now: Tick,
+}
+
+impl FailureCount<'_> {
+    /// Returns the larger of the directory's counter and of what it must be, by failures that it cannot show yet.
+    pub(super) fn spent(&self) -> u32 {
+        let counts_apart = self.state.is_some_and(|state| state.directory.counts_apart());
+        let mut spent = 0_u32;
+        for (at, failed) in self.record.failures().filter(|(at, failed)| !self.has_ended(*at, failed)) {
+            // A counter that lacks an earlier failure is too low for the later ones too.
+            if self.may_be_missing(at, &failed) || (counts_apart && spent > 0) {
+                // Two members may have given their failures the same number.
+                spent = failed.spent.max(spent.saturating_add(1));
+            }
+        }
+        spent.max(self.counter().unwrap_or(0))
+    }
+
+    /// Returns true if a failure counts that no counter has shown.
+    pub(super) fn has_unshown_failure(&self) -> bool {
+        let mut unshown = self.record.failures().filter(|(_, failed)| failed.shown_by.is_none());
+        unshown.any(|(at, failed)| !self.has_ended(at, &failed) && self.may_be_missing(at, &failed))
+    }
+
+    pub(super) fn counter(&self) -> Option<u32> {
+        self.state?.failures
+    }
+
+    /// Returns the time of the last failure that the directory shows.
+    pub(super) fn last_shown(&self) -> Option<Tick> {
+        Some(self.tick_of(self.state?, self.state?.last_failure?))
+    }
+
+    fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
+        let ago = u64::try_from(state.read_at.since(time).as_millis()).unwrap_or(u64::MAX);
+        Tick(self.now.0.saturating_sub(ago))
+    }
+
+    /// Returns true if the failure was never counted, or was ended by the window, a change or a success.
+    fn has_ended(&self, at: Tick, failed: &FailedAttempt) -> bool {
+        if failed.spent == 0 || self.policy.window.is_some_and(|window| self.now.since(at) > window + ROUNDING) {
+            return true;
+        }
+        if self.was_cleared_by_change(at, failed) {
+            return true;
+        }
+        // A login at a consumer clears only the failures that have come back to it.
+        self.record.last_success() > Some(at) && !self.may_be_at_provider(failed)
+    }
+
+    fn was_cleared_by_change(&self, at: Tick, failed: &FailedAttempt) -> bool {
+        let Some(state) = self.state.filter(|state| !state.directory.keeps_failures_after_change()) else {
+            return false;
+        };
+        let PasswordChange::Password(changed) = state.changed else { return false };
+        failed.presented.version != Some(state.password_version) && self.tick_of(state, changed).after(ROUNDING) >= at
+    }
+
+    fn may_be_at_provider(&self, failed: &FailedAttempt) -> bool {
+        failed.shown_by.is_none() && self.state.is_some_and(|it| it.failures.is_some() && it.directory.lists_failures())
+    }
+
+    /// Returns true if the counter that was read may lack a failure. Otherwise it knows better: it shows an unlock too.
+    fn may_be_missing(&self, at: Tick, failed: &FailedAttempt) -> bool {
+        let Some(state) = self.state.filter(|state| state.failures.is_some()) else { return true };
+        let age = self.now.since(at);
+        // The server is behind, or its clock is, and failures look older than they are.
+        let is_behind = self.last_shown().is_some_and(|last| last.after(ROUNDING) < at);
+        match failed.shown_by {
+            Some(_) if state.directory.lists_failures() && is_behind => true,
+            Some(server) if server == self.server => false,
+            Some(_) => state.directory.counts_apart() || age < REPLICATION_DELAY,
+            None if self.may_be_at_provider(failed) => age < CONSUMER_DELAY,
+            None => age < PLUGIN_DELAY,
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! Which password is sent.
+
+use super::site::Site;
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
+use crate::account::{Lock, PasswordChange};
+
+const GUESSER: u8 = 1;
+const OWNER: u8 = 2;
+
+/// Presents a password so many times, from the owner's source.
+fn device(site: &mut Site, password: &str, times: u32) {
+    (0..times).for_each(|_| _ = site.sends(OWNER, password));
+}
+
+#[test]
+fn a_guesser_leaves_the_last_attempt_at_every_threshold() {
+    let thresholds = [1, 2, 3, 4, 5, 10];
+    let sent =
+        thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(GUESSER));
+    assert_eq!(sent, [1, 1, 1, 1, 2, 7]);
+    assert_eq!([2, 3, 4, 5, 10].map(|threshold| Site::soft(OpenLdap, threshold).scattered_guesses()), [1, 2, 2, 3, 8]);
+}
+
+#[test]
+fn the_last_attempt_goes_to_another_source_or_to_a_password_that_comes_again() {
+    for threshold in [3, 5] {
+        let mut site = Site::soft(OpenLdap, threshold);
+        site.guesses(GUESSER);
+        assert!(site.sends(OWNER, "one") && !site.sends(OWNER + 1, "two"), "once");
+
+        let mut site = Site::soft(OpenLdap, threshold);
+        site.guesses(GUESSER);
+        assert!(!site.sends(GUESSER, "right") && !site.sends(GUESSER, "right"), "without a pause");
+        site.wait(1.0);
+        assert_eq!((site.guesses(GUESSER), site.sends(GUESSER, "right")), (0, true));
+    }
+}
+
+#[test]
+fn a_source_is_failing_until_a_success_and_while_its_guesses_are_held_back() {
+    let after = |happen: fn(&mut Site), seconds| {
+        let mut site = Site::soft(FreeIpa, 5);
+        site.guesses(GUESSER);
+        happen(&mut site);
+        site.wait(seconds);
+        site.sends(GUESSER, "next")
+    };
+    assert!(!after(|_| {}, 11.0));
+    let success = |site: &mut Site| {
+        assert!(site.sends(OWNER, "right"));
+        site.fail_elsewhere(2);
+    };
+    for happen in [success, Site::flush, |site: &mut Site| site.change_just_now("new")] {
+        assert_eq!([after(happen, 9.0), after(happen, 10.0)], [false, true]);
+    }
+}
+
+#[test]
+fn a_flush_gives_the_owner_one_attempt_that_cannot_lock() {
+    let mut site = Site::soft(OpenLdap, 6);
+    site.guesses(GUESSER);
+    assert!(site.sends(OWNER, "one"));
+    site.flush();
+    site.wait(1.0);
+    assert_eq!((site.guesses(GUESSER), site.scattered_guesses()), (0, 1));
+    site.flush();
+    site.wait(1.0);
+    assert_eq!((site.state.failures, site.scattered_guesses()), (Some(5), 0));
+}
+
+#[test]
+fn the_attempt_of_a_flush_ends_with_a_success_or_after_ten_minutes() {
+    for (seconds, logs_in, sent) in [(590.0, false, 4), (610.0, false, 3), (1.0, true, 3)] {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.set_policy(|policy| policy.lockout = None);
+        site.sends(OWNER, "right");
+        site.sends(OWNER, "typing error");
+        site.flush();
+        site.wait(seconds);
+        if logs_in {
+            site.sends(OWNER, "right");
+        }
+        site.scattered_guesses();
+        assert_eq!(site.state.failures, Some(sent), "{seconds}");
+    }
+}
+
+#[test]
+fn a_password_that_was_held_back_needs_no_pause_after_a_flush() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.guesses(GUESSER);
+    device(&mut site, "typing error", 1);
+    (0..9).for_each(|_| assert!(!site.sends(GUESSER, "right")));
+    site.flush();
+    assert!(site.sends(GUESSER, "right"));
+}
+
+#[test]
+fn a_change_gives_one_attempt_until_somebody_has_logged_in() {
+    for kind in [OpenLdap, ActiveDirectory] {
+        let mut site = Site::soft(kind, 6);
+        site.protection.soft_lockout.as_mut().unwrap().reserve = 3;
+        site.scattered_guesses();
+        site.change("new");
+        site.scattered_guesses();
+        assert_eq!(site.state.failures, Some(4));
+        site.unlock();
+        site.change("newer");
+        assert!(site.sends(OWNER, "newer"));
+        assert_eq!(site.scattered_guesses(), 3);
+    }
+}
+
+#[test]
+fn a_change_that_follows_failures_elsewhere_gives_its_attempt_too() {
+    let mut site = Site::soft(ActiveDirectory, 5);
+    site.fail_elsewhere(3);
+    site.change("new");
+    assert!(site.sends(OWNER, "new"));
+    let mut site = Site::soft(ActiveDirectory, 5);
+    site.change("new");
+    site.fail_elsewhere(3);
+    assert!(!site.sends(OWNER, "new"));
+}
+
+#[test]
+fn holding_back_ends_when_a_lock_would_have_ended() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.guesses(GUESSER);
+    assert!(site.sends(OWNER, "one"));
+    site.wait(580.0);
+    assert!(!site.sends(GUESSER, "two"));
+    site.wait(21.0);
+    assert_eq!((site.sends(GUESSER, "three"), site.sends(GUESSER, "four")), (true, false));
+    site.wait(6_000.0);
+    assert!(!site.sends(OWNER + 1, "five"), "its failure would lock the account");
+}
+
+#[test]
+fn where_locks_do_not_end_only_the_kept_attempt_becomes_free() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.set_policy(|policy| policy.lockout = None);
+    site.guesses(GUESSER);
+    let sent = [890.0, 11.0, 9_000.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+    assert_eq!(sent, [0, 1, 0]);
+}
+
+#[test]
+fn a_short_lock_shortens_the_time_after_which_guessing_is_over() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.set_policy(|policy| policy.lockout = Some(std::time::Duration::from_secs(4)));
+    site.guesses(GUESSER);
+    let sent = [1.9, 1.9, 1.9, 2.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+    assert_eq!(sent, [0, 0, 0, 1]);
+}
+
+#[test]
+fn without_the_time_of_the_last_failure_the_hold_counts_from_its_beginning() {
+    let mut site = Site::soft(DirectoryServer389, 5);
+    site.sends(GUESSER, "one");
+    site.wait(500.0);
+    (site.state.failures, site.state.last_failure) = (Some(3), None);
+    let sent = [0.0, 590.0, 11.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+    assert_eq!(sent, [0, 0, 1]);
+}
+
+#[test]
+fn a_failure_is_harmless_during_a_lock_and_once_after_it() {
+    let mut site = Site::soft(DirectoryServer389, 5);
+    site.fail_elsewhere(5);
+    site.state.lock = Lock::ForGood;
+    assert_eq!(site.guesses(GUESSER), 10);
+    let mut site = Site { counts: false, ..Site::soft(FreeIpa, 5) };
+    site.fail_elsewhere(5);
+    site.state.lock = Lock::Over;
+    assert_eq!(site.guesses(GUESSER), 1);
+    site.wait(3.0);
+    assert_eq!(site.guesses(GUESSER), 1);
+}
+
+#[test]
+fn without_a_counter_only_a_flush_after_the_last_failure_may_risk_a_lock() {
+    let mut site = Site::soft(OpenLdap, 2);
+    site.state.failures = None;
+    site.sends(OWNER, "right");
+    site.flush();
+    site.wait(1.0);
+    assert_eq!((site.sends(OWNER, "one"), site.sends(GUESSER, "two")), (true, false));
+    site.wait(20.0);
+    site.flush();
+    assert!(site.sends(OWNER, "three"));
+}
+
+#[test]
+fn a_password_that_came_as_often_as_the_threshold_is_stale_after_a_change() {
+    // With no failures elsewhere it fails and is then refused from the cache; with three it is held back.
+    for (elsewhere, times, is_sent) in [(0, 4, true), (0, 5, false), (3, 4, true), (3, 5, false)] {
+        let mut site = Site::soft(FreeIpa, 5);
+        site.fail_elsewhere(elsewhere);
+        device(&mut site, "tried", times);
+        site.state.failures = Some(3);
+        site.change("tried");
+        assert_eq!(site.sends(OWNER, "tried"), is_sent, "{elsewhere} {times}");
+    }
+}
+
+#[test]
+fn a_password_that_failed_and_came_as_often_as_the_threshold_is_stale_after_a_flush() {
+    for (pause, times, is_sent) in [(0.0, 4, true), (0.0, 5, false), (3.0, 4, true), (3.0, 5, false)] {
+        let mut site = Site::soft(OpenLdap, 5);
+        (0..times).for_each(|_| (device(&mut site, "tried", 1), site.wait(pause)).1);
+        site.fail_elsewhere(2);
+        site.flush();
+        site.wait(1.0);
+        assert_eq!(site.sends(OWNER, "tried"), is_sent, "{pause} {times}");
+    }
+}
+
+#[test]
+fn stale_devices_leave_an_attempt_to_a_new_password_from_their_own_source() {
+    for (kind, threshold, failures) in [(OpenLdap, 3, 1), (OpenLdap, 5, 3), (FreeIpa, 5, 3)] {
+        let mut site = Site::soft(kind, threshold);
+        let devices = |site: &mut Site| (0..6).for_each(|number| device(site, &format!("device {number}"), threshold));
+        devices(&mut site);
+        site.change("new");
+        devices(&mut site);
+        assert_eq!((site.state.failures, site.sends(OWNER, "new")), (Some(failures), true), "{kind:?} at {threshold}");
+    }
+}
+
+#[test]
+fn the_former_password_is_stale_unless_it_may_still_be_right() {
+    let entry = |site: &mut Site| site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
+    for (is_any_write, logs_in, failures, is_sent) in [
+        (false, false, 2, true),
+        (false, false, 3, false),
+        (true, false, 3, true),
+        (true, false, 4, false),
+        (false, true, 3, true),
+    ] {
+        let mut site = Site::soft(DirectoryServer389, 5);
+        if is_any_write {
+            entry(&mut site);
+        }
+        site.sends(OWNER, "right");
+        site.change("right");
+        if logs_in {
+            site.sends(OWNER, "right");
+        }
+        site.fail_elsewhere(failures - 1);
+        site.sends(GUESSER, "guess");
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_any_write} {logs_in} {failures}");
+    }
+}
+
+#[test]
+fn without_the_soft_lockout_only_a_password_that_has_failed_is_held_back() {
+    for (times, failures, is_flushed, is_sent) in
+        [(5, 2, false, true), (5, 3, false, false), (1, 3, false, true), (1, 4, false, false), (5, 4, true, true)]
+    {
+        let mut site = Site::reading(FreeIpa, 5);
+        device(&mut site, "old", times);
+        site.fail_elsewhere(failures - 1);
+        site.change("new");
+        if is_flushed {
+            site.flush();
+        }
+        assert_eq!(site.sends(OWNER, "old"), is_sent, "{times} {failures} {is_flushed}");
+        assert!(site.sends(OWNER, "untried"));
+    }
+}

@@ -1,0 +1,284 @@
+use std::net::IpAddr;
+use std::time::Duration;
+
+use bindproxy_codec::{build, code, frame};
+use bindproxy_config::SoftLockout;
+
+use crate::account::decide::tests::account;
+use crate::account::{
+    AccountId, AccountPolicy, AccountState, Kind, Lock, Lockout, LockoutPolicy, PasswordChange, PasswordVersion,
+};
+use crate::decision::account_lock::AccountLock;
+use crate::decision::ask_owner::Permit;
+use crate::decision::flow::{Begun, Flow};
+use crate::decision::forwarded::UnprotectedAttempt;
+use crate::decision::step::{
+    Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, SprayCheck, Step,
+};
+use crate::decision::{Accounts, Found, Read};
+use crate::store::record::ServerTag;
+use crate::store::sprays::SprayEvidence;
+use crate::store::{BindCache, Credential, FlushScope, LdapVersion, NameKey, Outcome, Source, Verdict, fixture};
+use crate::time::Tick;
+
+/// One member and one account, whose password is "right". Its locks last ten minutes, and its failures never age.
+pub(super) struct Site {
+    pub(super) cache: BindCache<()>,
+    pub(super) accounts: Accounts,
+    pub(super) protection: Protection,
+    pub(super) state: AccountState,
+    pub(super) right: &'static str,
+    /// What reads find in place of the account.
+    pub(super) found: Option<Found>,
+    pub(super) server: u32,
+    pub(super) members: u32,
+    pub(super) source: u8,
+    pub(super) next_source: u8,
+    pub(super) answers: bool,
+    pub(super) counts: bool,
+    pub(super) lock_result: Result<(), FlowError>,
+    pub(super) slot_result: SlotResult,
+    /// `Some` with `spraying`: whether it refuses every password.
+    pub(super) refuses_sprays: Option<bool>,
+    pub(super) now: Tick,
+    pub(super) last: LastBind,
+}
+
+/// What the flow has said about the last bind.
+#[derive(Default)]
+pub(super) struct LastBind {
+    pub(super) unprotected: Option<UnprotectedAttempt>,
+    pub(super) counted_account: Option<AccountId>,
+    pub(super) settlement: Option<Settlement>,
+    pub(super) refusal: Option<RefusalReason>,
+    pub(super) spray_evidence: Option<SprayEvidence>,
+    pub(super) reads_after: Vec<Duration>,
+    pub(super) was_remembered: bool,
+}
+
+impl Site {
+    /// With `directory` alone.
+    pub(super) fn reading(kind: Kind, threshold: u32) -> Self {
+        let mut site = Self {
+            cache: BindCache::new(100, fixture::policy()),
+            accounts: Accounts::default(),
+            protection: Protection { check_after: Some(Duration::from_secs(2)), ..Protection::default() },
+            state: account(kind, 5, 0, Lock::Open),
+            right: "right",
+            found: None,
+            server: 1,
+            members: 1,
+            source: 1,
+            next_source: 100,
+            answers: true,
+            counts: true,
+            lock_result: Ok(()),
+            slot_result: SlotResult::Alone,
+            refuses_sprays: None,
+            now: Tick(1_000_000_000),
+            last: LastBind::default(),
+        };
+        site.set_policy(|policy| policy.max_failures = threshold);
+        site
+    }
+
+    pub(super) fn soft(kind: Kind, threshold: u32) -> Self {
+        let mut site = Self::reading(kind, threshold);
+        site.protection.soft_lockout = Some(SoftLockout::default());
+        site
+    }
+
+    pub(super) fn set_policy(&mut self, edit: impl FnOnce(&mut LockoutPolicy)) {
+        let mut policy = self.state.policy.limits().unwrap();
+        edit(&mut policy);
+        self.state.policy = AccountPolicy::Own(Lockout::After(policy));
+    }
+
+    pub(super) fn wait(&mut self, seconds: f64) {
+        let time = Duration::from_millis((seconds * 1e3).round() as u64);
+        self.now = self.now.after(time);
+        self.state.read_at = self.state.read_at.after(time);
+    }
+
+    /// Sets a password at the directory.
+    pub(super) fn change_just_now(&mut self, password: &'static str) {
+        self.wait(0.01);
+        let version = PasswordVersion::from_bits(self.state.password_version.bits() + 1).unwrap();
+        (self.right, self.state.password_version) = (password, version);
+        self.state.changed = match self.state.changed {
+            PasswordChange::Entry(_) => PasswordChange::Entry(self.state.read_at),
+            _ => PasswordChange::Password(self.state.read_at),
+        };
+        if !self.state.directory.keeps_failures_after_change() {
+            self.unlock();
+        }
+    }
+
+    pub(super) fn change(&mut self, password: &'static str) {
+        self.change_just_now(password);
+        self.wait(3.0);
+    }
+
+    pub(super) fn unlock(&mut self) {
+        (self.state.failures, self.state.last_failure) = (self.state.failures.map(|_| 0), None);
+    }
+
+    pub(super) fn fail_elsewhere(&mut self, times: u32) {
+        self.wait(0.01);
+        self.state.failures = self.state.failures.map(|failures| failures + times);
+        self.state.last_failure = Some(self.state.read_at);
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.wait(0.01);
+        self.cache.flush(FlushScope::Name(b"a"), self.now);
+    }
+
+    fn read(&self) -> Read {
+        let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
+        let lockout = self.state.policy.limits().map(Lockout::After);
+        Read { found, server: ServerTag(self.server), kind: Some(self.state.directory), lockout }
+    }
+
+    /// Returns the steps of a bind, but for the reads after a failure. A read that the bind can do without is a "glance".
+    pub(super) fn bind(&mut self, name: &str, password: &str) -> String {
+        self.wait(0.01);
+        self.last = LastBind::default();
+        let credential = self.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
+        let (out, source) = (&mut Output::default(), Source::from(IpAddr::from([10, 0, 0, self.source])));
+        let begun = Flow::begin(&(&*self, name, password), &credential, source, self.protection.clone(), out);
+        let Begun::Open(mut flow, mut step) = begun else { return "remembered".to_owned() };
+        let mut steps = Vec::<String>::new();
+        loop {
+            let is_sent = steps.last().is_some_and(|last| last == "send");
+            let (words, happened) = self.perform(step, &flow, password, is_sent);
+            steps.extend((!is_sent).then_some(words));
+            assert_eq!(flow.has_ended(), happened.is_none(), "{steps:?}");
+            let Some(happened) = happened else { return steps.join(" ") };
+            assert!(steps.len() < 20 && self.last.reads_after.len() < 20, "{steps:?}");
+            step = flow.advance(&(&*self, name, password), happened, out);
+        }
+    }
+
+    fn perform(&mut self, step: Step<()>, flow: &Flow, password: &str, is_sent: bool) -> (String, Option<Happened>) {
+        let (words, happened) = match step {
+            Step::AskOwner => ("owner", Some(Happened::OwnerAnswered(Permit::Go))),
+            Step::Lock(AccountLock::Budget(_)) => ("budget", Some(Happened::Locked(self.lock_result))),
+            Step::Lock(AccountLock::Password(..)) => ("password", Some(Happened::Locked(self.lock_result))),
+            Step::TakeSlot(slots) => return (format!("slot/{}", slots.count), Some(Happened::Slot(self.slot_result))),
+            Step::Read { after, is_needed } => {
+                self.wait(after.as_secs_f64());
+                self.last.reads_after.extend(is_sent.then_some(after));
+                let is_glance = !is_needed && self.protection.soft_lockout.is_some();
+                let words = if after.is_zero() { if is_glance { "glance" } else { "read" } } else { "wait read" };
+                (words, Some(Happened::Read(Some(self.read()))))
+            }
+            Step::Send { unprotected } => {
+                (self.last.unprotected, self.last.counted_account) = (unprotected, flow.counted_account());
+                self.last.was_remembered = flow.was_remembered();
+                ("send", Some(Happened::Answered(self.answer(password))))
+            }
+            Step::PassAnswer(settlement) => {
+                (self.last.settlement, self.last.spray_evidence) = (Some(settlement), settlement.spray_evidence);
+                ("", None)
+            }
+            Step::Refuse { reason, spray_evidence, verdict: _ } => {
+                (self.last.refusal, self.last.spray_evidence) = (Some(reason), spray_evidence);
+                let words = match reason {
+                    RefusalReason::StillWrong | RefusalReason::Coalesced => "wrong",
+                    RefusalReason::HeldBack { .. } => "held",
+                    RefusalReason::Sprayed => "sprayed",
+                };
+                (words, None)
+            }
+            Step::Fail(_) => ("busy", None),
+            Step::AwaitEqual(()) => panic!("one bind at a time"),
+        };
+        (words.to_owned(), happened)
+    }
+
+    fn answer(&mut self, password: &str) -> Outcome {
+        if !self.answers {
+            return Outcome::Fault;
+        }
+        let is_right = password == self.right;
+        if is_right {
+            self.unlock();
+        } else if self.counts && !self.state.lock.is_in_force() {
+            self.fail_elsewhere(1);
+            if self.state.failures.zip(self.state.policy.limits()).is_some_and(|(count, it)| count >= it.max_failures) {
+                self.state.lock = Lock::ForGood;
+            }
+        }
+        let answer = build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
+        let verdict = Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap();
+        Outcome::Verdict { verdict, upstream: "dc".into() }
+    }
+
+    /// Presents a password under the name "a". Returns true if it reaches the directory.
+    pub(super) fn sends(&mut self, source: u8, password: &str) -> bool {
+        self.source = source;
+        self.bind("a", password).ends_with("send")
+    }
+
+    /// Returns how many of ten guesses from one source are sent.
+    pub(super) fn guesses(&mut self, source: u8) -> usize {
+        let round = self.now.0;
+        (0..10).filter(|number| self.sends(source, &format!("guess {round} {number}"))).count()
+    }
+
+    /// Returns how many of ten guesses are sent, each from a source of its own.
+    pub(super) fn scattered_guesses(&mut self) -> usize {
+        let (round, first) = (self.now.0, self.next_source);
+        self.next_source += 10;
+        (first..first + 10).filter(|source| self.sends(*source, &format!("guess {round} {source}"))).count()
+    }
+}
+
+impl SprayCheck for bool {
+    fn may_refuse(&self) -> bool {
+        *self
+    }
+
+    fn refuses(&self, _: NameKey, _: Option<AccountId>) -> bool {
+        *self
+    }
+}
+
+/// The site, with the name and the password of a bind.
+impl Driver for (&Site, &str, &str) {
+    type Waiter = ();
+    type Ticket = ();
+
+    fn cache(&self) -> &BindCache<()> {
+        &self.0.cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.0.accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        Request::without_controls(self.1.as_bytes(), self.2.as_bytes())
+    }
+
+    fn now(&self) -> Tick {
+        self.0.now
+    }
+
+    fn new_waiter(&self) -> ((), ()) {
+        ((), ())
+    }
+
+    fn is_owned_by_another(&self, _: &Credential) -> bool {
+        self.1 == "foreign"
+    }
+
+    fn members(&self) -> u32 {
+        self.0.members
+    }
+
+    fn sprays(&self) -> Option<&dyn SprayCheck> {
+        self.0.refuses_sprays.as_ref().map(|refuses| refuses as &dyn SprayCheck)
+    }
+}

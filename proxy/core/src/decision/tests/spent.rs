@@ -1,0 +1,95 @@
+//! The failures that count although the counter does not show them.
+
+use std::time::Duration;
+
+use super::site::Site;
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
+
+/// Returns how many guesses are sent once the counter shows none of three failures, so many seconds after them.
+fn after_three(mut site: Site, seconds: f64, happen: impl FnOnce(&mut Site)) -> usize {
+    site.set_policy(|policy| policy.lockout = None);
+    assert_eq!(site.scattered_guesses(), 3);
+    site.unlock();
+    happen(&mut site);
+    site.wait(seconds);
+    site.counts = true;
+    site.scattered_guesses()
+}
+
+fn unshown(site: Site) -> Site {
+    Site { counts: false, ..site }
+}
+
+fn hidden(mut site: Site) -> Site {
+    site.state.failures = None;
+    site
+}
+
+#[test]
+fn an_unlock_at_the_directory_gives_the_budget_back() {
+    for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory] {
+        assert_eq!(after_three(Site::soft(kind, 5), 0.0, |_| {}), 3);
+    }
+}
+
+#[test]
+fn a_failure_counts_while_it_may_be_on_its_way() {
+    let elsewhere = |site: &mut Site| site.server = 2;
+    assert_eq!([58.0, 61.0].map(|seconds| after_three(Site::soft(OpenLdap, 5), seconds, elsewhere)), [0, 3]);
+    assert_eq!([298.0, 301.0].map(|seconds| after_three(unshown(Site::soft(OpenLdap, 5)), seconds, |_| {})), [0, 3]);
+    assert_eq!([1.0, 2.1].map(|seconds| after_three(unshown(Site::soft(FreeIpa, 5)), seconds, |_| {})), [0, 3]);
+    assert_eq!(after_three(Site::soft(ActiveDirectory, 5), 9_000.0, elsewhere), 0);
+    assert_eq!(after_three(hidden(Site::soft(OpenLdap, 5)), 9_000.0, |_| {}), 0);
+}
+
+#[test]
+fn a_failure_ends_with_the_window() {
+    let window = |site: &mut Site| site.set_policy(|policy| policy.window = Some(Duration::from_secs(100)));
+    assert_eq!([101.0, 102.0].map(|seconds| after_three(hidden(Site::soft(OpenLdap, 5)), seconds, window)), [0, 3]);
+}
+
+#[test]
+fn a_failure_ends_with_a_change_that_clears_the_counter() {
+    let change = |site: &mut Site| site.change("new");
+    assert_eq!([OpenLdap, FreeIpa].map(|kind| after_three(hidden(Site::soft(kind, 5)), 0.0, change)), [4, 1]);
+}
+
+#[test]
+fn a_failure_ends_with_a_success_unless_a_provider_may_have_it() {
+    let logged_in = |mut site: Site| (site.sends(1, "right"), site).1;
+    let login = |site: &mut Site| assert!(site.sends(1, "right"));
+    assert_eq!(after_three(hidden(logged_in(Site::soft(OpenLdap, 5))), 0.0, login), 3);
+    assert_eq!(after_three(unshown(logged_in(Site::soft(FreeIpa, 5))), 0.0, login), 3);
+    assert_eq!(after_three(unshown(logged_in(Site::soft(OpenLdap, 5))), 0.0, login), 0);
+}
+
+#[test]
+fn an_unlock_ends_failures_that_the_counter_showed_late() {
+    let shows_late = |site: &mut Site| {
+        site.fail_elsewhere(3);
+        assert_eq!(site.scattered_guesses(), 0);
+        site.unlock();
+    };
+    assert_eq!(after_three(unshown(Site::soft(OpenLdap, 5)), 0.0, shows_late), 3);
+}
+
+#[test]
+fn failures_count_by_our_clock_while_the_directory_lists_them_as_older() {
+    let behind = |site: &mut Site| site.state.last_failure = Some(site.state.read_at.before(Duration::from_secs(300)));
+    assert_eq!([OpenLdap, FreeIpa].map(|kind| after_three(Site::soft(kind, 5), 0.0, behind)), [0, 3]);
+}
+
+#[test]
+fn the_failures_at_two_controllers_add_up() {
+    let mut site = Site::soft(ActiveDirectory, 5);
+    assert!(site.sends(1, "first"));
+    site.unlock();
+    site.server = 2;
+    assert_eq!(site.scattered_guesses(), 2);
+}
+
+#[test]
+fn a_failure_that_active_directory_did_not_count_costs_nothing() {
+    let mut site = unshown(Site::soft(ActiveDirectory, 5));
+    assert_eq!(site.guesses(1), 10);
+}

@@ -1,0 +1,251 @@
+//! What a bind waits for, and what is said about it.
+
+use std::time::Duration;
+
+use bindproxy_config::{SoftLockout, UnresolvedNames};
+
+use super::site::Site;
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
+use crate::account::{AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
+use crate::decision::Found;
+use crate::decision::forwarded::UnprotectedAttempt;
+use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult};
+use crate::store::sprays::SprayEvidence;
+
+fn after_login(mut site: Site) -> Site {
+    site.bind("a", "right");
+    site
+}
+
+#[test]
+fn a_good_password_is_sent_without_a_read_until_something_has_failed() {
+    let mut site = Site::soft(OpenLdap, 5);
+    assert_eq!(site.bind("a", "right"), "read budget read send");
+    assert_eq!(site.last.counted_account, Some(site.state.account));
+    assert_eq!(site.bind("a", "right"), "slot/3 send");
+    assert_eq!(site.guesses(2), 2);
+    assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["slot/1 glance send", "slot/3 send"]);
+
+    let mut site = after_login(Site::reading(OpenLdap, 5));
+    site.guesses(2);
+    assert_eq!((site.bind("a", "right").as_str(), site.last.counted_account), ("send", None));
+}
+
+#[test]
+fn a_good_password_is_sent_whatever_becomes_of_its_read() {
+    for found in [Found::Late, Found::Unreadable] {
+        let mut site = after_login(Site::soft(OpenLdap, 5));
+        site.guesses(2);
+        site.found = Some(found);
+        assert_eq!(site.bind("a", "right"), "slot/1 glance send");
+    }
+}
+
+#[test]
+fn members_share_the_logins_that_may_be_in_flight() {
+    for (threshold, members, slots) in [(2, 1, 1), (5, 1, 3), (10, 3, 2), (5, 9, 1)] {
+        let mut site = after_login(Site { members, ..Site::soft(OpenLdap, threshold) });
+        assert_eq!(site.bind("a", "right"), format!("slot/{slots} send"));
+    }
+}
+
+#[test]
+fn an_account_whose_logins_overlap_is_read_once_a_minute() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    site.state.policy = AccountPolicy::Own(Lockout::Never);
+    site.wait(61.0);
+    assert_eq!(site.bind("a", "right"), "slot/3 send");
+    site.slot_result = SlotResult::AmongOthers;
+    assert_eq!(site.bind("a", "right"), "slot/3 glance send");
+    site.wait(59.0);
+    assert_eq!(site.bind("a", "right"), format!("slot/{} send", u32::MAX));
+}
+
+#[test]
+fn a_login_that_gets_no_slot_is_sent_and_said_to_be_unprotected() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    site.slot_result = SlotResult::Missed;
+    assert_eq!(site.bind("a", "right"), "slot/3 send");
+    assert_eq!(site.last.unprotected, Some(UnprotectedAttempt::TooManyLogins));
+}
+
+#[test]
+fn a_good_password_takes_turns_with_guesses_where_an_unseen_change_could_lock() {
+    let last = Some(UnprotectedAttempt::LastAttempt);
+    let in_turn = "slot/1 glance budget slot/1 glance send";
+    for (kind, has_changed_before, failures, steps, unprotected) in [
+        (FreeIpa, true, 2, "slot/1 glance send", None),
+        (FreeIpa, true, 3, in_turn, None),
+        (FreeIpa, true, 4, in_turn, last),
+        (OpenLdap, false, 4, in_turn, last),
+        (OpenLdap, true, 4, "slot/1 glance send", None),
+        (ActiveDirectory, true, 4, "slot/1 glance send", None),
+    ] {
+        let mut site = Site::soft(kind, 5);
+        site.state.changed = if has_changed_before { site.state.changed } else { PasswordChange::Never };
+        site.bind("a", "right");
+        site.bind("a", "guess");
+        site.fail_elsewhere(failures - 1);
+        assert_eq!(
+            (site.bind("a", "right").as_str(), site.last.unprotected),
+            (steps, unprotected),
+            "{kind:?} {failures}"
+        );
+    }
+}
+
+#[test]
+fn only_a_good_password_goes_on_without_the_lock_on_the_budget() {
+    let mut site = after_login(Site::soft(FreeIpa, 5));
+    site.scattered_guesses();
+    site.lock_result = Err(FlowError::TimedOut);
+    assert_eq!([site.bind("a", "guess"), site.bind("a", "right")], ["budget busy", "slot/1 glance budget glance send"]);
+    assert_eq!(site.last.unprotected, Some(UnprotectedAttempt::TooManyLogins));
+    let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::reading(OpenLdap, 5) };
+    assert_eq!(site.bind("a", "guess"), "read password read send");
+}
+
+#[test]
+fn names_with_the_same_password_take_turns() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    assert_eq!(site.bind("b", "right"), "read password slot/1 glance send");
+    site.wait(2.0);
+    assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["password slot/3 send", "slot/3 send"]);
+}
+
+#[test]
+fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded() {
+    let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
+    assert_eq!([site.bind("foreign", "right"), site.bind("foreign", "right")], ["owner send", "send"]);
+    assert_eq!([site.bind("foreign", "old"), site.bind("foreign", "old")], ["owner send", "remembered"]);
+    assert!(site.last.reads_after.is_empty());
+}
+
+#[test]
+fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    site.change("new");
+    site.answers = false;
+    assert_eq!(site.bind("b", "guess"), "read budget read wait read send");
+    site.answers = true;
+    assert_eq!([site.bind("a", "right"), site.bind("b", "right")], ["budget read send", "budget read wrong"]);
+
+    for (password, steps) in [("new", "read password read send"), ("right", "read password read wait read send")] {
+        let mut site = after_login(Site::reading(OpenLdap, 5));
+        site.change("new");
+        assert_eq!(site.bind("b", password), steps);
+    }
+}
+
+#[test]
+fn a_counter_that_is_late_is_read_twice_more() {
+    for (site, reads) in [
+        (Site { counts: false, ..Site::soft(DirectoryServer389, 5) }, &[0, 30, 120][..]),
+        (Site::soft(DirectoryServer389, 5), &[0]),
+        (Site { counts: false, ..Site::soft(OpenLdap, 5) }, &[0]),
+        (Site { counts: false, ..Site::reading(DirectoryServer389, 5) }, &[0]),
+        (Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) }, &[]),
+    ] {
+        let mut site = site;
+        site.bind("a", "guess");
+        assert_eq!(site.last.reads_after.iter().map(Duration::as_millis).collect::<Vec<_>>(), reads);
+    }
+}
+
+#[test]
+fn an_account_that_is_not_read_is_not_taken_for_safe() {
+    use UnprotectedAttempt::*;
+    assert_eq!(Site { found: Some(Found::Late), ..Site::soft(OpenLdap, 5) }.bind("a", "guess"), "read busy");
+    assert_eq!(Site { found: Some(Found::Late), ..Site::reading(OpenLdap, 5) }.bind("a", "guess"), "read send");
+    let state = Site::soft(OpenLdap, 5).state;
+    let (assumed, never) = (state.policy.limits().map(Lockout::After).unwrap(), AccountPolicy::Own(Lockout::Never));
+    for (found, sent, reason) in [
+        (Found::Unreadable, 2, Some(Unreadable)),
+        (Found::Nobody, 2, Some(UnresolvedName)),
+        (Found::Account(AccountState { failures: None, ..state.clone() }), 2, Some(HiddenCounter)),
+        (Found::Account(AccountState { lock: Lock::Hidden, ..state.clone() }), 2, Some(HiddenLock)),
+        (Found::Account(AccountState { changed: PasswordChange::Hidden, ..state.clone() }), 2, Some(HiddenChange)),
+        (
+            Found::Account(AccountState { policy: AccountPolicy::Assumed(assumed), ..state.clone() }),
+            2,
+            Some(UnknownPolicy),
+        ),
+        (Found::Account(AccountState { policy: AccountPolicy::Unknown, ..state.clone() }), 2, Some(UnknownPolicy)),
+        (Found::Account(AccountState { policy: never, failures: None, ..state.clone() }), 10, None),
+    ] {
+        let mut site = Site { found: Some(found), counts: false, ..Site::soft(OpenLdap, 5) };
+        site.bind("a", "first");
+        assert_eq!((site.last.unprotected, (site.guesses(1) + 1).min(10)), (reason, sent));
+    }
+}
+
+#[test]
+fn names_without_an_account_can_be_refused() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.protection.soft_lockout =
+        Some(SoftLockout { unresolved_names: UnresolvedNames::Refuse, ..SoftLockout::default() });
+    assert!(site.sends(1, "right"));
+    site.found = Some(Found::Nobody);
+    assert_eq!(site.bind("b", "right"), "read budget read held");
+}
+
+#[test]
+fn the_first_password_that_is_held_back_says_so() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.fail_elsewhere(3);
+    let began = ["one", "two"].map(|guess| (site.bind("a", guess), site.last.refusal).1);
+    assert_eq!(began, [Some(3), None].map(|began_at| Some(RefusalReason::HeldBack { began_at })));
+}
+
+#[test]
+fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.protection.is_shadow = true;
+    let mut bind = |name, password| {
+        assert_eq!(site.bind(name, password), "glance send");
+        let settlement = site.last.settlement.unwrap();
+        (site.last.was_remembered, settlement.would_be_refused.unwrap(), settlement.has_locked)
+    };
+    assert_eq!([bind("a", "old"), bind("a", "old")], [(false, false, false), (true, true, false)]);
+    assert_eq!([bind("b", "old"), bind("a", "other")], [(false, true, false), (false, false, false)]);
+    assert_eq!([bind("a", "fifth"), bind("a", "sixth")], [(false, false, true), (false, false, false)]);
+}
+
+#[test]
+fn a_sprayed_password_passes_only_if_it_is_good_or_after_a_flush() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    site.bind("b", "guess");
+    site.refuses_sprays = Some(true);
+    assert_eq!(site.bind("a", "other"), "sprayed");
+    assert!(site.sends(1, "right") && site.bind("b", "right").ends_with("send"));
+    site.flush();
+    site.wait(1.0);
+    assert!(site.sends(1, "other"));
+}
+
+#[test]
+fn a_guess_is_a_password_that_was_never_right_at_an_account_that_is_open() {
+    let mut site = after_login(Site { refuses_sprays: Some(false), ..Site::soft(OpenLdap, 5) });
+    let guess = Some(SprayEvidence::Guess(Some(site.state.account)));
+    let evidence = |site: &mut Site, password| (site.sends(1, password), site.last.spray_evidence);
+    assert_eq!(
+        [evidence(&mut site, "right"), evidence(&mut site, "one")],
+        [(true, Some(SprayEvidence::Right)), (true, guess)]
+    );
+    site.change("new");
+    site.fail_elsewhere(4);
+    assert_eq!([evidence(&mut site, "two"), evidence(&mut site, "right")], [(false, guess), (false, None)]);
+    site.unlock();
+    assert_eq!(evidence(&mut site, "right"), (true, None));
+}
+
+#[test]
+fn the_time_of_a_failure_is_a_sample_of_the_clock() {
+    for counts in [true, false] {
+        let mut site = Site { counts, ..Site::soft(OpenLdap, 5) };
+        site.fail_elsewhere(1);
+        site.bind("a", "guess");
+        let written = site.last.settlement.unwrap().clock_sample.map(|sample| sample.written);
+        assert_eq!(written, site.state.last_failure.filter(|_| counts));
+    }
+}

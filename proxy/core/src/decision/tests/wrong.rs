@@ -1,0 +1,192 @@
+//! For how long a refusal makes a password wrong.
+
+use super::site::Site;
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, OpenLdap};
+use crate::account::{Lock, PasswordChange};
+use crate::decision::Found;
+
+const TTL: f64 = 900.0;
+const DAY: f64 = 86_400.0;
+
+/// Lets a password fail, and returns for each pause whether it is sent after it: under the same name, and under others.
+fn sent_after<const N: usize>(site: impl Fn() -> Site, password: &str, pauses: [f64; N]) -> [bool; N] {
+    let [same, other] = ["a", "b"].map(|name| {
+        pauses.map(|pause| {
+            let mut site = site();
+            assert!(site.sends(1, password));
+            site.wait(pause);
+            site.bind(name, password).ends_with("send")
+        })
+    });
+    assert_eq!(same, other, "under the same name, and under another");
+    same
+}
+
+fn with(edit: fn(&mut Site)) -> impl Fn() -> Site {
+    move || {
+        let mut site = Site::reading(OpenLdap, 5);
+        edit(&mut site);
+        site
+    }
+}
+
+#[test]
+fn a_counted_failure_holds_for_a_day() {
+    assert_eq!(sent_after(with(|_| {}), "old", [0.0, DAY - 1.0, DAY + 1.0]), [false, false, true]);
+}
+
+#[test]
+fn a_refusal_during_a_lock_teaches_nothing() {
+    assert_eq!(sent_after(with(|site| site.state.lock = Lock::ForGood), "old", [0.0]), [true]);
+}
+
+#[test]
+fn a_failure_holds_for_its_ttl_where_no_change_need_show() {
+    let edits: [fn(&mut Site); 3] = [
+        |site| site.counts = false,
+        |site| site.state.changed = PasswordChange::Never,
+        |site| site.state.is_edited_since_failure = true,
+    ];
+    for edit in edits {
+        assert_eq!(sent_after(with(edit), "old", [TTL - 1.0, TTL + 1.0]), [false, true]);
+    }
+}
+
+#[test]
+fn a_failure_holds_briefly_after_a_change_or_for_a_good_password() {
+    assert_eq!(sent_after(with(|site| site.change_just_now("new")), "old", [9.0, 11.0]), [false, true]);
+    let outage = with(|site| {
+        site.sends(1, "right");
+        site.right = "nothing";
+    });
+    assert_eq!(sent_after(outage, "right", [9.0, 11.0]), [false, true]);
+}
+
+#[test]
+fn the_former_password_fails_once_even_right_after_the_change() {
+    let rotated = with(|site| {
+        site.sends(1, "right");
+        site.change_just_now("new");
+    });
+    assert_eq!(sent_after(&rotated, "right", [0.0, 11.0, DAY - 1.0]), [false; 3]);
+    for logs_in in [true, false] {
+        let mut site = rotated();
+        site.sends(1, "right");
+        site.unlock();
+        assert!(!logs_in || site.sends(1, "new"));
+        site.wait(11.0);
+        assert_eq!(site.sends(1, "right"), !logs_in, "a second change in the same second clears the counter too");
+    }
+}
+
+#[test]
+fn a_change_that_did_not_show_ends_earlier_failures_and_ties_no_later_ones() {
+    let mut site = Site::reading(OpenLdap, 10);
+    assert!(site.sends(1, "right") && site.sends(1, "early"));
+    site.right = "early";
+    assert!(site.sends(1, "right") && site.bind("b", "early").ends_with("send") && site.sends(1, "old"));
+    site.wait(TTL + 1.0);
+    assert!(site.sends(1, "old"));
+}
+
+#[test]
+fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
+    let mut site = Site::soft(OpenLdap, 5);
+    assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read budget read send", "read wrong"]);
+    assert_eq!(site.bind("b", "old"), "remembered");
+    site.change("new");
+    assert_eq!([site.bind("c", "old"), site.bind("d", "old")], ["read budget read send", "read wrong"]);
+    site.flush();
+    site.wait(1.0);
+    assert_eq!(site.bind("e", "old"), "read budget read send");
+}
+
+#[test]
+fn a_wrong_password_causes_one_read_in_check_seconds() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.bind("a", "old");
+    let steps = [1.9, 0.1, 1.9].map(|seconds| (site.wait(seconds), site.bind("a", "old")).1);
+    assert_eq!(steps, ["remembered", "read wrong", "remembered"]);
+    site.found = Some(Found::Late);
+    let steps = [3.0, TTL].map(|seconds| (site.wait(seconds), site.bind("a", "old")).1);
+    assert_eq!(steps, ["read wrong", "read password read send"]);
+}
+
+#[test]
+fn a_stale_password_without_room_causes_no_read_for_each_try() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.change_just_now("new");
+    site.bind("a", "old");
+    site.fail_elsewhere(2);
+    site.wait(11.0);
+    assert_eq!([site.bind("a", "old"), site.bind("a", "old")], ["password read wrong", "remembered"]);
+    site.unlock();
+    site.wait(2.0);
+    assert_eq!(site.bind("a", "old"), "read password read send");
+}
+
+#[test]
+fn a_password_that_has_failed_for_days_is_tried_once_it_is_set_again() {
+    let mut site = Site::soft(OpenLdap, 5);
+    for _ in 0..10 {
+        site.unlock();
+        assert!(site.sends(1, "printer"));
+        (0..9).for_each(|_| assert!(!site.sends(1, "printer")));
+        site.wait(DAY + 1.0);
+    }
+    assert!(site.sends(1, "printer"));
+    site.change("printer");
+    assert!(site.sends(1, "printer") && site.state.failures == Some(0));
+}
+
+#[test]
+fn writes_to_an_entry_do_not_let_a_slow_device_lock_it() {
+    for displaced in [false, true] {
+        let mut site = Site::reading(DirectoryServer389, 30);
+        site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
+        assert!(site.sends(1, "old"));
+        (0..16).filter(|_| displaced).for_each(|guess| _ = site.bind("b", &guess.to_string()));
+        site.change("right");
+        site.fail_elsewhere(28);
+        assert!(!site.sends(1, "old"), "{displaced}");
+    }
+}
+
+#[test]
+fn a_failure_that_guesses_have_displaced_is_judged_by_its_name() {
+    for (is_changed, is_sent) in [(true, true), (false, false)] {
+        let mut site = Site::reading(OpenLdap, 30);
+        site.sends(1, "old");
+        (0..16).for_each(|guess| _ = site.bind("b", &guess.to_string()));
+        if is_changed {
+            site.change("new")
+        } else {
+            site.wait(DAY + 1.0)
+        }
+        site.state.failures = Some(28);
+        assert_eq!(site.sends(1, "old"), is_sent);
+    }
+}
+
+#[test]
+fn a_refusal_that_active_directory_did_not_count_is_about_the_name() {
+    let mut site = Site { counts: false, right: "nothing", ..Site::soft(ActiveDirectory, 5) };
+    (0..5).for_each(|_| _ = site.bind("FOREIGN\\a", "right"));
+    site.fail_elsewhere(2);
+    assert_eq!(site.bind("FOREIGN\\a", "right"), "remembered");
+    assert!(site.sends(2, "right"));
+}
+
+#[test]
+fn deleted_accounts_are_no_sign_of_an_outage() {
+    let mut site = Site::reading(OpenLdap, 5);
+    let names = ["a", "b", "c"];
+    names.iter().for_each(|name| _ = site.bind(name, "right"));
+    (site.found, site.right) = (Some(Found::Nobody), "nothing");
+    site.wait(61.0);
+    names.iter().for_each(|name| assert!(site.bind(name, "right").ends_with("send")));
+    assert!(!site.cache.distrusts("dc"));
+    (site.found, site.right) = (None, "right");
+    site.wait(2.0);
+    assert!(site.sends(1, "right"), "the account is back");
+}

@@ -1,0 +1,47 @@
+//! Decides by the record of an account whether a password that has failed is still wrong.
+
+use crate::account::decide::{self, CurrentVersion, RememberedFailure};
+use crate::account::{AccountState, PasswordVersion};
+use crate::store::PasswordTags;
+use crate::store::record::{FailedAttempt, Record, Validity};
+use crate::time::Tick;
+
+/// A failure that holds under every name of its account.
+pub(super) struct ValidFailure {
+    pub(super) failure: (Tick, FailedAttempt),
+    /// The version under which a name may remember it.
+    pub(super) version: Option<PasswordVersion>,
+}
+
+/// Returns the failure that makes a password wrong. `forgotten_at` is the time of the last flush.
+pub(super) fn valid_failure(
+    record: &Record,
+    password: PasswordTags,
+    state: &AccountState,
+    forgotten_at: Option<Tick>,
+    now: Tick,
+) -> Option<ValidFailure> {
+    let current = state.password_version;
+    let failure @ (at, failed) = record.failure_under(password, current)?;
+    let changed_unseen = record.changed_unseen(current);
+    if forgotten_at >= Some(at) || changed_unseen > Some(at) {
+        return None;
+    }
+    let (version, is_live) = match failed.validity {
+        Validity::ThisNameOnly => return None,
+        Validity::UntilChange => (Some(current), now < failed.until),
+        Validity::ForTtl => (Some(decide::for_ttl(current)), now < failed.until),
+        Validity::Settling if has_settled(record, state, at) => (Some(current), now < failed.until),
+        Validity::Settling => (None, now < failed.until || decide::is_settling(state)),
+    };
+    let password_version = version.unwrap_or(decide::for_ttl(current));
+    let remembered = RememberedFailure { password_version, expired: !is_live, is_live, age: now.since(at) };
+    let present = CurrentVersion::of(state, changed_unseen.is_some());
+    decide::repeated(&remembered, Some(present)).refuses().then_some(ValidFailure { failure, version })
+}
+
+/// A second change within the same second would have cleared the counter, or made another password right.
+fn has_settled(record: &Record, state: &AccountState, failed_at: Tick) -> bool {
+    !decide::is_settling(state)
+        && (state.failures > Some(0) || record.has_success_under(state.password_version, failed_at))
+}

@@ -1,0 +1,20 @@
+//! Knows the time at each server: by what it tells, or else by the times that it writes for our failed binds.
+
+use std::sync::Arc;
+
+use bindproxy_core::account::{ClockSample, Directory, DirectoryTime};
+
+use super::Reader;
+
+impl Reader {
+    pub(super) fn time_of(&self, server: &str, directory: &Directory) -> DirectoryTime {
+        let lead = directory.clock_lead.or_else(|| self.measured_clocks.lock().get(server).copied());
+        lead.unwrap_or_default().time(self.clock.since_1970())
+    }
+
+    pub fn measure_clock(&self, server: &Arc<str>, sample: ClockSample) {
+        let mut clocks = self.measured_clocks.lock();
+        let lead = clocks.entry(Arc::clone(server)).or_default();
+        *lead = lead.corrected(sample, self.clock.since_1970());
+    }
+}
