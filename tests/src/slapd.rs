@@ -21,6 +21,8 @@ pub const PEOPLE: &str = "ou=people,dc=example,dc=org";
 pub const ADMIN: &str = "cn=admin,dc=example,dc=org";
 pub const ADMIN_PASSWORD: &str = "admin-password";
 
+/// The loader replaces `$LIB` by the directory of the architecture.
+const FAKE_TIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 const CONFIGURATION: &str = "slapd.conf";
 const SASL: &str = "sasl2";
 const PROGRAMS: [&str; 2] = ["/usr/sbin/slapd", "/usr/sbin/slapadd"];
@@ -39,6 +41,10 @@ pub struct Settings {
     pub is_empty: bool,
     /// Access rules in place of those that let everybody read everything.
     pub access: Vec<String>,
+    /// Entries that match this filter cannot log in. slapd has no other way to disable an account.
+    pub disabled: Option<&'static str>,
+    /// The lead of its clock, in seconds. Needs the package libfaketime.
+    pub clock_lead: i32,
     /// Lines of `slapd.conf` that do not belong to the database.
     pub global: &'static str,
     /// The provider side of syncrepl (RFC 4533).
@@ -69,6 +75,7 @@ pub struct Slapd {
     address: SocketAddr,
     secure_address: SocketAddr,
     everywhere: bool,
+    clock_lead: i32,
     authority: Authority,
 }
 
@@ -104,9 +111,10 @@ impl Slapd {
 
         let (address, secure_address) = (ports::free_address(), ports::free_address());
         let everywhere = settings.listens_everywhere;
-        let process = launch(&scratch, address, secure_address, everywhere);
+        let clock_lead = settings.clock_lead;
+        let process = launch(&scratch, [address, secure_address], everywhere, clock_lead);
         watch.report("slapd started");
-        Some(Self { process, scratch, address, secure_address, everywhere, authority })
+        Some(Self { process, scratch, address, secure_address, everywhere, clock_lead, authority })
     }
 
     /// Adds the entries with which an instance that is not empty starts.
@@ -123,7 +131,7 @@ impl Slapd {
 
     /// Starts it again after [`Slapd::stop`], on the same ports, with what it knew; its log goes on.
     pub fn start_again(&mut self) {
-        self.process = launch(&self.scratch, self.address, self.secure_address, self.everywhere);
+        self.process = launch(&self.scratch, [self.address, self.secure_address], self.everywhere, self.clock_lead);
     }
 
     pub fn endpoint(&self) -> Endpoint {
@@ -255,13 +263,16 @@ pub fn listed_people(count: usize, photo_bytes: usize) -> String {
     (0..count).map(person).collect()
 }
 
-fn launch(scratch: &Scratch, address: SocketAddr, secure_address: SocketAddr, everywhere: bool) -> Process {
+fn launch(scratch: &Scratch, [address, secure_address]: [SocketAddr; 2], everywhere: bool, clock_lead: i32) -> Process {
     let [plain, secure] = [address, secure_address]
         .map(|address| if everywhere { SocketAddr::from(([0, 0, 0, 0], address.port())) } else { address });
     let unix = Endpoint::unix(&scratch.join("ldapi")).url();
     let mut command = Command::new("/usr/sbin/slapd");
     command.arg("-f").arg(scratch.join(CONFIGURATION));
     command.arg("-h").arg(format!("ldap://{plain} ldaps://{secure} {unix}")).args(["-d", "256"]);
+    if clock_lead != 0 {
+        command.env("LD_PRELOAD", FAKE_TIME).env("FAKETIME", format!("{clock_lead:+}"));
+    }
     // Debian's slapd looks for the options of SASL in a fixed place.
     if scratch.join(SASL).exists() {
         command = with_file(&command, &scratch.join(SASL), "/etc/ldap/sasl2");
@@ -307,6 +318,8 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
     let global = settings.global;
+    let disabled =
+        settings.disabled.map_or(String::new(), |it| format!("access to filter={it} attrs=userPassword by * none"));
     let version_2 = if settings.allows_version_2 { "allow bind_v2" } else { "" };
     format!(
         "modulepath /usr/lib/ldap
@@ -338,6 +351,7 @@ directory {directory}/db
 maxsize 268435456
 dbnosync
 index objectClass,uid eq
+{disabled}
 access to attrs=userPassword by self write by anonymous auth by * none
 {access}
 overlay ppolicy

@@ -57,7 +57,8 @@ fn a_right_password_that_is_held_back_is_told() {
         assert_eq!(login(&directory.endpoint(), &dn, &format!("guess-{failures}")), 49);
         directory.assert_failures(&dn, failures);
     };
-    fails_elsewhere(1);
+    assert_eq!(login(&proxy.endpoint(), &dn, "typing-error"), 49);
+    directory.assert_failures(&dn, 1);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 49);
     let expected = "told-held-back may need two tries: after 1 failure, bindproxy holds back a new password";
     assert!(sentence(proxy, &dn).starts_with(expected), "{}", sentence(proxy, &dn));

@@ -75,13 +75,13 @@ fn after_a_flush_the_next_password_is_tried() {
     assert!(!directory.locked(dn));
 }
 
-/// Devices keep all kinds of old passwords, and an administrator sets a new one.
+/// Devices keep all kinds of old passwords, and try them as often as would lock. An administrator sets a new one.
 #[test]
 fn a_new_password_is_accepted_beside_six_old_devices() {
     let Some((directory, reading)) = start(&[("softLockout", "reserve: 2"), POLICY]) else { return };
     let dn = account("six-devices");
     let front = reading.proxy.endpoint();
-    let devices = || (0..6).for_each(|device| assert_eq!(login(&front, dn, &format!("device-{device}")), 49));
+    let devices = || (0..18).for_each(|turn| assert_eq!(login(&front, dn, &format!("device-{}", turn % 6)), 49));
     devices();
     reset(directory, dn, "new");
     thread::sleep(SETTLED);
@@ -194,6 +194,7 @@ mod slow {
             lab.wait_until_whole(PATIENCE);
             guess(&lab.some(&[0, 1, 2, 3, 4]), together, 4);
         }
-        counted(together, 1, "after two restarts of all members");
+        // Members that have forgotten the guesser give him the attempt that is kept for the owner, and no more.
+        counted(together, 2, "after two restarts of all members");
     }
 }

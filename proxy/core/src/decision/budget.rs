@@ -85,13 +85,10 @@ impl Budget<'_> {
         }
     }
 
-    /// Returns true if a password that has failed is sent again without the soft lockout.
-    pub(super) fn allows_retry(&self, standing: Standing) -> bool {
+    /// Returns true if a stale password that has failed is sent again without the soft lockout.
+    pub(super) fn allows_retry(&self) -> bool {
         let spent = self.count.spent();
-        if self.is_harmless(spent) {
-            return true;
-        }
-        if standing == Standing::Stale { spent < self.size() } else { !self.would_lock(spent) }
+        self.is_harmless(spent) || spent < self.size()
     }
 
     fn would_lock(&self, spent: u32) -> bool {

@@ -13,7 +13,7 @@ use super::refusal::Refusal;
 
 /// An administrator, or the replication, may remove the cause of a refusal at any time.
 const UNCOUNTED_RETRY: Duration = Duration::from_secs(5);
-/// After this long without a success the password may have been changed, and logins at the same time would all fail.
+/// Logins leave their turns only for this long after a success, and after one of them has waited in vain.
 const PROVEN_FOR: Duration = Duration::from_secs(1);
 
 /// Each group gets one attempt, so no standby can end the reads at the preferred server, nor the other way round.
@@ -25,7 +25,7 @@ pub(super) enum Group {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Permit {
-    /// Log in at once.
+    /// Log in at once, because turns take too long.
     Free,
     /// Log in when no other session and no other member does so in this group.
     InTurn,
@@ -45,6 +45,8 @@ enum Answer {
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, Tick)>,
+    /// When a login last gave up waiting for its turn.
+    missed_turn_at: Option<Tick>,
     /// True once any server has accepted it.
     is_known_good: bool,
     /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
@@ -59,11 +61,18 @@ impl Attempts {
         if let Some(refusal) = self.last.values().find_map(|(answer, _)| answer.counted_in(group)) {
             return Permit::Refused(refusal);
         }
+        let is_recent = |at| now.since(at) < PROVEN_FOR;
         match self.last.get(server) {
-            Some(&(Answer::Accepted, at)) if now.since(at) < PROVEN_FOR => Permit::Free,
+            Some(&(Answer::Accepted, at)) if is_recent(at) && self.missed_turn_at.is_some_and(is_recent) => {
+                Permit::Free
+            }
             Some(&(Answer::Uncounted(refusal), at)) if now.since(at) < UNCOUNTED_RETRY => Permit::Refused(refusal),
             Some(_) | None => Permit::InTurn,
         }
+    }
+
+    pub(super) fn missed_turn(&mut self, now: Tick) {
+        self.missed_turn_at = Some(now);
     }
 
     /// A password that was never right is not tried again. One that was may have met a lock or a replica that was behind.
@@ -150,12 +159,15 @@ mod tests {
     }
 
     #[test]
-    fn logins_take_turns_unless_the_server_has_just_accepted_the_password() {
+    fn logins_take_turns_unless_that_is_slow_and_the_server_has_just_accepted_the_password() {
         let mut attempts = Attempts::default();
-        assert_eq!(attempts.permit("a", Preferred, Tick(0)), Permit::InTurn);
         attempts.accepted(&"a".into(), Tick(0));
+        assert_eq!(attempts.permit("a", Preferred, Tick(1)), Permit::InTurn);
+        attempts.missed_turn(Tick(500));
         assert_eq!([999, 1_000].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
-        assert_eq!(attempts.permit("b", Others, Tick(1)), Permit::InTurn);
+        assert_eq!(attempts.permit("b", Others, Tick(501)), Permit::InTurn);
+        attempts.accepted(&"a".into(), Tick(1_400));
+        assert_eq!([1_499, 1_500].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use bindproxy_core::account::{Directory, Kind, ROUNDING, survey};
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::Tick;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
 use super::attempts::{Attempts, Group, Permit};
@@ -27,6 +27,8 @@ use crate::upstream::connection::bound_as::ReaderId;
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.
 const REFUSAL_LIMIT: Duration = Duration::from_secs(3);
+/// Half the time that a bind waits for a read that it can do without.
+const TURN_WAIT: Duration = Duration::from_millis(250);
 
 /// The reading account with one password. A reload that changes neither keeps it.
 pub(super) struct Login {
@@ -82,14 +84,34 @@ impl Reader {
         }
         let server = connection.target.name.clone();
         let group = self.group_of(&server);
-        if !login.is_free(&server, group)? {
-            let _turn = self.take(&login.turns[group as usize], deadline).await?;
-            if !login.is_free(&server, group)? {
-                let report = self.ask_members(login, &server, group, deadline).await?;
-                return self.send_login(connection, login, group, report, deadline).await;
-            }
+        let (_turn, report) = self.take_turn(login, &server, group, deadline).await?.unzip();
+        self.send_login(connection, login, group, report.flatten(), deadline).await
+    }
+
+    /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None` if
+    /// the login goes without its turn.
+    async fn take_turn<'l>(
+        &self,
+        login: &'l Login,
+        server: &Arc<str>,
+        group: Group,
+        deadline: Tick,
+    ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
+        if login.is_free(server, group)? {
+            return Ok(None);
         }
-        self.send_login(connection, login, group, None, deadline).await
+        let mut turn = Box::pin(async {
+            let turn = self.take(&login.turns[group as usize], deadline).await?;
+            if login.is_free(server, group)? {
+                return Ok(None);
+            }
+            Ok(Some((turn, self.ask_members(login, server, group, deadline).await?)))
+        });
+        if let Ok(taken) = tokio::time::timeout(TURN_WAIT, &mut turn).await {
+            return taken;
+        }
+        login.attempts.lock().missed_turn(login.clock.now());
+        if login.is_free(server, group)? { Ok(None) } else { turn.await }
     }
 
     fn group_of(&self, server: &str) -> Group {

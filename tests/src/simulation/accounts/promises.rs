@@ -148,6 +148,7 @@ impl World {
         let (account, servers) = (login.name.account, self.servers.borrow());
         let mut report = self.report.borrow_mut();
         report.presented += 1;
+        let tries = *self.tries.borrow_mut().entry((account, login.password)).and_modify(|it| *it += 1).or_insert(1);
         report.cached += u64::from(told == Told::Remembered);
         report.held_back += u64::from(told == Told::HeldBack);
         let is_right = |server: usize| {
@@ -169,12 +170,20 @@ impl World {
             let failures = servers[server].read(account, Tick(began.0 - CHECK.as_millis() as u64)).failures;
             failures.is_some_and(|failures| failures > 0 && failures + failures.min(2) >= threshold)
         };
+        // With the soft lockout, a stale password also leaves the last attempt of the budget.
+        let budget = threshold - self.plan.reserve.unwrap_or(2).min(threshold - 2).max(1);
+        let has_no_room_for_stale = |server: usize| {
+            let failures = servers[server].read(account, Tick(began.0 - CHECK.as_millis() as u64)).failures;
+            failures.is_some_and(|failures| failures > 0 && failures + u32::from(self.plan.reserve.is_some()) >= budget)
+        };
         let has_failed = self.were_wrong.borrow().contains(&(account, login.password));
         let is_unfair = match (told, tried) {
             // The same password may have been set again, and nobody can know that without the risk of a lock.
             (Told::HeldBack, _) if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) => {
                 false
             }
+            // It has come as often as the threshold, so it is stale.
+            (_, Some(_)) if tries > threshold && (0..servers.len()).any(has_no_room_for_stale) => false,
             // Under its other name, it may have failed again at a replica that was behind.
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
             // It has been right under one of the names since the last change, and all members know.

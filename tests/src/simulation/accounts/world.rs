@@ -93,6 +93,8 @@ pub(super) struct World {
     pub(super) servers: RefCell<Vec<Directory>>,
     pub(super) histories: RefCell<BTreeMap<(usize, usize), History>>,
     pub(super) tried: RefCell<HashMap<(usize, u32), Tried>>,
+    /// How often each password of an account was presented.
+    pub(super) tries: RefCell<HashMap<(usize, u32), u32>>,
     /// Failures of each account through members.
     pub(super) failures: RefCell<HashMap<usize, u32>>,
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
@@ -130,6 +132,7 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
         servers: RefCell::new(plan.lags.iter().map(|_| Directory::new(plan.settings, plan.accounts)).collect()),
         histories: RefCell::default(),
         tried: RefCell::default(),
+        tries: RefCell::default(),
         failures: RefCell::default(),
         flushed: RefCell::default(),
         were_right: RefCell::default(),

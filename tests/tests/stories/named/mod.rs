@@ -1,9 +1,12 @@
 //! Stories that once ended badly. The directory's counter and what reached the directory are the oracle.
 
 mod budget;
+mod changes;
+mod counters;
 mod old_password;
 mod one_record;
 mod openldap;
+mod rotation;
 
 use std::thread::sleep;
 

@@ -263,7 +263,7 @@ impl<W> Admit<'_, W> {
         };
         let is_sent = match reserve {
             Some(_) => budget.allows(&Candidate { password, source, standing }),
-            None => state.is_none() || !evidence.has_failed() || budget.allows_retry(standing),
+            None => state.is_none() || standing != Standing::Stale || !evidence.has_failed() || budget.allows_retry(),
         };
         let (spent, is_stale, failure) = (budget.count.spent(), standing == Standing::Stale, evidence.failure());
         if is_sent {

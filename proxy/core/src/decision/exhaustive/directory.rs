@@ -30,7 +30,7 @@ pub(super) enum Distortion {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Directory {
+pub(super) struct ModelDirectory {
     kind: Kind,
     distortion: Distortion,
     /// By member, for [`Distortion::ControllerForEachMember`].
@@ -47,7 +47,7 @@ pub(super) struct Directory {
     pub(super) is_locked: bool,
 }
 
-impl Directory {
+impl ModelDirectory {
     pub(super) fn new(kind: Kind, threshold: u32, distortion: Distortion) -> Self {
         Self {
             kind,

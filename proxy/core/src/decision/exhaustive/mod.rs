@@ -5,8 +5,8 @@
 //! * **B2, B3.** While an attempt is left, a new password passes at the first try from a source that has not been
 //!   failing, and at the second try from any.
 //! * **C.** Stale passwords, and a source that goes on guessing, leave an attempt.
-//! * **D.** Without the soft lockout, a password that comes for the first time is always sent, and no bind locks the account
-//!   that a proxy without `directory` would have kept back.
+//! * **D.** Without the soft lockout, a new password is always sent, and no other one locks the account that a proxy without
+//!   `directory` would have kept back.
 //!
 //! `make exhaustive` checks larger worlds.
 
@@ -144,7 +144,7 @@ fn reading_accounts_alone_makes_nothing_worse() {
     check("no soft lockout", |world| {
         let mut cast =
             vec![(device(7, 1), times(2, 3)), (device(8, world.threshold), times(0, 2)), (Guess { source: 1 }, 2)];
-        cast.extend([(PHONE, times(0, 1)), (Change(1), 1), (Pause, 1)]);
+        cast.extend([(PHONE, times(0, 1)), (Change(7), 1), (Pause, 1)]);
         Some(World { has_soft_lockout: false, cast, ..world })
     });
 }

@@ -51,6 +51,18 @@ impl History {
         self.tries.keys().all(|(other, ..)| *other != password)
     }
 
+    pub(super) fn may_be_new(&self, password: Password) -> bool {
+        matches!(self.standing(password), Standing::New | Standing::Doubtful)
+    }
+
+    /// Returns true if the right password is new, and does not reach the directory.
+    pub(super) fn keeps_new_password_out(&self, site: &Site) -> bool {
+        let (mut site, password) = (site.clone(), site.directory.right);
+        site.wait(PAUSE);
+        self.standing(password) == Standing::New
+            && site.bind(Login { member: 0, name: 1, source: 1, password }).is_none()
+    }
+
     pub(super) fn presented(&mut self, login: Login, threshold: u32) {
         let tries = self.tries.entry((login.password, login.member, login.name)).or_default();
         *tries = threshold.min(*tries + 1);

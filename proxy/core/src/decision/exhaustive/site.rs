@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::directory::{Directory, Password};
+use super::directory::{ModelDirectory, Password};
 use crate::decision::Accounts;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
@@ -59,7 +59,7 @@ pub(super) struct OpenBind {
 pub(super) struct Site {
     protection: Protection,
     pub(super) members: Vec<Member>,
-    pub(super) directory: Directory,
+    pub(super) directory: ModelDirectory,
     pub(super) binds: Vec<OpenBind>,
     pub(super) now: Tick,
     next_number: u32,
@@ -106,7 +106,7 @@ impl Driver for Presented<'_> {
 }
 
 impl Site {
-    pub(super) fn new(directory: Directory, members: u64, protection: Protection) -> Self {
+    pub(super) fn new(directory: ModelDirectory, members: u64, protection: Protection) -> Self {
         let member = |number| {
             let cache = BindCache::new(100, fixture::policy());
             cache.set_origin(Origin::new(number));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_config::SoftLockout;
 
-use super::directory::{Directory, Distortion, Password, WINDOW};
+use super::directory::{Distortion, ModelDirectory, Password, WINDOW};
 use super::fingerprint::Fingerprint;
 use super::promises::{History, PAUSE, sends_new_password};
 use super::site::{Login, Site};
@@ -104,7 +104,7 @@ impl World {
         let soft_lockout = self.has_soft_lockout.then(SoftLockout::default);
         let protection = Protection { check_after: Some(Duration::from_secs(2)), soft_lockout, is_shadow: false };
         let site = |protection| {
-            Site::new(Directory::new(self.kind, self.threshold, self.distortion), self.members, protection)
+            Site::new(ModelDirectory::new(self.kind, self.threshold, self.distortion), self.members, protection)
         };
         let without_directory = (!self.has_soft_lockout).then(|| site(Protection::default()));
         let left = self.cast.iter().map(|(_, times)| *times).collect();
@@ -204,7 +204,7 @@ impl State {
         let threshold = site.directory.threshold;
         // With a threshold of 2, the first failure leaves nothing, whatever it is.
         let must_leave_attempt = is_judged && threshold > 2 && history.must_leave_attempt(login, threshold);
-        let is_untried = history.is_untried(login.password);
+        let (is_untried, may_be_new) = (history.is_untried(login.password), history.may_be_new(login.password));
         history.presented(login, threshold);
         let sent = site.bind(login);
         if let Some(sent) = sent {
@@ -212,7 +212,7 @@ impl State {
         }
         if let Some(other) = without_directory {
             let is_kept_back_there = other.bind(login).is_none();
-            let has_harmed = site.directory.is_locked && is_kept_back_there;
+            let has_harmed = site.directory.is_locked && is_kept_back_there && !may_be_new;
             return (has_harmed || (is_untried && sent.is_none())).then_some("D");
         }
         let has_failed = sent.is_some_and(|sent| !sent.is_right && !sent.is_unprotected);
@@ -222,7 +222,7 @@ impl State {
     fn broken_promise(&self, world: &World) -> Option<&'static str> {
         let Self { site, history, .. } = self;
         if !world.has_soft_lockout {
-            return None;
+            return history.keeps_new_password_out(site).then_some("D");
         }
         if site.directory.is_locked {
             return history.breaks_a(site).then_some("A");

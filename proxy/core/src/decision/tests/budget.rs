@@ -254,9 +254,9 @@ fn the_former_password_is_stale_unless_it_may_still_be_right() {
 }
 
 #[test]
-fn without_the_soft_lockout_only_a_password_that_has_failed_is_held_back() {
+fn without_the_soft_lockout_only_a_stale_password_that_has_failed_is_held_back() {
     for (times, failures, is_flushed, is_sent) in
-        [(5, 2, false, true), (5, 3, false, false), (1, 3, false, true), (1, 4, false, false), (5, 4, true, true)]
+        [(5, 2, false, true), (5, 3, false, false), (1, 4, false, true), (5, 4, true, true)]
     {
         let mut site = Site::reading(FreeIpa, 5);
         device(&mut site, "old", times);
@@ -268,4 +268,9 @@ fn without_the_soft_lockout_only_a_password_that_has_failed_is_held_back() {
         assert_eq!(site.sends(OWNER, "old"), is_sent, "{times} {failures} {is_flushed}");
         assert!(site.sends(OWNER, "untried"));
     }
+    let mut site = Site::reading(FreeIpa, 5);
+    site.sends(OWNER, "right");
+    site.change("right");
+    site.fail_elsewhere(4);
+    assert!(site.bind("b", "right").ends_with("send"), "the former password may have been set again");
 }

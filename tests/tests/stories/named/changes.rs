@@ -1,0 +1,105 @@
+//! An account is changed at the directory, and whoever has its right password gets in.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{front, request};
+
+use super::{OWNER, fixture};
+use crate::directory::openldap;
+use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
+use crate::play::PAUSE;
+use crate::setup::{Kind, Policy, Setup};
+
+fn reset(fixture: &Fixture<'_>, password: &str) {
+    assert_eq!(fixture.reset(Place::Elsewhere, password), 0);
+    sleep(SETTLED);
+}
+
+#[test]
+fn the_new_password_gets_in_after_two_forgotten_devices_and_the_phone() {
+    for kind in [Kind::OpenLdap, Kind::DirectoryServer389] {
+        let Some(fixture) = fixture(kind, "forgotten", Setup::under(Policy::for_good(5))) else { return };
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        reset(&fixture, "new");
+        assert_eq!(["tablet", "laptop", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49; 3]);
+        assert_eq!(fixture.try_twice(OWNER, "new"), 0, "{kind:?}");
+    }
+}
+
+/// The owner tries three passwords, each twice, and they use up the budget.
+fn after_three_wrong_tries(user: &str) -> Option<Fixture<'static>> {
+    let fixture = fixture(Kind::Samba, user, Setup::under(Policy::for_good(5)))?;
+    assert_eq!(["one", "two", "three"].map(|password| fixture.try_twice(OWNER, password)), [49; 3]);
+    assert_eq!(fixture.counter().failures, 3);
+    Some(fixture)
+}
+
+#[test]
+fn a_temporary_password_gets_the_answer_that_it_must_be_changed() {
+    let Some(fixture) = after_three_wrong_tries("temporary") else { return };
+    assert_eq!(fixture.reset(Place::Elsewhere, "temporary"), 0);
+    front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdLastSet", "0")]);
+    let answer = fixture.bind(Way { source: 2, ..OWNER }, "temporary");
+    assert!(answer.diagnostic().contains("data 773"), "{answer:?}");
+}
+
+#[test]
+fn a_reset_to_a_password_that_was_tried_lets_it_in() {
+    let Some(fixture) = after_three_wrong_tries("tried-before") else { return };
+    reset(&fixture, "two");
+    assert_eq!(fixture.try_twice(OWNER, "two"), 0);
+}
+
+#[test]
+fn a_password_that_has_failed_after_a_change_gets_in_once_it_is_set_again() {
+    let Some(fixture) = fixture(Kind::OpenLdap, "printer", Setup::under(Policy::for_good(5))) else { return };
+    for next in ["other", "printer"] {
+        (0..6).for_each(|_| assert_eq!(fixture.login(OWNER, "printer"), 49));
+        reset(&fixture, next);
+    }
+    assert_eq!((fixture.forwarded("printer"), fixture.login(OWNER, "printer")), (2, 0));
+}
+
+#[test]
+fn an_account_that_an_access_rule_had_disabled_gets_in_after_the_ttl() {
+    let Some(slapd) = openldap::start(Settings { disabled: Some("(title=disabled)"), ..Settings::default() }) else {
+        return;
+    };
+    let fixture = Fixture::set(&slapd, "on-leave", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(5)) });
+    front::replace(&mut slapd.admin(), fixture.dn(), &[("title", "disabled")]);
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 49);
+    sleep(PAUSE);
+    front::replace(&mut slapd.admin(), fixture.dn(), &[("title", "back")]);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
+}
+
+#[test]
+fn the_phones_of_people_who_have_left_lock_nobody_else() {
+    let Some(slapd) = openldap::shared() else { return };
+    let fixture = Fixture::set(slapd, "stays", Setup { reserve: None, ..Setup::under(Policy::for_good(5)) });
+    let leavers = ["left-1", "left-2", "left-3"].map(|user| slapd.add_user(user, "right"));
+    let phones = || leavers.each_ref().map(|dn| fixture.connect(OWNER).bind(dn, "right"));
+    assert_eq!(phones(), [0; 3]);
+    leavers.iter().for_each(|dn| assert_eq!(slapd.admin().ask(&request::delete(dn)).code(), 0));
+    for _ in 0..12 {
+        assert_eq!((phones(), fixture.login(OWNER, "old")), ([49; 3], 49));
+        sleep(Duration::from_millis(300));
+    }
+    assert_eq!(fixture.counter().failures, 1);
+}
+
+#[test]
+fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
+    let Some(slapd) = openldap::shared() else { return };
+    let fixture = Fixture::set(slapd, "maiden-name", Setup::under(Policy::for_good(5)));
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+    assert_eq!(slapd.admin().ask(&request::modify_dn(fixture.dn(), "uid=married-name")).code(), 0);
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 49);
+    let bind =
+        |source, password: &str| fixture.connect(Way { source, ..OWNER }).bind(&Slapd::dn("married-name"), password);
+    (1..6).for_each(|source| assert_eq!(bind(source, &format!("guess-{source}")), 49));
+    assert_eq!(bind(0, FIRST_PASSWORD), 0);
+}

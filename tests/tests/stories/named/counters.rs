@@ -1,0 +1,74 @@
+//! The counter that is read is not the one that locks.
+
+use bindproxy_tests::balancer::Balancer;
+use bindproxy_tests::front;
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::stale_device::login;
+
+use super::{GUESSER, OWNER};
+use crate::directory::{self, openldap};
+use crate::fixture::{FIRST_PASSWORD, Fixture};
+use crate::proxies::Proxies;
+use crate::setup::{Kind, Policy, Rights, Setup};
+
+#[test]
+fn controllers_behind_one_address_are_one_budget() {
+    let Some(domain) = directory::of(Kind::ThreeControllers) else { return };
+    let (setup, mut admin, controllers) = (Setup::under(Policy::for_good(5)), domain.admin(), domain.servers());
+    domain.add_user(&mut admin, "balanced", "right", Some(setup.policy));
+    let (dn, balancer) = (domain.dn("balanced"), Balancer::start(controllers[1].socket_address()));
+    let reader = domain.dn(&Rights::Full.reader());
+    let proxies = Proxies::start(&setup, domain.kind(), &[Endpoint::tcp(balancer.address())], &reader);
+    let (front, mut staying) = (proxies.member(0).endpoint(), Vec::new());
+    for number in 0..8 {
+        balancer.point_at(controllers[1 + number % 2].socket_address());
+        assert_eq!(login(&front, &dn, &format!("guess-{number}")), 49);
+        // This client keeps the connection, so the next guess needs a new one.
+        let (user, mut client) = (format!("staying-{number}"), front.connect());
+        domain.add_user(&mut admin, &user, "right", None);
+        assert_eq!(client.bind(&domain.dn(&user), "right"), 0);
+        staying.push(client);
+    }
+    assert!(balancer.connections() >= 8, "otherwise this test shows nothing");
+    let counter = domain.counter(&mut admin, &dn, setup.policy);
+    assert_eq!((counter.failures, counter.has_locked), (2, false));
+}
+
+/// As on Debian, this slapd has no `cn=Monitor` that would tell its time.
+fn with_clock(clock_lead: i32, members: usize, story: impl FnOnce(&Fixture<'_>)) {
+    let Some(slapd) = openldap::start(Settings { clock_lead, ..Settings::default() }) else { return };
+    let policy = Policy { window_seconds: Some(120), ..Policy::for_good(5) };
+    story(&Fixture::set(&slapd, "clock", Setup { members, ..Setup::under(policy) }));
+}
+
+#[test]
+fn guesses_do_not_lock_while_the_clock_of_slapd_is_behind() {
+    with_clock(-300, 3, |fixture| {
+        (0..3).for_each(|round| fixture.spend_budget(round));
+        assert_eq!(fixture.counter().failures, 3);
+    });
+}
+
+#[test]
+fn one_failure_measures_the_clock_so_that_those_from_elsewhere_count() {
+    with_clock(-300, 1, |fixture| {
+        assert_eq!(fixture.login(GUESSER, "first"), 49);
+        (0..3).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
+        fixture.spend_budget(0);
+        assert_eq!(fixture.counter().failures, 4);
+    });
+}
+
+#[test]
+fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
+    for clock_lead in [-300, 300] {
+        with_clock(clock_lead, 1, |fixture| {
+            fixture.spend_budget(0);
+            // slapd removes the failures only together with a lock.
+            front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdAccountLockedTime", "000001010000Z")]);
+            fixture.unlock();
+            assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        });
+    }
+}

@@ -1,0 +1,139 @@
+//! The password of an account is changed while many log in with it.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use bindproxy_tests::front::{Front, Request, Script, Server};
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::directory::{Directory, READER_PASSWORD, openldap};
+use crate::proxies::Proxies;
+use crate::setup::{Kind, Policy, Rights, Setup};
+
+/// Lets the logins of one account take time, as a strong hash or a long line does.
+struct SlowLogins {
+    user: &'static str,
+    time: Duration,
+}
+
+impl Script for SlowLogins {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        if request.login().is_some_and(|(name, _)| name.contains(self.user)) {
+            sleep(self.time);
+        }
+        Ok(server.pass(request)?.octets())
+    }
+}
+
+fn slow_front(slapd: &Slapd, user: &'static str, milliseconds: u64) -> Front {
+    Front::before(slapd.endpoint(), Arc::new(SlowLogins { user, time: Duration::from_millis(milliseconds) }))
+}
+
+/// Runs `story` while each client calls `work` with its number again and again. Its argument waits for so many more calls.
+fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&dyn Fn(usize)) + Send) {
+    let (calls, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let more = |count| {
+        let before = calls.load(Ordering::Relaxed);
+        wait::until_true("more logins", PATIENCE * 3, || calls.load(Ordering::Relaxed) >= before + count);
+    };
+    thread::scope(|scope| {
+        for client in 0..clients {
+            let (work, calls, is_over) = (&work, &calls, &is_over);
+            scope.spawn(move || {
+                while !is_over.load(Ordering::Relaxed) {
+                    work(client);
+                    calls.fetch_add(1, Ordering::Relaxed);
+                }
+            });
+        }
+        let told = scope.spawn(|| story(&more)).join();
+        is_over.store(true, Ordering::Relaxed);
+        told.unwrap();
+    });
+}
+
+fn missed_slots(proxies: &Proxies) -> f64 {
+    let reason = [("reason", "too_many_logins")];
+    proxies.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
+}
+
+fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
+    let Some(slapd) = openldap::shared() else { return };
+    let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
+    Directory::add_user(slapd, &mut slapd.admin(), user, "password-0", Some(setup.policy));
+    let (dn, front) = (Slapd::dn(user), slow_front(slapd, user, 3));
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    let name = |client: usize| if client.is_multiple_of(names) { dn.clone() } else { dn.replacen('r', "\\72", 1) };
+    for round in 0..3 {
+        let (former, new) = (format!("password-{round}"), format!("password-{}", round + 1));
+        let work = |client| _ = login(&proxies.member(client).endpoint(), &name(client / members), &former);
+        under_load(50, work, |more| {
+            more(150);
+            assert_eq!(slapd.admin().ask(&slapd.new_password(&dn, None, &new)).code(), 0);
+            more(150);
+        });
+        if missed_slots(&proxies) > 0.0 {
+            return assert!(!proxies.say_safe(), "this machine is too slow for turns, and the proxies must say so");
+        }
+        assert!((1..=3).contains(&slapd.failures(&dn)), "{} failures in round {round}", slapd.failures(&dn));
+        assert_eq!(login(&proxies.member(0).endpoint(), &dn, &new), 0);
+        // OpenLDAP shows two changes within a second as one.
+        sleep(Duration::from_millis(1_100));
+    }
+}
+
+#[test]
+fn a_service_account_is_not_locked_by_a_change_under_load() {
+    rotations_do_not_lock("rotated", 1, 1);
+}
+
+#[test]
+fn a_service_account_with_two_names_is_not_locked_at_three_members() {
+    rotations_do_not_lock("rotated-thrice", 3, 2);
+}
+
+#[test]
+fn logins_that_would_wait_too_long_are_sent_and_the_proxy_says_so() {
+    let Some(slapd) = openldap::shared() else { return };
+    let setup = Setup::under(Policy::for_good(5));
+    Directory::add_user(slapd, &mut slapd.admin(), "overloaded", "right", Some(setup.policy));
+    let (dn, front) = (Slapd::dn("overloaded"), slow_front(slapd, "overloaded", 400));
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    wait::until_true("the survey", PATIENCE, || proxies.say_safe());
+    under_load(20, |_| assert_eq!(login(&proxies.member(0).endpoint(), &dn, "right"), 0), |more| more(20));
+    assert!(missed_slots(&proxies) > 0.0 && !proxies.say_safe());
+    let log = proxies.member(0).log();
+    assert_eq!(
+        log.lines().filter(|line| line.contains("exempt it") && line.contains("overloaded")).count(),
+        1,
+        "{log}"
+    );
+}
+
+#[test]
+fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failure() {
+    let Some(slapd) = openldap::shared() else { return };
+    let setup = Setup { members: 3, reserve: None, ..Setup::under(Policy::for_good(3)) };
+    Directory::add_user(slapd, &mut slapd.admin(), "busy-reader", READER_PASSWORD, Some(setup.policy));
+    let reader = Slapd::dn("busy-reader");
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &reader);
+    let (logins, slow) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let work = |member| {
+        let (name, watch) = (format!("nobody-{}", logins.fetch_add(1, Ordering::Relaxed)), wait::Stopwatch::start());
+        assert_eq!(login(&proxies.member(member).endpoint(), &Slapd::dn(&name), "any"), 49);
+        // Only a login that has waited this long can have left its turn.
+        slow.fetch_add(usize::from(watch.elapsed() >= Duration::from_millis(250)), Ordering::Relaxed);
+    };
+    under_load(3, work, |more| {
+        more(30);
+        assert_eq!(slapd.admin().ask(&slapd.new_password(&reader, None, "next")).code(), 0);
+        more(60);
+    });
+    let (failures, slow) = (slapd.failures(&reader), slow.into_inner());
+    assert!(failures == 1 || slow > 0, "{failures} failures");
+}
