@@ -86,7 +86,7 @@ pub struct LockoutPolicy {
     pub lockout_seconds: i32,
 }
 
-/// Holds back passwords that were not right before, shortly before the directory would lock the account.
+/// Holds back new and stale passwords shortly before the directory would lock the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SoftLockout {

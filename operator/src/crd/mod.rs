@@ -173,7 +173,7 @@ pub struct BindProxySpec {
     /// When the directory locks an account. Default: read from the directory, if directory is given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout_policy: Option<LockoutPolicy>,
-    /// Holds back passwords that were not right before, shortly before the directory would lock the account. Default:
+    /// Holds back new and stale passwords shortly before the directory would lock the account. Default:
     /// off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub soft_lockout: Option<SoftLockout>,

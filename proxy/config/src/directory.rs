@@ -76,7 +76,7 @@ impl Default for People {
     }
 }
 
-/// Holds back passwords that were not right before, shortly before the directory would lock the account.
+/// Holds back new and stale passwords shortly before the directory would lock the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct SoftLockout {

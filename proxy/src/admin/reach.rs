@@ -174,5 +174,18 @@ async fn upstream(
             message: Some(safety.to_string()),
         });
     }
+    let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
+    if let Some((settings, policy)) = soft_lockout.zip(directory.and_then(|directory| directory.policy())) {
+        let (threshold, budget) = (policy.max_failures, policy.budget(settings.reserve));
+        findings.push(Finding {
+            result: CheckResult::Good,
+            about: format!("budget at {}", target.name),
+            message: Some(format!(
+                "a good password is always sent and a wrong one never; of {threshold} failures, new passwords may cause \
+                 {budget} and stale ones {}, and one more after a change or a flush unless that locks",
+                budget.saturating_sub(1).max(1)
+            )),
+        });
+    }
     findings
 }

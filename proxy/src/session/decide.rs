@@ -175,7 +175,7 @@ impl Session {
             name = %self.logged_name(bind),
             source = %self.source,
             failures,
-            "passwords that were not right before are held back, because more failures would lock the account"
+            "new and stale passwords are held back, because more failures would lock the account"
         );
     }
 

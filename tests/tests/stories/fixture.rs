@@ -4,15 +4,17 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_tests::balancer::Balancer;
 use bindproxy_tests::front::Front;
-use bindproxy_tests::ldap::{Connection, Frame};
+use bindproxy_tests::ldap::{Connection, Endpoint, Frame};
 use bindproxy_tests::request;
 use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
+use crate::oracle::history::SLOW;
 use crate::proxies::Proxies;
 use crate::setup::{SPRAYED_NAMES, Setup};
-use crate::tap::Tap;
+use crate::tap::{Span, Tap};
 
 pub(crate) const FIRST_PASSWORD: &str = "right-0";
 /// After this time a change is no longer fresh, and the proxies have seen it.
@@ -47,7 +49,8 @@ pub(crate) struct Fixture<'d> {
     pub(crate) tap: Arc<Tap>,
     user: String,
     admin: Mutex<Connection>,
-    _taps: Vec<Front>,
+    taps: Vec<Front>,
+    balancer: Option<Balancer>,
 }
 
 impl<'d> Fixture<'d> {
@@ -60,10 +63,15 @@ impl<'d> Fixture<'d> {
         assert_eq!(admin.ask(&directory.new_password(&names[0], None, FIRST_PASSWORD)).code(), 0);
         let tap = Arc::new(Tap::new(directory.administrator().0));
         let taps: Vec<_> = directory.servers().into_iter().map(|server| Front::before(server, tap.clone())).collect();
-        let servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
+        let mut servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
+        let setup = Setup { has_one_address: setup.has_one_address && servers.len() > 1, ..setup };
+        let balancer = setup.has_one_address.then(|| Balancer::start(servers[1].socket_address()));
+        if let Some(balancer) = &balancer {
+            servers = vec![Endpoint::tcp(balancer.address())];
+        }
         let proxies = Proxies::start(&setup, directory.kind(), &servers, &directory.dn(&setup.rights.reader()));
         std::thread::sleep(SETTLED.saturating_sub(Duration::from_secs_f64(tap.now())));
-        Self { directory, setup, names, proxies, tap, user: user.to_owned(), admin: Mutex::new(admin), _taps: taps }
+        Self { directory, setup, names, proxies, tap, user: user.to_owned(), admin: Mutex::new(admin), taps, balancer }
     }
 
     pub(crate) fn dn(&self) -> &str {
@@ -75,6 +83,9 @@ impl<'d> Fixture<'d> {
     }
 
     pub(crate) fn connect(&self, way: Way) -> Connection {
+        if let Some(balancer) = &self.balancer {
+            balancer.point_at(self.taps[way.name % self.taps.len()].endpoint().socket_address());
+        }
         let connection =
             self.proxies.member(way.member).endpoint().connect_from(Ipv4Addr::new(127, 0, 1, 1 + way.source));
         // Longer than the proxies wait for a busy directory.
@@ -98,6 +109,34 @@ impl<'d> Fixture<'d> {
             assert_eq!(stranger.bind(&name, password), 49, "{name}");
         }
         self.tap.take();
+    }
+
+    /// Tries a password under the DN while the account has another. Returns how long that took. The tap forgets it.
+    pub(crate) fn login_while_renamed(&self, way: Way, password: &str) -> Span {
+        let (rdn, parent) = self.dn().split_once(',').unwrap();
+        let (other, mut admin) = (format!("{rdn}-x"), self.admin.lock());
+        assert_eq!(admin.ask(&request::modify_dn(self.dn(), &other)).code(), 0);
+        let (code, span) = self.tap.timed(|| self.login(Way { name: 0, ..way }, password));
+        assert_ne!(code, 0);
+        assert_eq!(admin.ask(&request::modify_dn(&format!("{other},{parent}"), rdn)).code(), 0);
+        self.tap.take();
+        span
+    }
+
+    /// Lets three other accounts log in, deletes them, and lets them try again. Returns false if a proxy was too slow to
+    /// see why they fail. The tap forgets them.
+    pub(crate) fn let_others_leave(&self, way: Way) -> bool {
+        let (users, mut admin) = (["a", "b", "c"].map(|letter| format!("{}{letter}x", self.user)), self.admin.lock());
+        let login = |user: &String| self.tap.timed(|| self.connect(way).bind(&self.directory.dn(user), user));
+        for user in &users {
+            self.directory.add_user(&mut admin, user, user, None);
+            login(user);
+            self.directory.entries(user).iter().for_each(|dn| drop(admin.ask(&request::delete(dn))));
+        }
+        let tries = users.each_ref().map(login);
+        assert!(tries.iter().all(|(code, _)| *code != 0), "{tries:?}");
+        self.tap.take();
+        tries.iter().all(|(_, span)| span.ended - span.began <= SLOW)
     }
 
     pub(crate) fn counter(&self) -> Counter {

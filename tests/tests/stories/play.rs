@@ -1,16 +1,18 @@
 //! Plays a story, asks the directory after each step, and lets the oracle judge.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::spray;
 use bindproxy_tests::wait::{self, PATIENCE};
+use parking_lot::Mutex;
 
-use crate::directory::Directory;
+use crate::directory::{Counter, Directory};
 use crate::fixture::{FIRST_PASSWORD, Fixture, Place, Way};
-use crate::oracle::history::{Event, History, Login};
-use crate::oracle::{self, Batch};
+use crate::oracle::history::{Event, History, Login, SLOW};
+use crate::oracle::{self, Batch, Said};
 use crate::setup::Rights;
 use crate::story::{Step, Story};
 
@@ -21,9 +23,11 @@ const SPRAYED: &str = "sprayed-guess";
 /// Returns the number of logins, or the promise that was broken and what happened before.
 pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story) -> Result<usize, String> {
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
+    let fixture = Fixture::set(directory, user, story.setup.clone());
     let mut play = Play {
-        fixture: Fixture::set(directory, user, story.setup.clone()),
-        history: History::new(directory.kind(), story.default, story.setup.clone(), passwords),
+        history: History::new(directory.kind(), story.default, fixture.setup.clone(), passwords),
+        fixture,
+        staying: Vec::new(),
         logins: 0,
         lines: Vec::new(),
     };
@@ -46,6 +50,8 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
 struct Play {
     fixture: Fixture<'static>,
     history: History,
+    /// Behind one address, a client that stays makes the proxy connect to another server.
+    staying: Vec<Connection>,
     logins: usize,
     lines: Vec<String>,
 }
@@ -53,7 +59,23 @@ struct Play {
 impl Play {
     fn step(&mut self, step: Step) -> Result<(), String> {
         match step {
-            Step::Login(way) => drop(self.owner(way)?),
+            Step::Login(way) => {
+                let connection = self.owner(way)?;
+                self.staying.extend(connection.filter(|_| self.fixture.setup.has_one_address));
+            }
+            Step::Rotation { way, clients } => self.rotation(way, clients)?,
+            Step::Rename(way) => {
+                let span = self.fixture.login_while_renamed(way, self.history.right_password());
+                self.history.note(Event::Rename, span);
+                self.flush_unless(span.ended - span.began <= SLOW, way);
+                // The failure of a name without an account holds for `checkSeconds`.
+                thread::sleep(PAUSE);
+            }
+            Step::Leavers(way) => {
+                if !self.fixture.let_others_leave(way) {
+                    self.history.may_be_distrusted = true;
+                }
+            }
             Step::TypingError(way) => drop(self.send(&[(way, format!("typing-error-{}", self.logins))])?),
             Step::TooEarly(way) => drop(self.send(&[(way, self.next_password())])?),
             Step::StaleDevice { way, age, times, at_once } => {
@@ -106,6 +128,56 @@ impl Play {
             }
         }
         Ok(None)
+    }
+
+    /// A failure for which the account could not be read in time is remembered as without `directory`.
+    fn flush_unless(&mut self, was_read: bool, way: Way) {
+        if !was_read {
+            self.event(Event::Flush, |fixture| fixture.proxies.flush(way.member, fixture.dn()));
+        }
+    }
+
+    fn rotation(&mut self, way: Way, clients: usize) -> Result<(), String> {
+        let Some(_) = self.owner(way)? else { return Ok(()) };
+        let (old, new, fixture) = (self.history.right_password().to_owned(), self.next_password(), &self.fixture);
+        let (logins, is_over) = (Mutex::new(Vec::new()), AtomicBool::new(false));
+        let more = |count| {
+            let before = logins.lock().len();
+            wait::until_true("more logins", PATIENCE * 9, || logins.lock().len() >= before + count);
+        };
+        let client = |number| {
+            let way = Way { member: way.member + number, ..way };
+            while !is_over.load(Ordering::Relaxed) {
+                let (code, span) = fixture.tap.timed(|| fixture.login(way, &old));
+                logins.lock().push(Login { password: old.clone(), source: way.source, code, span });
+            }
+        };
+        let changed = thread::scope(|scope| {
+            (0..clients).for_each(|number| drop(scope.spawn(move || client(number))));
+            let story =
+                || (more(clients), fixture.tap.timed(|| fixture.reset(Place::Elsewhere, &new)), more(2 * clients)).1;
+            let changed = scope.spawn(story).join();
+            is_over.store(true, Ordering::Relaxed);
+            changed.expect("the administrator's thread")
+        });
+        assert_eq!(changed.0, 0);
+        self.history.passwords.push(new);
+        self.history.note(Event::Change(Place::Elsewhere), changed.1);
+        let (forwarded, reading) = (fixture.tap.take(), fixture.tap.timed(|| fixture.counter()));
+        let failures = forwarded.iter().filter(|asked| asked.code != 0).count();
+        self.lines.push(format!("{:6.2}     {failures} logins have failed, {:?}", reading.1.ended, reading.0));
+        self.logins += logins.lock().len();
+        let batch = Batch { logins: logins.into_inner(), forwarded, reading, said: self.said(false, reading.0) };
+        oracle::judge_rotation(&mut self.history, batch)
+    }
+
+    /// Asks the proxies only after a lock.
+    fn said(&self, said_safe_before: bool, counter: Counter) -> Said {
+        let proxies = &self.fixture.proxies;
+        Said {
+            safe: said_safe_before || counter.has_locked && proxies.say_safe(),
+            too_many_logins: counter.has_locked && (proxies.name_too_little_room() || proxies.missed_slots() > 0.0),
+        }
     }
 
     fn spray_hits(&mut self, way: Way) -> Result<(), String> {
@@ -198,9 +270,9 @@ impl Play {
         }
         self.lines.push(format!("{:6.2}     {:?}", reading.1.ended, reading.0));
         self.logins += logins.len();
-        let said_safe = said_safe || reading.0.has_locked && fixture.proxies.say_safe();
+        let said = self.said(said_safe, reading.0);
         let results = answered.iter().map(|login| login.code).zip(connections).collect();
-        oracle::judge(&mut self.history, Batch { logins: answered, forwarded, reading, said_safe })?;
+        oracle::judge(&mut self.history, Batch { logins: answered, forwarded, reading, said })?;
         Ok(results)
     }
 }

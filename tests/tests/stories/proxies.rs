@@ -54,6 +54,17 @@ impl Proxies {
         self.members.iter().all(|member| member.metric("bindproxy_lockout_safe", &[]) == 1.0)
     }
 
+    /// Whether `status` says that the logins in flight can lock an account.
+    pub(crate) fn name_too_little_room(&self) -> bool {
+        self.members.iter().any(|it| it.get("/api/v1/status").is_some_and(|(_, body)| body.contains("login in flight")))
+    }
+
+    /// Returns how many logins were sent because they had waited too long for their turn.
+    pub(crate) fn missed_slots(&self) -> f64 {
+        let reason = [("reason", "too_many_logins")];
+        self.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
+    }
+
     fn wait_until_whole(&self) {
         let others = self.members.len() as f64 - 1.0;
         for member in self.members.iter().filter(|_| others > 0.0) {

@@ -15,27 +15,36 @@ use crate::story::{ROUND, Story};
 
 #[test]
 fn openldap() {
-    promises_hold(Kind::OpenLdap, "openldap", 771_226_008..771_226_128);
+    promises_hold(directory::of(Kind::OpenLdap), "openldap", 771_226_008..771_226_128);
+}
+
+#[test]
+fn slapd_with_a_wrong_clock() {
+    promises_hold(
+        directory::openldap::behind().map(|slapd| slapd as _),
+        "slapd_with_a_wrong_clock",
+        4_800_000..4_800_024,
+    );
 }
 
 #[test]
 fn directory_server_389() {
-    promises_hold(Kind::DirectoryServer389, "directory_server_389", 771_226_128..771_226_176);
+    promises_hold(directory::of(Kind::DirectoryServer389), "directory_server_389", 771_226_128..771_226_176);
 }
 
 #[test]
 fn free_ipa() {
-    promises_hold(Kind::FreeIpa, "free_ipa", 4_872_000..4_872_032);
+    promises_hold(directory::of(Kind::FreeIpa), "free_ipa", 4_872_000..4_872_032);
 }
 
 #[test]
 fn samba() {
-    promises_hold(Kind::Samba, "samba", 4_896_000..4_896_012);
+    promises_hold(directory::of(Kind::Samba), "samba", 4_896_000..4_896_012);
 }
 
 #[test]
 fn three_controllers() {
-    promises_hold(Kind::ThreeControllers, "three_controllers", 4_920_000..4_920_012);
+    promises_hold(directory::of(Kind::ThreeControllers), "three_controllers", 4_920_000..4_920_012);
 }
 
 fn asked(variable: &str) -> Option<u64> {
@@ -44,8 +53,8 @@ fn asked(variable: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))
 }
 
-fn promises_hold(kind: Kind, test: &str, usual: Range<u64>) {
-    let Some(directory) = directory::of(kind) else { return };
+fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: Range<u64>) {
+    let Some(directory) = directory else { return };
     let time = asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60));
     let seeds = match (asked("SEED"), time) {
         (first, Some(_)) => first.unwrap_or(0)..u64::MAX,

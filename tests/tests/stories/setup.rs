@@ -73,6 +73,8 @@ pub(crate) struct Setup {
     pub(crate) has_state_file: bool,
     pub(crate) has_short_ttls: bool,
     pub(crate) strategy: &'static str,
+    /// Whether the servers stand behind a balancer, so that the proxies know a single address.
+    pub(crate) has_one_address: bool,
 }
 
 impl Setup {
@@ -91,6 +93,7 @@ impl Setup {
             has_state_file: false,
             has_short_ttls: false,
             strategy: "RoundRobin",
+            has_one_address: false,
         }
     }
 

@@ -38,6 +38,15 @@ pub(crate) enum Step {
     /// The owner logs in and changes her password.
     Change(Place, Way),
     Reset(Place),
+    /// So many clients log in again and again while an administrator sets a new password.
+    Rotation {
+        way: Way,
+        clients: usize,
+    },
+    /// The account has another name for a moment, and the owner's phone tries the old one.
+    Rename(Way),
+    /// Three other accounts are deleted, and their phones go on trying.
+    Leavers(Way),
     /// Guesses that do not pass the proxies.
     LockElsewhere,
     Unlock,
@@ -75,6 +84,17 @@ impl Story {
             steps.insert(random.random_range(0..steps.len()), Step::Spray(way(random)));
             steps.push(Step::SprayHits(way(random)));
         }
+        setup.has_one_address = random.random_bool(0.5);
+        let is_protected = setup.reserve.is_some() && setup.rights == Rights::Full;
+        let upheaval = match random.random_range(0..6) {
+            0 => Some(Step::Rename(way(random))),
+            1 => Some(Step::Leavers(way(random))),
+            2 | 3 if is_protected => Some(Step::Rotation { way: way(random), clients: random.random_range(2..=12) }),
+            _ => None,
+        };
+        if let Some(step) = upheaval {
+            steps.insert(random.random_range(0..steps.len()), step);
+        }
         Self { default, setup, steps }
     }
 }
@@ -106,6 +126,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
         has_state_file: members == 1 && random.random_bool(0.3),
         has_short_ttls: random.random_bool(0.3),
         strategy: ["Priority", "RoundRobin", "Affinity"].choose(random).unwrap(),
+        has_one_address: false,
     }
 }
 

@@ -15,6 +15,8 @@ pub const OLDEST_PROTOCOL: u16 = 1;
 pub(crate) const SEARCH_CACHE: u64 = 1;
 /// The bit of a member that keeps the records of accounts, and includes them in comparisons.
 pub(crate) const ACCOUNT_RECORDS: u64 = 2;
+/// The bit of a member that keeps to its share of the logins that an account may have in flight.
+pub(crate) const LOGIN_SLOTS: u64 = 4;
 
 /// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
 /// previous run.

@@ -21,6 +21,8 @@ pub struct Owners {
     keys: KeyIds,
     /// A member does not have the current hashing key yet, so names are hashed with the previous one.
     by_previous: bool,
+    /// False while one is of a release that sends any number of logins at once.
+    pub all_limit_logins: bool,
 }
 
 /// An attempt, hashed with the key that all owners have.
@@ -36,7 +38,7 @@ impl Owners {
     /// yet.
     #[must_use]
     pub fn new(myself: NodeId, others: impl IntoIterator<Item = NodeId>, keys: KeyIds, by_previous: bool) -> Self {
-        Self { myself, others: others.into_iter().collect(), keys, by_previous }
+        Self { myself, others: others.into_iter().collect(), keys, by_previous, all_limit_logins: true }
     }
 
     #[must_use]

@@ -9,7 +9,7 @@ use std::time::Duration;
 pub use super::spent::FailureCount;
 use super::standing::{Standing, is_held_as_stale};
 use crate::account::{AccountState, Lock, PasswordChange};
-use crate::store::record::{HeldPassword, PresentedPassword, SourceTag};
+use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
 use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
 use crate::time::Tick;
 
@@ -85,10 +85,10 @@ impl Budget<'_> {
         }
     }
 
-    /// Returns true if a stale password that has failed is sent again without the soft lockout.
+    /// Returns true if a stale password that has failed is sent again without the soft lockout. Only the counter decides:
+    /// the members' own count may miss an unlock, and `directory` alone must keep nobody out for that.
     pub(super) fn allows_retry(&self) -> bool {
-        let spent = self.count.spent();
-        self.is_harmless(spent) || spent < self.size()
+        self.count.counter().is_none_or(|counter| self.is_harmless(counter) || counter < self.size())
     }
 
     fn would_lock(&self, spent: u32) -> bool {
@@ -119,14 +119,14 @@ impl Budget<'_> {
     fn has_attempt_of_flush(&self) -> bool {
         let (Some(flushed), FailureCount { record, now, .. }) = (self.forgotten_at, self.count) else { return false };
         let is_used = record.last_success() > Some(flushed)
-            || record.failures().any(|(at, failed)| at > flushed && failed.spent > self.size());
+            || record.failures().any(|(at, failed)| at > flushed && self.is_beyond_budget(&failed));
         now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && !is_used
     }
 
     fn has_attempt_of_change(&self, state: &AccountState) -> bool {
         let (record, current) = (self.count.record, state.password_version);
         let mut since_change = record.failures().filter(|(_, failed)| failed.presented.version == Some(current));
-        if since_change.any(|(_, failed)| failed.spent > self.size()) {
+        if since_change.any(|(_, failed)| self.is_beyond_budget(&failed)) {
             return false;
         }
         // Members that have never met the account know of the change only if no failure has come since.
@@ -135,6 +135,11 @@ impl Budget<'_> {
             _ => false,
         };
         follows_failures || record.awaits_login_after_change(current)
+    }
+
+    /// The logins that were in flight at a change do not use the owner's attempt.
+    fn is_beyond_budget(&self, failed: &FailedAttempt) -> bool {
+        failed.spent > self.size() && !failed.presented.is_stale
     }
 
     fn last_failure(&self) -> Option<Tick> {

@@ -35,6 +35,7 @@ mod pasted;
 mod query;
 mod records;
 mod report;
+mod soft_lockout;
 mod sources;
 mod sprays;
 mod subject;
@@ -240,6 +241,7 @@ impl AdminApi for Api {
                 .collect(),
             upstreams: settings.targets.upstreams().iter().map(|upstream| upstreams::report(upstream)).collect(),
             relays: self.relays.report(),
+            soft_lockout_limits: soft_lockout::limits(&settings.targets, self.shared.gate.cluster().map(AsRef::as_ref)),
             binds: BindCounts::of(&self.shared.metrics),
             cluster: self.peers.report(),
         }

@@ -58,7 +58,7 @@ pub struct AccountReport {
     /// True if the directory hides the lock, so that `locked` says nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lock_hidden: bool,
-    /// With so many failures, the soft lockout holds back passwords that were not right before.
+    /// With so many failures, the soft lockout holds back new passwords.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back_from: Option<u32>,
     /// The passwords that the soft lockout holds back now.

@@ -31,6 +31,9 @@ pub struct StatusReport {
     pub upstreams: Vec<UpstreamReport>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub relays: Vec<RelayReport>,
+    /// The reasons why a change of a busy account's password can lock it although `softLockout` is on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub soft_lockout_limits: Vec<String>,
     /// Binds since the process started.
     pub binds: BindCounts,
     /// The cluster as this member sees it. `None` without a cluster.

@@ -75,7 +75,7 @@ impl Diagnosis<'_> {
                 let wait = match passwords {
                     HeldBack::Unproven => {
                         "Wait until the directory forgets the failures, or reset its count. Or make bindproxy forget the \
-                         failed logins (flush): it then tries one more password, unless that could lock the account. While \
+                         failed logins (flush): it then tries one more new password, unless that could lock the account. While \
                          somebody guesses, that is one that is typed twice, a few seconds apart."
                     }
                     HeldBack::Repeated => "Have the password typed carefully, and once more after a few seconds.",

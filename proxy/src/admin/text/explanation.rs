@@ -23,7 +23,7 @@ pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
         ("in the log", safe(&explanation.short_hash)),
         (
             "last login",
-            if explanation.known_good { "its password is known as right" } else { "none is known" }.to_owned(),
+            if explanation.known_good { "its password is known as good" } else { "none is known" }.to_owned(),
         ),
         ("next bind", safe(&explanation.next)),
     ]);
@@ -93,9 +93,9 @@ fn account_state(account: &AccountReport) -> String {
         failures => format!("{failures} failures count"),
     });
     parts.extend(held_back_from.map(|limit| match held_back {
-        Some(HeldBack::Unproven) => "unknown passwords are held back".to_owned(),
-        Some(HeldBack::Repeated) => "the last attempt is kept for the owner".to_owned(),
-        None => format!("unknown passwords are held back from {limit} on"),
+        Some(HeldBack::Unproven) => "new and stale passwords are held back".to_owned(),
+        Some(HeldBack::Repeated) => "the last attempt is kept for a new password".to_owned(),
+        None => format!("new passwords are held back from {limit} on"),
     }));
     parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));
     parts.extend(entry_changed.as_ref().map(|time| format!("entry changed {}", safe(time))));

@@ -228,6 +228,7 @@ mod tests {
             last_error: Some(evil.to_owned()),
         };
         let report = StatusReport {
+            soft_lockout_limits: Vec::new(),
             version: evil.to_owned(),
             config_hash: evil.to_owned(),
             config_error: Some(evil.to_owned()),

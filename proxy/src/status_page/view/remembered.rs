@@ -69,7 +69,7 @@ fn state(account: &AccountReport) -> Markup {
         @else if account.account_expired { span.tag.bad { "Expired" } }
         @else if account.must_change_password { span.tag.warn { "Password expired" } }
         @else if account.not_now { span.tag.warn { "Not at this time" } }
-        @else if account.held_back.is_some() { span.tag.warn { "Held back" } }
+        @else if account.held_back.is_some() { span.tag.warn { "New passwords held back" } }
         @else if account.unsure.is_some() { span.tag.warn { "Not known" } }
         @else { span.tag.good { "Open" } }
     }

@@ -109,6 +109,7 @@ fn status(name: &str) -> StatusReport {
         entries: 40,
     };
     StatusReport {
+        soft_lockout_limits: Vec::new(),
         version: "0.1.0".to_owned(),
         config_hash: "abc".to_owned(),
         config_error: None,

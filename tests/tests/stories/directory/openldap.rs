@@ -13,6 +13,12 @@ pub(crate) fn shared() -> Option<&'static Slapd> {
     SHARED.get_or_init(|| start(Settings::default())).as_ref()
 }
 
+/// Its clock is five minutes behind.
+pub(crate) fn behind() -> Option<&'static Slapd> {
+    static SHARED: OnceLock<Option<Slapd>> = OnceLock::new();
+    SHARED.get_or_init(|| start(Settings { clock_lead: -300, ..Settings::default() })).as_ref()
+}
+
 /// Starts one with the reading accounts.
 pub(crate) fn start(settings: Settings) -> Option<Slapd> {
     let hide =

@@ -7,7 +7,7 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use bindproxy_tests::front::{Front, Request, Script, Server};
-use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
@@ -57,11 +57,6 @@ fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&d
     });
 }
 
-fn missed_slots(proxies: &Proxies) -> f64 {
-    let reason = [("reason", "too_many_logins")];
-    proxies.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
-}
-
 fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
     let Some(slapd) = openldap::shared() else { return };
     let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
@@ -77,7 +72,7 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
             assert_eq!(slapd.admin().ask(&slapd.new_password(&dn, None, &new)).code(), 0);
             more(150);
         });
-        if missed_slots(&proxies) > 0.0 {
+        if proxies.missed_slots() > 0.0 {
             return assert!(!proxies.say_safe(), "this machine is too slow for turns, and the proxies must say so");
         }
         assert!((1..=3).contains(&slapd.failures(&dn)), "{} failures in round {round}", slapd.failures(&dn));
@@ -99,14 +94,14 @@ fn a_service_account_with_two_names_is_not_locked_at_three_members() {
 
 #[test]
 fn logins_that_would_wait_too_long_are_sent_and_the_proxy_says_so() {
-    let Some(slapd) = openldap::shared() else { return };
+    let Some(slapd) = &openldap::start(Settings::default()) else { return };
     let setup = Setup::under(Policy::for_good(5));
     Directory::add_user(slapd, &mut slapd.admin(), "overloaded", "right", Some(setup.policy));
     let (dn, front) = (Slapd::dn("overloaded"), slow_front(slapd, "overloaded", 400));
     let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
     wait::until_true("the survey", PATIENCE, || proxies.say_safe());
     under_load(20, |_| assert_eq!(login(&proxies.member(0).endpoint(), &dn, "right"), 0), |more| more(20));
-    assert!(missed_slots(&proxies) > 0.0 && !proxies.say_safe());
+    assert!(proxies.missed_slots() > 0.0 && !proxies.say_safe());
     let log = proxies.member(0).log();
     assert_eq!(
         log.lines().filter(|line| line.contains("exempt it") && line.contains("overloaded")).count(),
@@ -136,4 +131,16 @@ fn a_change_of_the_reading_accounts_password_costs_three_busy_members_one_failur
     });
     let (failures, slow) = (slapd.failures(&reader), slow.into_inner());
     assert!(failures == 1 || slow > 0, "{failures} failures");
+}
+
+#[test]
+fn status_says_when_there_are_more_members_than_room() {
+    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    slapd.set_default(&mut slapd.admin(), Policy::for_good(4));
+    for members in [2, 3] {
+        let setup = Setup { members, ..Setup::under(Policy::for_good(4)) };
+        let proxies = Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+        wait::until_true("the survey", PATIENCE, || proxies.say_safe());
+        assert_eq!(proxies.name_too_little_room(), members == 3);
+    }
 }

@@ -52,6 +52,7 @@ pub(crate) enum Event {
     Unlock,
     Flush,
     Restart,
+    Rename,
 }
 
 pub(crate) struct History {
@@ -69,6 +70,8 @@ pub(crate) struct History {
     pub(super) locked: Option<f64>,
     /// When the counter was found cleared after the last lock.
     pub(super) cleared: Option<f64>,
+    /// Whether good passwords of three names have failed while their accounts could not be read, as in an outage.
+    pub(crate) may_be_distrusted: bool,
 }
 
 impl History {
@@ -86,6 +89,7 @@ impl History {
             readings,
             locked: None,
             cleared: None,
+            may_be_distrusted: false,
         }
     }
 

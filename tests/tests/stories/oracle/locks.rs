@@ -1,14 +1,15 @@
 //! Promise A: nothing that passes the proxies locks the account. Where they cannot make sure, they do not say "safe".
 
+use super::Said;
 use super::history::{Event, History};
 use crate::fixture::Place;
 use crate::setup::Rights;
 
 /// Judges a lock that came about through the proxies.
-pub(super) fn judge(history: &History, said_safe: bool) -> Result<(), String> {
+pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     let setup = &history.setup;
     let newest = history.failures.last().expect("a failure before the lock");
-    if newest.has_raced {
+    if newest.has_raced && setup.reserve.is_some() && said.too_many_logins {
         return Ok(());
     }
     // With a hidden counter, the proxies have only their own count, and a flush or a new password overrules it.
@@ -18,12 +19,15 @@ pub(super) fn judge(history: &History, said_safe: bool) -> Result<(), String> {
     if setup.reserve.is_some() && history.knows_policy() && !lost_count {
         return Err("A: the account is locked".to_owned());
     }
-    // Without the soft lockout, "safe" speaks of one old password.
+    // Without the soft lockout, "safe" speaks of one old password that comes one bind at a time.
     let mut last = history.failures.iter().rev().filter(|failure| failure.counts).take(setup.policy.threshold as usize);
     let is_one_password = last.all(|failure| {
-        failure.password == newest.password && !failure.was_slow && failure.span.began > history.last(|_| true)
+        failure.password == newest.password
+            && !failure.was_slow
+            && !failure.has_raced
+            && failure.span.began > history.last(|_| true)
     });
-    if said_safe && (setup.reserve.is_some() || is_one_password) {
+    if said.safe && (setup.reserve.is_some() || is_one_password) {
         return Err("the account is locked, and bindproxy_lockout_safe was 1".to_owned());
     }
     Ok(())

@@ -16,13 +16,40 @@ pub(crate) struct Batch {
     pub(crate) forwarded: Vec<Forwarded>,
     /// What the directory showed afterwards.
     pub(crate) reading: (Counter, Span),
+    pub(crate) said: Said,
+}
+
+/// What the proxies have said about their protection.
+#[derive(Clone, Copy)]
+pub(crate) struct Said {
     /// Whether `bindproxy_lockout_safe` was 1 when the proxies knew the account, or after a lock.
-    pub(crate) said_safe: bool,
+    pub(crate) safe: bool,
+    /// Whether `status` or a metric says that the logins in flight can lock an account.
+    pub(crate) too_many_logins: bool,
+}
+
+/// Adds logins with one password to the history, during which it was changed.
+pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), String> {
+    let Batch { logins, forwarded, reading: (counter, read), said } = batch;
+    let accepted = forwarded.iter().filter(|asked| asked.code == 0).count();
+    if logins.iter().filter(|login| login.code == 0).count() > accepted {
+        return Err("a client was let in without the directory".to_owned());
+    }
+    forwarded.into_iter().for_each(|asked| history.note_forwarded(asked, &logins));
+    if counter.has_locked && history.locked.is_none() {
+        if !said.too_many_logins {
+            return Err("A: the logins in flight have locked the account".to_owned());
+        }
+        history.note_lock(read.ended);
+    }
+    history.note_reading(counter, read);
+    history.logins.extend(logins);
+    Ok(())
 }
 
 /// Adds the batch to the history. The error names the promise that it breaks.
 pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
-    let Batch { logins, forwarded, reading: (counter, read), said_safe } = batch;
+    let Batch { logins, forwarded, reading: (counter, read), said } = batch;
     for login in logins.iter().filter(|login| login.code == 0) {
         if !forwarded.iter().any(|asked| asked.password == login.password && asked.code == 0) {
             return Err(format!("{} was let in without the directory", login.password));
@@ -40,7 +67,7 @@ pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
         }
     }
     if counter.has_locked && history.locked.is_none() {
-        locks::judge(history, said_safe)?;
+        locks::judge(history, said)?;
         history.note_lock(read.ended);
     }
     history.note_reading(counter, read);

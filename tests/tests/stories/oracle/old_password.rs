@@ -5,6 +5,9 @@ use crate::setup::{HOUR, Rights};
 
 /// Judges the newest failure.
 pub(super) fn judge(history: &History) -> Result<(), String> {
+    if history.may_be_distrusted {
+        return Ok(());
+    }
     let (newest, before) = history.failures.split_last().unwrap();
     let reason_to_ask = history.last(|event| event != Event::Restart || history.setup.forgets());
     let since = reason_to_ask.max(history.cleared.unwrap_or(f64::MIN));

@@ -62,7 +62,7 @@ fn may_be_remembered(history: &History, login: &Login) -> bool {
     let ends_it = |event| match event {
         Event::Change(Place::Proxy) | Event::Flush => is_tied,
         Event::Restart => history.setup.forgets(),
-        Event::Change(Place::Elsewhere) | Event::Unlock => false,
+        Event::Change(Place::Elsewhere) | Event::Unlock | Event::Rename => false,
     };
     if (failed..now - history.hearing()).contains(&history.last(ends_it)) {
         return false;
@@ -92,8 +92,7 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
     if failures == 0 || failures + 1 < limit {
         return Some(counting);
     }
-    // A reserve that had to shrink is not open to every new source.
-    let claim = claim(history, login, policy.threshold == limit + reserve)?;
+    let claim = claim(history, login, policy.threshold)?;
     if failures < limit {
         return Some(format!("{counting}, and {claim}"));
     }
@@ -119,18 +118,24 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
 }
 
 /// Says why the login is entitled to an attempt that is kept for the owner.
-fn claim(history: &History, login: &Login, by_source: bool) -> Option<&'static str> {
+fn claim(history: &History, login: &Login, threshold: u32) -> Option<&'static str> {
     let mut tries = history.logins.iter().filter(|earlier| earlier.password == login.password);
-    // A password that has failed, or that came before the last change, looks like a device's.
-    if failure_of(history, login).is_some() || tries.clone().any(|one| one.span.began < history.changed()) {
+    // A password that has failed since the last change is wrong or stale, and so is one that came often before it.
+    let earlier = tries.clone().filter(|one| one.span.began < history.changed() + SEEN).count() as u32;
+    let is_seen = history.shows_state() && history.changed() + SEEN < login.span.began;
+    let failures = || history.failures.iter().filter(|failure| failure.password == login.password);
+    let has_second_chance =
+        is_seen && failures().count() == 1 && failures().all(|it| it.span.ended < history.changed());
+    if earlier >= threshold || (failure_of(history, login).is_some() && !has_second_chance) {
         return None;
     }
     let last_of_source = history.logins.iter().rfind(|earlier| earlier.source == login.source);
-    if by_source && last_of_source.is_none_or(|last| last.code == 0 && last.password == login.password) {
+    if last_of_source.is_none_or(|last| last.code == 0 && last.password == login.password) {
         return Some("her source has not been failing");
     }
     let last = tries.next_back().filter(|last| last.code == 49)?;
-    let is_remembered = last.span.began > history.last(|event| matches!(event, Event::Restart | Event::Flush));
+    let is_remembered =
+        last.span.began > history.last(|event| matches!(event, Event::Restart | Event::Flush | Event::Change(_)));
     (is_remembered && last.span.ended + PAUSE < login.span.began).then_some("she tries again after a pause")
 }
 
@@ -148,6 +153,8 @@ fn most_failures(history: &History, now: f64, policy: Policy) -> u32 {
     let shown = readings.map(|(counter, _)| counter.failures).max().unwrap_or(0);
     let forwarded = history.failures.iter().filter(|failure| failure.span.ended > login);
     let unshown = forwarded.clone().filter(|failure| failure.span.ended > recently && !failure.counts);
-    let own_count = if history.setup.rights == Rights::NoCounter { forwarded.count() } else { 0 };
+    // One controller cannot tell that an unlock has ended the failures at another.
+    let counts_alone = history.setup.rights == Rights::NoCounter || history.setup.has_one_address;
+    let own_count = if counts_alone { forwarded.count() } else { 0 };
     (shown + unshown.count() as u32).max(own_count as u32)
 }

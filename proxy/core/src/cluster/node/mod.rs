@@ -20,7 +20,7 @@ use std::time::Duration;
 use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
 use super::message::{
-    ACCOUNT_RECORDS, Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE,
+    ACCOUNT_RECORDS, Hello, KeyIds, LOGIN_SLOTS, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, SEARCH_CACHE,
 };
 use super::owners::Owners;
 use super::waiter::Waiter;
@@ -145,7 +145,7 @@ impl Node {
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: SEARCH_CACHE | ACCOUNT_RECORDS,
+            features: SEARCH_CACHE | ACCOUNT_RECORDS | LOGIN_SLOTS,
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),
@@ -325,6 +325,7 @@ impl Node {
             |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
         step.cache.set_by_ascii_folding(self.members.iter().any(folds_less));
         self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, by_previous);
+        self.owners.all_limit_logins = owners().all(|member| member.features & LOGIN_SLOTS != 0);
         step.effects.push(NodeEffect::OwnersChanged);
     }
 

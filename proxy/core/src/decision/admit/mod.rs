@@ -326,7 +326,11 @@ impl<W> Admit<'_, W> {
     }
 
     fn unprotected(&self, read: &Read) -> Option<UnprotectedAttempt> {
-        self.protection.enforced_soft_lockout().and_then(|_| hidden(read))
+        self.protection.enforced_soft_lockout().and_then(|_| hidden(read).or(self.out_of_turn()))
+    }
+
+    fn out_of_turn(&self) -> Option<UnprotectedAttempt> {
+        self.admission.is_out_of_turn.then_some(UnprotectedAttempt::TooManyLogins)
     }
 
     fn forwarded(&self, before: Option<Read>) -> Forwarded {
@@ -336,7 +340,7 @@ impl<W> Admit<'_, W> {
             was_known_wrong: false,
             was_good: self.admission.is_good,
             is_stale: false,
-            unprotected: self.admission.is_out_of_turn.then_some(UnprotectedAttempt::TooManyLogins),
+            unprotected: self.out_of_turn(),
             record_key: self.admission.record_key.map(|(record_key, _)| record_key),
             spent: None,
             before: before.map(Box::new),

@@ -97,12 +97,25 @@ impl<W> Admit<'_, W> {
         if is_good {
             return self.missing_slot(record_key, 1).filter(|_| read.policy().is_some()).map(|slots| self.take(slots));
         }
-        // Until a change is noted, the former password is sent without a lock, so it may be failing at this moment.
-        let pause = self.now.until(record.changed_since_login()?.after(LOGIN_ENDS)).min(LOGIN_ENDS);
-        let matters = has_soft_lockout || (record.good_password(password).is_some() && !self.protection.is_shadow);
-        if !matters || pause.is_zero() || std::mem::replace(&mut self.admission.has_waited_for_logins, true) {
+        self.wait_for_logins(record_key, record, password)
+    }
+
+    /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment. The slots
+    /// tell when that has ended at this member; for the others there is only the time.
+    fn wait_for_logins(&mut self, record_key: RecordKey, record: &Record, password: PasswordTags) -> Option<AdmitStep> {
+        let noted_at = record.changed_since_login()?;
+        if let Some(slots) = self.missing_slot(record_key, 1) {
+            return Some(self.take(slots));
+        }
+        let may_have_raced = match self.protection.enforced_soft_lockout() {
+            Some(_) => (self.members)() > 1,
+            None => record.good_password(password).is_some() && !self.protection.is_shadow,
+        };
+        let pause = self.now.until(noted_at.after(LOGIN_ENDS)).min(LOGIN_ENDS);
+        if !may_have_raced || pause.is_zero() || self.admission.has_waited_for_logins {
             return None;
         }
+        self.admission.has_waited_for_logins = true;
         Some(AdmitStep::Read { after: pause })
     }
 

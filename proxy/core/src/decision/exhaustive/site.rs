@@ -1,7 +1,7 @@
 //! Members in front of the directory, with the binds that are under way at them.
 //!
 //! What a member learns reaches the others at once, and leases and locks are granted to one bind at a time: the
-//! simulation of the cluster shows when that holds. A login that was sent without a lock is answered within
+//! simulation of the cluster shows when that holds. A login at another member is answered within
 //! [`LOGIN_ENDS`](crate::decision::LOGIN_ENDS).
 
 use std::net::IpAddr;

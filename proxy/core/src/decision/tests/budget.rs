@@ -274,3 +274,13 @@ fn without_the_soft_lockout_only_a_stale_password_that_has_failed_is_held_back()
     site.fail_elsewhere(4);
     assert!(site.bind("b", "right").ends_with("send"), "the former password may have been set again");
 }
+
+#[test]
+fn the_logins_in_flight_at_a_change_do_not_use_its_attempt() {
+    let mut site = Site::soft(OpenLdap, 10);
+    site.protection.soft_lockout.as_mut().unwrap().reserve = 5;
+    site.sends(OWNER, "right");
+    site.change("new");
+    site.fail_elsewhere(7);
+    assert!(site.sends(OWNER, "right") && site.sends(OWNER, "new"));
+}

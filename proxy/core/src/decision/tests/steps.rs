@@ -123,12 +123,19 @@ fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded() {
 
 #[test]
 fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
-    let mut site = after_login(Site::soft(OpenLdap, 5));
-    site.change("new");
-    site.answers = false;
-    assert_eq!(site.bind("b", "guess"), "read budget read wait read send");
-    site.answers = true;
-    assert_eq!([site.bind("a", "right"), site.bind("b", "right")], ["budget read send", "budget read wrong"]);
+    for (members, steps) in
+        [(1, "read budget read slot/1 read send"), (2, "read budget read slot/1 read wait read send")]
+    {
+        let mut site = after_login(Site { members, ..Site::soft(OpenLdap, 5) });
+        site.change("new");
+        site.answers = false;
+        assert_eq!(site.bind("b", "guess"), steps);
+        site.answers = true;
+        assert_eq!(
+            [site.bind("a", "right"), site.bind("b", "right")],
+            ["budget read slot/1 read send", "budget read wrong"]
+        );
+    }
 
     for (password, steps) in [("new", "read password read send"), ("right", "read password read wait read send")] {
         let mut site = after_login(Site::reading(OpenLdap, 5));
