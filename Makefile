@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation differential stories generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -60,6 +60,14 @@ simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or t
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),100000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
 	  cargo test --locked --package bindproxy-tests --test simulation promises_hold -- --nocapture
 
+exhaustive: ## the promises of the soft lockout in every order of steps, at each kind of directory and thresholds from 2 to 5
+	@.ci/need cargo cc
+	@BINDPROXY_EXHAUSTIVE_LARGE=1 cargo test --locked --release --package bindproxy-core --lib exhaustive -- --nocapture
+
+mutants: ## changes each rule of the decision, and fails if no test notices (ITERATE=1: only those that were missed)
+	@.ci/need cargo cc cargo-mutants
+	@tests/mutants.sh
+
 DIRECTORY ?= openldap directory_server_389 samba active_directory
 # Without SEED it begins somewhere new each time; with SEED alone it replays that one script.
 differential: ## odd but legal LDAP, directly and through the proxy, must be answered alike (STEPS=20000 or MINUTES=20, SEED=7 DIRECTORY=samba SHARING=low)
@@ -83,7 +91,7 @@ stories: ## owners, stale devices and guessers at five directories: the promises
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(TIMED) "build" cargo build --locked --package bindproxy --bins; \
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
-	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 5 \
+	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 6 \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
 
 # By way of target/, so that a fault leaves the committed files as they are.

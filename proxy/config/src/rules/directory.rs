@@ -92,7 +92,7 @@ pub(super) fn soft_lockout(settings: &SoftLockout, config: &Config, report: &mut
         report.problem("softLockout.reserve", &["lockoutPolicy.maxFailures"], cause, remedy);
     }
     if config.cluster.is_none() && config.cache.state_file.is_none() {
-        let cause = "after a restart no password is known as right, so the owner may be refused while somebody guesses";
+        let cause = "after a restart no password is known as good, so the owner may be refused while somebody guesses";
         report.warning("softLockout", &["cache.stateFile"], cause, "write cache.stateFile");
     }
     if config.cluster.as_ref().is_some_and(|cluster| cluster.coordination == Coordination::Local) {

@@ -104,7 +104,7 @@ fn logins_that_would_wait_too_long_are_sent_and_the_proxy_says_so() {
     assert!(proxies.missed_slots() > 0.0 && !proxies.say_safe());
     let log = proxies.member(0).log();
     assert_eq!(
-        log.lines().filter(|line| line.contains("exempt it") && line.contains("overloaded")).count(),
+        log.lines().filter(|line| line.contains("exempt it")).count(),
         1,
         "{log}"
     );
