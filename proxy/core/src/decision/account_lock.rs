@@ -52,3 +52,30 @@ pub fn until_slice(own: u64, all: u64, now: Tick) -> Duration {
     let is_inside = (begins..begins + slice / 2).contains(&at);
     Duration::from_millis(if is_inside { 0 } else { (begins + round - at) % round })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::account::AccountId;
+
+    #[test]
+    fn members_of_all_releases_know_a_lock_by_the_same_bytes() {
+        let account = RecordKey::Account(AccountId([7; 16]));
+        let name = [&b"\0account "[..], &[7; 16]].concat();
+        assert_eq!(AccountLock::Budget(account).login(), (name.clone(), b"turn".to_vec()));
+        assert_eq!(AccountLock::Password(account, PasswordTag(2)).login(), (name, vec![2, 0, 0, 0, 0, 0, 0, 0]));
+    }
+
+    #[test]
+    fn no_client_can_send_the_login_of_a_lock() {
+        assert_eq!(without_reserved(b"\0account x", b"turn"), b"\0turn");
+        assert_eq!(without_reserved(b"\0account x", b"other"), b"other");
+        assert_eq!(without_reserved(b"uid=alice", b"turn"), b"turn");
+    }
+
+    #[test]
+    fn a_member_may_begin_in_the_first_half_of_its_slice() {
+        let waits = [900, 1_099, 1_100, 1_149, 1_150, 1_199].map(|now| until_slice(2, 3, Tick(now)).as_millis());
+        assert_eq!(waits, [200, 1, 0, 0, 250, 201]);
+    }
+}

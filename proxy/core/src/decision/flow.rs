@@ -310,7 +310,7 @@ impl Flow {
         {
             return self.refuse(driver, verdict, RefusalReason::Coalesced, out);
         }
-        if let Some(lease) = self.lease.as_mut().filter(|_| result != SlotResult::Alone) {
+        if let Some(lease) = &mut self.lease {
             lease.begin_again(driver.now());
         }
         self.admit(driver, out, |admit| admit.slot_taken(result))

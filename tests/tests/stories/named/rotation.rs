@@ -103,11 +103,7 @@ fn logins_that_would_wait_too_long_are_sent_and_the_proxy_says_so() {
     under_load(20, |_| assert_eq!(login(&proxies.member(0).endpoint(), &dn, "right"), 0), |more| more(20));
     assert!(proxies.missed_slots() > 0.0 && !proxies.say_safe());
     let log = proxies.member(0).log();
-    assert_eq!(
-        log.lines().filter(|line| line.contains("exempt it")).count(),
-        1,
-        "{log}"
-    );
+    assert_eq!(log.lines().filter(|line| line.contains("exempt it")).count(), 1, "{log}");
 }
 
 #[test]

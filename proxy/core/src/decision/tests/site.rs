@@ -134,7 +134,7 @@ impl Site {
         self.cache.flush(FlushScope::Name(b"a"), self.now);
     }
 
-    fn read(&self) -> Read {
+    pub(super) fn read(&self) -> Read {
         let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
         let lockout = self.state.policy.limits().map(Lockout::After);
         Read { found, server: ServerTag(self.server), kind: Some(self.state.directory), lockout }
@@ -197,7 +197,7 @@ impl Site {
         (words.to_owned(), happened)
     }
 
-    fn answer(&mut self, password: &str) -> Outcome {
+    pub(super) fn answer(&mut self, password: &str) -> Outcome {
         if !self.answers {
             return Outcome::Fault;
         }

@@ -1,0 +1,236 @@
+//! Binds that overlap, step by step.
+
+use std::sync::Arc;
+
+use super::site::Site;
+use crate::account::Kind::{FreeIpa, OpenLdap};
+use crate::decision::ask_owner::Permit;
+use crate::decision::flow::{Begun, Flow};
+use crate::decision::step::{FlowError, Happened, Output, Protection, RefusalReason, SlotResult, Step};
+use crate::store::record::RecordKey;
+use crate::store::{
+    Conclusion, FlushScope, HashKey, Keys, LdapVersion, Outcome, Source, StoreEffect, StorePolicy, Verdict, fixture,
+};
+
+struct Bind {
+    login: (&'static str, &'static str),
+    flow: Box<Flow>,
+    step: Step<()>,
+    out: Output<()>,
+}
+
+impl Bind {
+    fn begin(site: &mut Site, name: &'static str, password: &'static str) -> Self {
+        site.wait(0.01);
+        let (credential, mut out) =
+            (site.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes()), Output::default());
+        let begun =
+            Flow::begin(&(&*site, name, password), &credential, Source::local(), site.protection.clone(), &mut out);
+        let Begun::Open(flow, step) = begun else { panic!("it is remembered") };
+        Self { login: (name, password), flow, step, out }
+    }
+
+    fn tell(&mut self, site: &mut Site, happened: Happened) -> &Step<()> {
+        site.wait(0.01);
+        self.step = self.flow.advance(&(&*site, self.login.0, self.login.1), happened, &mut self.out);
+        &self.step
+    }
+
+    /// Performs all steps before the bind is sent.
+    fn prepare(mut self, site: &mut Site) -> Self {
+        for _ in 0..20 {
+            let happened = match self.step {
+                Step::Lock(_) => Happened::Locked(Ok(())),
+                Step::TakeSlot(_) => Happened::Slot(SlotResult::Alone),
+                Step::Read { .. } => Happened::Read(Some(site.read())),
+                _ => break,
+            };
+            self.tell(site, happened);
+        }
+        self
+    }
+
+    fn finish(mut self, site: &mut Site, outcome: Outcome) -> Self {
+        assert!(matches!(self.step, Step::Send { .. }), "{:?}", self.step);
+        self.tell(site, Happened::Answered(outcome));
+        self.prepare(site)
+    }
+
+    fn send(self, site: &mut Site) -> Self {
+        let outcome = site.answer(self.login.1);
+        self.finish(site, outcome)
+    }
+
+    fn release(&mut self) -> Happened {
+        Happened::Released(Some(self.out.released.remove(0).1))
+    }
+}
+
+fn plain() -> Site {
+    Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) }
+}
+
+fn is_coalesced(step: &Step<()>) -> bool {
+    matches!(step, Step::Refuse { reason: RefusalReason::Coalesced, .. })
+}
+
+fn change_key(site: &Site) {
+    let keys = Keys::new(&HashKey::from_bytes([4; 32]), Some(&HashKey::from_bytes([3; 32])), true);
+    site.cache.set_policy(StorePolicy { keys, ..fixture::policy() });
+}
+
+#[test]
+fn an_equal_bind_shares_a_refusal_and_sends_its_own_after_a_success() {
+    for password in ["old", "right"] {
+        let site = &mut plain();
+        let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "a", password));
+        assert!(matches!(second.step, Step::AwaitEqual(())) && !second.flow.has_ended());
+        let mut first = first.send(site);
+        assert!(first.out.conclusion.is_some() && !first.out.effects.is_empty());
+        let step = second.tell(site, first.release());
+        assert!(if password == "old" { is_coalesced(step) } else { matches!(step, Step::Send { .. }) });
+    }
+}
+
+#[test]
+fn a_bind_that_ends_without_an_answer_hands_its_turn_on() {
+    let ends: [fn(&mut Bind, &mut Site); 3] = [
+        |bind, site| bind.flow.abandon(&site.cache, site.now, &mut bind.out),
+        |bind, site| assert!(matches!(bind.tell(site, Happened::Read(None)), Step::Fail(FlowError::NoDirectory))),
+        |bind, site| assert!(matches!(bind.tell(site, Happened::Slot(SlotResult::Alone)), Step::Fail(_))),
+    ];
+    for end in ends {
+        let site = &mut Site::soft(OpenLdap, 5);
+        let [mut first, mut second, mut third] = [(); 3].map(|()| Bind::begin(site, "a", "old"));
+        end(&mut first, site);
+        assert!(first.flow.has_ended() && first.out.conclusion == Some(Conclusion::Fault));
+        assert!(matches!(second.tell(site, first.release()), Step::Read { .. }));
+        assert!(matches!(third.tell(site, Happened::Released(None)), Step::Fail(FlowError::TimedOut)));
+    }
+}
+
+#[test]
+fn the_owner_of_a_name_may_know_the_answer_or_not_be_there() {
+    let answered = |permit| {
+        let site = &mut plain();
+        Bind::begin(site, "foreign", "old").tell(site, Happened::OwnerAnswered(permit)).clone()
+    };
+    assert!(is_coalesced(&answered(Permit::Answer(Arc::new(Verdict::invalid_credentials())))));
+    assert!(matches!(answered(Permit::Busy), Step::Fail(FlowError::OwnerUnreachable)));
+    assert!(matches!(answered(Permit::TimedOut), Step::Fail(FlowError::TimedOut)));
+}
+
+#[test]
+fn a_failure_that_outlasts_a_change_of_the_key_is_known_under_the_new_one() {
+    let site = &mut plain();
+    let bind = Bind::begin(site, "a", "old");
+    change_key(site);
+    assert!(bind.send(site).flow.credential().previous.is_some());
+    assert_eq!(site.bind("a", "old"), "remembered");
+}
+
+#[test]
+fn a_bind_that_has_waited_through_a_change_of_the_key_meets_those_under_the_new_one() {
+    for has_failed in [true, false] {
+        let site = &mut plain();
+        let mut early = Bind::begin(site, "foreign", "old");
+        // A flush keeps the next bind from waiting for this one.
+        site.cache.flush(FlushScope::Name(b"foreign"), site.now);
+        change_key(site);
+        let mut late = Bind::begin(site, "foreign", "old");
+        late.tell(site, Happened::OwnerAnswered(Permit::Go));
+        let _late = if has_failed { late.send(site) } else { late };
+        let step = early.tell(site, Happened::OwnerAnswered(Permit::Go));
+        assert!(if has_failed { is_coalesced(step) } else { matches!(step, Step::AwaitEqual(())) }, "{step:?}");
+    }
+}
+
+/// Returns two logins with the good password that do not wait for each other, both before their slots.
+fn two_logins(site: &mut Site) -> [Bind; 2] {
+    site.bind("a", "right");
+    let [first, mut second, mut third] = [(); 3].map(|()| Bind::begin(site, "a", "right"));
+    let mut first = first.prepare(site).send(site);
+    second.tell(site, first.release());
+    third.tell(site, first.release());
+    [second, third]
+}
+
+#[test]
+fn a_login_that_has_waited_for_a_slot_gets_the_refusal_of_the_one_before() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    let [first, mut second] = two_logins(site);
+    site.change("new");
+    first.prepare(site).send(site);
+    assert!(is_coalesced(second.tell(site, Happened::Slot(SlotResult::AmongOthers))));
+}
+
+#[test]
+fn the_successes_for_which_a_login_has_waited_do_not_void_its_failure() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    let [first, mut second] = two_logins(site);
+    first.prepare(site).send(site);
+    second.tell(site, Happened::Slot(SlotResult::AmongOthers));
+    site.change("new");
+    second.send(site);
+    assert_eq!(site.bind("a", "right"), "remembered");
+}
+
+#[test]
+fn a_former_password_stays_wrong_in_whatever_order_the_logins_in_flight_end() {
+    for (succeeds, is_first) in [(true, true), (true, false), (false, true)] {
+        let site = &mut Site::soft(OpenLdap, 5);
+        site.bind("b", "right");
+        let [before, after] = two_logins(site).map(|bind| bind.prepare(site));
+        let outcome = succeeds.then(|| site.answer("right"));
+        site.change("new");
+        let outcome = outcome.unwrap_or_else(|| site.answer("right"));
+        if is_first {
+            before.finish(site, outcome);
+            after.send(site);
+        } else {
+            after.send(site);
+            before.finish(site, outcome);
+        }
+        site.wait(1_000.0);
+        assert!(!site.sends(1, "right") && site.bind("b", "right").ends_with("wrong"), "{succeeds} {is_first}");
+        assert!(site.cache.record(RecordKey::Account(site.state.account)).changed_since_login().is_some());
+    }
+}
+
+#[test]
+fn a_failure_that_a_flush_has_overtaken_still_makes_its_password_stale_to_the_budget() {
+    let site = &mut Site::soft(FreeIpa, 5);
+    let bind = Bind::begin(site, "a", "old").prepare(site);
+    site.flush();
+    let bind = bind.send(site);
+    assert!(bind.out.effects.iter().all(|effect| !matches!(effect, StoreEffect::Learned { .. })));
+    site.fail_elsewhere(1);
+    assert!(!site.sends(2, "old"));
+}
+
+#[test]
+fn a_name_that_leads_to_another_account_at_each_read_is_answered_busy() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    let (mut bind, mut locks) = (Bind::begin(site, "a", "old"), 0);
+    while let Step::Read { .. } = bind.step {
+        site.state.account.0[0] += 1;
+        let read = site.read();
+        if let Step::Lock(_) = bind.tell(site, Happened::Read(Some(read))) {
+            locks += 1;
+            assert!(locks < 10);
+            bind.tell(site, Happened::Locked(Ok(())));
+        }
+    }
+    assert!(matches!(bind.step, Step::Fail(FlowError::FailuresUnknown)) && locks == 4, "{locks}");
+}
+
+#[test]
+fn shadow_mode_would_have_let_an_equal_bind_wait_for_the_first_failure() {
+    let site = &mut plain();
+    site.protection.is_shadow = true;
+    for (password, second) in [("old", true), ("right", false)] {
+        let binds = [(); 2].map(|()| Bind::begin(site, "a", password));
+        let refused = binds.map(|bind| bind.send(site).out.settlement.unwrap().would_be_refused);
+        assert_eq!(refused, [Some(false), Some(second)]);
+    }
+}
