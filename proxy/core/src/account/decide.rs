@@ -31,8 +31,6 @@ impl RetryDecision {
 pub struct RememberedFailure {
     /// The state of the account under which the password failed.
     pub password_version: PasswordVersion,
-    /// True if the TTL has passed that the failure got at first.
-    pub expired: bool,
     /// False if it has ended, by its TTL or early. Each [`RetryDecision::StillWrong`] moves that end.
     pub is_live: bool,
     /// Time since the directory last checked the password.
@@ -86,11 +84,10 @@ pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool
     stored == current || stored == for_ttl(current)
 }
 
-/// Decides about a password that is remembered as wrong. `present` is `None` if the account cannot be read.
+/// Decides about a password that is remembered as wrong.
 #[must_use]
-pub fn repeated(remembered: &RememberedFailure, present: Option<CurrentVersion>) -> RetryDecision {
-    let RememberedFailure { password_version, expired, is_live, age } = *remembered;
-    let Some(present) = present else { return if expired { RetryDecision::Retry } else { RetryDecision::Refuse } };
+pub fn repeated(remembered: &RememberedFailure, present: CurrentVersion) -> RetryDecision {
+    let RememberedFailure { password_version, is_live, age } = *remembered;
     match present.holds(password_version) {
         Some(true) if age < RETRY_INTERVAL => RetryDecision::StillWrong,
         Some(_) => RetryDecision::NewChance,
@@ -275,19 +272,16 @@ pub(crate) mod tests {
     fn a_remembered_password_is_refused_until_the_account_changes() {
         use RetryDecision::{NewChance, Refuse, Retry, StillWrong};
         let state = |changed| account(Kind::OpenLdap, changed, 1, Lock::Open);
-        let read = |changed| Some(CurrentVersion::of(&state(changed), false));
+        let read = |changed| CurrentVersion::of(&state(changed), false);
         let (known, never) = (state(5).password_version, state(0).password_version);
         let remembered = |password_version, expired: bool, hours: u64| RememberedFailure {
             password_version,
-            expired,
             is_live: !expired,
             age: Duration::from_secs(hours * 3600),
         };
-        let (unseen, nobody) = (Some(CurrentVersion::of(&state(5), true)), for_ttl(PasswordVersion::NO_ACCOUNT));
-        let edited = Some(CurrentVersion::of(&AccountState { is_edited_since_failure: true, ..state(5) }, false));
+        let (unseen, nobody) = (CurrentVersion::of(&state(5), true), for_ttl(PasswordVersion::NO_ACCOUNT));
+        let edited = CurrentVersion::of(&AccountState { is_edited_since_failure: true, ..state(5) }, false);
         for (why, remembered, present, decision) in [
-            ("nothing read", remembered(known, false, 1), None, Refuse),
-            ("nothing read, TTL over", remembered(known, true, 1), None, Retry),
             ("same state", remembered(known, true, 23), read(5), StillWrong),
             ("same state, once a day", remembered(known, false, 24), read(5), NewChance),
             ("changed", remembered(known, false, 0), read(6), NewChance),
@@ -299,7 +293,7 @@ pub(crate) mod tests {
             ("edited, TTL over", remembered(known, true, 0), edited, Retry),
             ("not counted, TTL over", remembered(for_ttl(known), true, 0), read(5), Retry),
             ("not counted, changed", remembered(for_ttl(known), false, 0), read(6), NewChance),
-            ("no account", remembered(nobody, false, 0), Some(CurrentVersion::NOBODY), Refuse),
+            ("no account", remembered(nobody, false, 0), CurrentVersion::NOBODY, Refuse),
             ("a new account", remembered(nobody, false, 0), read(0), NewChance),
         ] {
             assert_eq!(repeated(&remembered, present), decision, "{why}");

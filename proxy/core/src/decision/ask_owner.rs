@@ -139,6 +139,12 @@ mod tests {
     }
 
     #[test]
+    fn a_lease_is_not_waited_for_from_an_owner_that_cannot_answer() {
+        let step = AskOwner::new(false, Tick(0), LIMIT).told(Permission::Unable, Tick(1));
+        assert_eq!(step, AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
+    }
+
+    #[test]
     fn strict_never_goes_on_without_an_owner() {
         let mut attempt = AskOwner::new(true, Tick(0), LIMIT);
         assert_eq!(attempt.told(Permission::Unable, Tick(1)), AskOwnerStep::AskAfter(PAUSE));

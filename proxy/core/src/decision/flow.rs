@@ -226,13 +226,17 @@ impl Flow {
     fn rechecked<D: Driver>(
         &mut self,
         driver: &D,
-        CachedFailure { verdict, failure }: CachedFailure,
+        CachedFailure { verdict, failure, has_expired }: CachedFailure,
         read: Option<Read>,
         out: &mut Output<D::Waiter>,
     ) -> Step<D::Ticket> {
         let (cache, credential, now) = (driver.cache(), &self.credential, driver.now());
         let present = read.as_ref().and_then(|read| driver.accounts().note(cache, credential.name, read, now));
-        let decision = decide::repeated(&failure, present);
+        let decision = match present {
+            Some(present) => decide::repeated(&failure, present),
+            None if has_expired => RetryDecision::Retry,
+            None => RetryDecision::Refuse,
+        };
         if decision.refuses() {
             cache.confirm(credential, decision == RetryDecision::StillWrong, now);
             let threshold = read.as_ref().and_then(Read::policy).map(|policy| policy.max_failures);

@@ -27,17 +27,17 @@ pub(super) fn valid_failure(
     if forgotten_at >= Some(at) || changed_unseen > Some(at) {
         return None;
     }
-    let (version, is_live) = match failed.validity {
+    let version = match failed.validity {
         Validity::ThisNameOnly => return None,
-        Validity::UntilChange => (Some(current), now < failed.until),
-        Validity::ForTtl => (Some(decide::for_ttl(current)), now < failed.until),
-        Validity::Settling if has_settled(record, state, at) => (Some(current), now < failed.until),
-        Validity::Settling => (None, now < failed.until || decide::is_settling(state)),
+        Validity::ForTtl => Some(decide::for_ttl(current)),
+        Validity::Settling if !has_settled(record, state, at) => None,
+        Validity::Settling | Validity::UntilChange => Some(current),
     };
+    let is_live = now < failed.until || (version.is_none() && decide::is_settling(state));
     let password_version = version.unwrap_or(decide::for_ttl(current));
-    let remembered = RememberedFailure { password_version, expired: !is_live, is_live, age: now.since(at) };
+    let remembered = RememberedFailure { password_version, is_live, age: now.since(at) };
     let present = CurrentVersion::of(state, changed_unseen.is_some());
-    decide::repeated(&remembered, Some(present)).refuses().then_some(ValidFailure { failure, version })
+    decide::repeated(&remembered, present).refuses().then_some(ValidFailure { failure, version })
 }
 
 /// A second change within the same second would have cleared the counter, or made another password right.

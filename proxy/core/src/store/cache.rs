@@ -64,6 +64,8 @@ impl StorePolicy {
 pub struct CachedFailure {
     pub verdict: Arc<Verdict>,
     pub failure: decide::RememberedFailure,
+    /// True if the TTL has passed that the failure got at first.
+    pub has_expired: bool,
 }
 
 /// Fill level of the store, and counters since its creation.
@@ -300,9 +302,9 @@ impl<W> BindCache<W> {
         let sent = fact.stamp.at();
         Some(CachedFailure {
             verdict: fact.verdict,
+            has_expired: now >= sent.after(ttls.of_level(fact.level)),
             failure: decide::RememberedFailure {
                 password_version: fact.password_version?,
-                expired: now >= sent.after(ttls.of_level(fact.level)),
                 is_live: now < fact.expires,
                 age: now.since(sent),
             },

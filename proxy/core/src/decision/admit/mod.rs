@@ -206,8 +206,8 @@ impl<W> Admit<'_, W> {
         let (credential, now) = (self.credential, self.now);
         // The first decision may rest on another server, to which a change came earlier.
         if let Some(remembered) = self.cache.remembered(credential, now)
-            && decide::repeated(&remembered.failure, Some(present)).refuses()
-            && record.good_password(password).is_none_or(|right| now.since(right.at) > remembered.failure.age)
+            && decide::repeated(&remembered.failure, present).refuses()
+            && record.good_password(password).is_none()
         {
             return Some(remembered.verdict);
         }

@@ -284,3 +284,48 @@ fn the_logins_in_flight_at_a_change_do_not_use_its_attempt() {
     site.fail_elsewhere(7);
     assert!(site.sends(OWNER, "right") && site.sends(OWNER, "new"));
 }
+
+#[test]
+fn each_flush_gives_an_attempt_and_no_stale_password_takes_it() {
+    let mut site = Site::soft(OpenLdap, 10);
+    site.protection.soft_lockout.as_mut().unwrap().reserve = 7;
+    device(&mut site, "old", 10);
+    site.scattered_guesses();
+    for failures in [4, 5] {
+        site.flush();
+        site.wait(1.0);
+        assert!(!site.sends(OWNER, "old"));
+        site.scattered_guesses();
+        assert_eq!(site.state.failures, Some(failures));
+    }
+}
+
+#[test]
+fn the_hold_counts_from_the_last_failure_that_the_directory_shows() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.fail_elsewhere(3);
+    site.wait(601.0);
+    assert_eq!(site.guesses(GUESSER), 1);
+}
+
+#[test]
+fn the_failure_of_a_stale_password_does_not_make_its_source_failing() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.fail_elsewhere(3);
+    device(&mut site, "old", 5);
+    site.change("new");
+    site.fail_elsewhere(1);
+    assert!(site.sends(OWNER, "old") && site.sends(OWNER, "new"));
+}
+
+#[test]
+fn a_password_that_was_held_back_and_has_failed_since_is_stale_when_its_time_is_over() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.fail_elsewhere(4);
+    assert!(!site.sends(OWNER, "old"));
+    site.unlock();
+    assert!(site.sends(OWNER, "old"));
+    site.wait(86_401.0);
+    site.fail_elsewhere(1);
+    assert!(!site.sends(OWNER + 1, "old"));
+}

@@ -7,7 +7,7 @@ use crate::account::Kind::{FreeIpa, OpenLdap};
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
 use crate::decision::step::{FlowError, Happened, Output, Protection, RefusalReason, SlotResult, Step};
-use crate::store::record::RecordKey;
+use crate::store::record::Validity;
 use crate::store::{
     Conclusion, FlushScope, HashKey, Keys, LdapVersion, Outcome, Source, StoreEffect, StorePolicy, Verdict, fixture,
 };
@@ -193,7 +193,7 @@ fn a_former_password_stays_wrong_in_whatever_order_the_logins_in_flight_end() {
         }
         site.wait(1_000.0);
         assert!(!site.sends(1, "right") && site.bind("b", "right").ends_with("wrong"), "{succeeds} {is_first}");
-        assert!(site.cache.record(RecordKey::Account(site.state.account)).changed_since_login().is_some());
+        assert!(site.record().changed_since_login().is_some());
     }
 }
 
@@ -232,5 +232,47 @@ fn shadow_mode_would_have_let_an_equal_bind_wait_for_the_first_failure() {
         let binds = [(); 2].map(|()| Bind::begin(site, "a", password));
         let refused = binds.map(|bind| bind.send(site).out.settlement.unwrap().would_be_refused);
         assert_eq!(refused, [Some(false), Some(second)]);
+    }
+}
+
+#[test]
+fn the_second_of_two_equal_failures_adds_only_its_count() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    let [first, second] = two_logins(site).map(|bind| bind.prepare(site));
+    site.right = "nothing";
+    first.send(site);
+    let (_, before) = site.record().failures().next().unwrap();
+    site.server = 2;
+    second.send(site);
+    let failures: Vec<_> =
+        site.record().failures().map(|(_, it)| (it.validity, it.until, it.spent, it.shown_by)).collect();
+    assert_eq!(failures, [(Validity::ForTtl, before.until, 2, Some(site.read().server))]);
+}
+
+#[test]
+fn a_former_password_that_its_name_could_not_remember_is_wrong_at_once() {
+    let site = &mut Site::soft(OpenLdap, 5);
+    let [before, after] = two_logins(site).map(|bind| bind.prepare(site));
+    before.send(site);
+    site.change_just_now("new");
+    after.send(site);
+    assert!(site.bind("b", "right").ends_with("wrong"));
+}
+
+#[test]
+fn a_server_that_is_behind_has_the_last_word_unless_the_password_has_succeeded() {
+    for has_succeeded in [false, true] {
+        let site = &mut Site::reading(OpenLdap, 30);
+        site.bind("a", "early");
+        (0..16).for_each(|guess| _ = site.bind("b", &guess.to_string()));
+        let behind = site.read();
+        site.change("early");
+        assert!(!has_succeeded || site.bind("c", "early").ends_with("send"));
+        let mut bind = Bind::begin(site, "a", "early");
+        let ahead = site.read();
+        assert!(matches!(bind.tell(site, Happened::Read(Some(ahead))), Step::Lock(_)));
+        bind.tell(site, Happened::Locked(Ok(())));
+        let step = bind.tell(site, Happened::Read(Some(behind)));
+        assert_eq!(matches!(step, Step::Refuse { .. }), !has_succeeded, "{step:?}");
     }
 }

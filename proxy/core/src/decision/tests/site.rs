@@ -1,4 +1,5 @@
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_codec::{build, code, frame};
@@ -16,9 +17,11 @@ use crate::decision::step::{
     Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, SprayCheck, Step,
 };
 use crate::decision::{Accounts, Found, Read};
-use crate::store::record::ServerTag;
+use crate::store::record::{Record, RecordKey, ServerTag};
 use crate::store::sprays::SprayEvidence;
-use crate::store::{BindCache, Credential, FlushScope, LdapVersion, NameKey, Outcome, Source, Verdict, fixture};
+use crate::store::{
+    BindCache, Credential, FlushScope, LdapVersion, NameKey, Outcome, Source, StoreEffect, Verdict, fixture,
+};
 use crate::time::Tick;
 
 /// One member and one account, whose password is "right". Its locks last ten minutes, and its failures never age.
@@ -54,6 +57,7 @@ pub(super) struct LastBind {
     pub(super) spray_evidence: Option<SprayEvidence>,
     pub(super) reads_after: Vec<Duration>,
     pub(super) was_remembered: bool,
+    pub(super) effects: Vec<StoreEffect>,
 }
 
 impl Site {
@@ -134,6 +138,10 @@ impl Site {
         self.cache.flush(FlushScope::Name(b"a"), self.now);
     }
 
+    pub(super) fn record(&self) -> Arc<Record> {
+        self.cache.record(RecordKey::Account(self.state.account))
+    }
+
     pub(super) fn read(&self) -> Read {
         let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
         let lockout = self.state.policy.limits().map(Lockout::After);
@@ -154,6 +162,7 @@ impl Site {
             let (words, happened) = self.perform(step, &flow, password, is_sent);
             steps.extend((!is_sent).then_some(words));
             assert_eq!(flow.has_ended(), happened.is_none(), "{steps:?}");
+            self.last.effects.append(&mut out.effects);
             let Some(happened) = happened else { return steps.join(" ") };
             assert!(steps.len() < 20 && self.last.reads_after.len() < 20, "{steps:?}");
             step = flow.advance(&(&*self, name, password), happened, out);

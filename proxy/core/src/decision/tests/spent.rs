@@ -93,3 +93,21 @@ fn a_failure_that_active_directory_did_not_count_costs_nothing() {
     let mut site = unshown(Site::soft(ActiveDirectory, 5));
     assert_eq!(site.guesses(1), 10);
 }
+
+#[test]
+fn a_change_does_not_end_the_failures_that_come_right_after_it() {
+    let mut site = hidden(Site::soft(OpenLdap, 5));
+    site.change_just_now("new");
+    assert_eq!(site.guesses(1), 2);
+}
+
+#[test]
+fn failures_are_kept_for_two_days() {
+    for (hours, sent) in [(47.0, 0), (49.0, 3)] {
+        let sweep = |site: &mut Site| {
+            site.wait(hours * 3_600.0);
+            site.cache.sweep(site.now, 10);
+        };
+        assert_eq!(after_three(hidden(Site::soft(OpenLdap, 5)), 0.0, sweep), sent);
+    }
+}

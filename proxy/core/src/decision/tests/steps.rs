@@ -6,10 +6,11 @@ use bindproxy_config::{SoftLockout, UnresolvedNames};
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
-use crate::account::{AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
+use crate::account::{AccountId, AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
 use crate::decision::Found;
 use crate::decision::forwarded::UnprotectedAttempt;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult};
+use crate::store::StoreEffect;
 use crate::store::sprays::SprayEvidence;
 
 fn after_login(mut site: Site) -> Site {
@@ -22,7 +23,7 @@ fn a_good_password_is_sent_without_a_read_until_something_has_failed() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!(site.bind("a", "right"), "read budget read send");
     assert_eq!(site.last.counted_account, Some(site.state.account));
-    assert_eq!(site.bind("a", "right"), "slot/3 send");
+    assert_eq!((site.bind("a", "right").as_str(), site.last.counted_account), ("slot/3 send", None));
     assert_eq!(site.guesses(2), 2);
     assert_eq!([site.bind("a", "right"), site.bind("a", "right")], ["slot/1 glance send", "slot/3 send"]);
 
@@ -214,7 +215,7 @@ fn shadow_mode_sends_everything_and_says_what_it_would_have_refused() {
         (site.last.was_remembered, settlement.would_be_refused.unwrap(), settlement.has_locked)
     };
     assert_eq!([bind("a", "old"), bind("a", "old")], [(false, false, false), (true, true, false)]);
-    assert_eq!([bind("b", "old"), bind("a", "other")], [(false, true, false), (false, false, false)]);
+    assert_eq!([bind("b", "old"), bind("c", "old")], [(false, true, false); 2]);
     assert_eq!([bind("a", "fifth"), bind("a", "sixth")], [(false, false, true), (false, false, false)]);
 }
 
@@ -255,4 +256,61 @@ fn the_time_of_a_failure_is_a_sample_of_the_clock() {
         let written = site.last.settlement.unwrap().clock_sample.map(|sample| sample.written);
         assert_eq!(written, site.state.last_failure.filter(|_| counts));
     }
+}
+
+#[test]
+fn shadow_mode_refuses_no_sprayed_password() {
+    let mut site = Site { refuses_sprays: Some(true), ..Site::soft(OpenLdap, 5) };
+    site.protection.is_shadow = true;
+    assert!(site.sends(1, "sprayed"));
+}
+
+#[test]
+fn without_any_policy_a_password_is_sent_and_said_to_be_unprotected() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.state.policy = AccountPolicy::Unknown;
+    assert_eq!((site.guesses(1), site.last.unprotected), (10, Some(UnprotectedAttempt::UnknownPolicy)));
+}
+
+#[test]
+fn at_no_failure_a_good_password_takes_no_turn_with_guesses() {
+    let mut site = after_login(Site::soft(FreeIpa, 2));
+    assert_eq!(site.bind("b", "right"), "read password slot/1 glance send");
+}
+
+#[test]
+fn a_name_without_an_account_has_a_good_password_and_a_budget_that_a_login_renews() {
+    let mut site = after_login(Site { found: Some(Found::Nobody), ..Site::reading(OpenLdap, 5) });
+    assert_eq!(site.bind("a", "right"), "send");
+    site.protection.soft_lockout = Some(SoftLockout::default());
+    assert_eq!((site.guesses(1), site.sends(1, "right"), site.guesses(2)), (2, true, 2));
+}
+
+#[test]
+fn a_login_is_recorded_only_if_it_is_news() {
+    let is_recorded = |site: &mut Site, name| {
+        site.bind(name, "right");
+        site.last.effects.iter().any(|effect| matches!(effect, StoreEffect::Recorded(_)))
+    };
+    let site = &mut Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
+    site.bind("c", "right");
+    site.protection = Site::reading(OpenLdap, 5).protection;
+    assert_eq!(["a", "b", "a", "b"].map(|name| is_recorded(site, name)), [true, true, false, false]);
+    site.bind("c", "guess");
+    assert!(is_recorded(site, "a"), "it ends the failures");
+    assert!(is_recorded(site, "c"), "nobody has logged in under this name yet");
+}
+
+#[test]
+fn a_bind_without_an_answer_is_no_failure() {
+    let mut site = Site { answers: false, ..Site::soft(OpenLdap, 5) };
+    assert_eq!((site.guesses(1), site.record().failures().count()), (10, 0));
+}
+
+#[test]
+fn the_names_that_were_read_lead_to_their_account() {
+    let site = after_login(Site::reading(OpenLdap, 5));
+    let (account, other) = (site.state.account, AccountId([9; 16]));
+    assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.name_key(b"a"))]);
+    assert!(site.accounts.names_of(&[other]).is_empty());
 }

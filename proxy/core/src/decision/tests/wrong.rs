@@ -1,9 +1,11 @@
 //! For how long a refusal makes a password wrong.
 
 use super::site::Site;
-use crate::account::Kind::{ActiveDirectory, DirectoryServer389, OpenLdap};
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{Lock, PasswordChange};
 use crate::decision::Found;
+use crate::decision::step::Protection;
+use crate::store::StoreEffect;
 
 const TTL: f64 = 900.0;
 const DAY: f64 = 86_400.0;
@@ -189,4 +191,79 @@ fn deleted_accounts_are_no_sign_of_an_outage() {
     (site.found, site.right) = (None, "right");
     site.wait(2.0);
     assert!(site.sends(1, "right"), "the account is back");
+}
+
+#[test]
+fn a_refusal_from_the_cache_does_not_prolong_a_ttl() {
+    let mut site = Site { counts: false, ..Site::reading(OpenLdap, 5) };
+    let sent = [0.0, TTL - 100.0, 101.0].map(|seconds| (site.wait(seconds), site.sends(1, "old")).1);
+    assert_eq!(sent, [true, false, true]);
+    let (_, failed) = site.record().failures().next().unwrap();
+    assert_eq!((failed.level, site.now.until(failed.until).as_secs()), (2, 1_800));
+}
+
+#[test]
+fn a_change_ends_the_failure_for_the_owner_of_the_name_too() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.bind("foreign", "early");
+    site.change("early");
+    assert_eq!(site.bind("foreign", "early"), "read owner password read send");
+}
+
+#[test]
+fn a_stale_password_is_sent_as_soon_as_there_is_room() {
+    let mut site = Site::reading(FreeIpa, 5);
+    (0..5).for_each(|_| _ = site.bind("a", "old"));
+    site.change("old");
+    site.fail_elsewhere(2);
+    assert!(!site.sends(1, "old"));
+    site.unlock();
+    site.wait(2.0);
+    assert!(site.sends(1, "old"));
+}
+
+#[test]
+fn a_name_that_is_given_to_another_account_meets_the_failures_of_that_one() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.bind("a", "first");
+    site.state.account.0[0] += 1;
+    site.bind("b", "old");
+    assert_eq!(site.bind("a", "old"), "password read wrong");
+}
+
+#[test]
+fn a_password_that_was_good_before_accounts_were_read_is_wrong_only_briefly() {
+    let mut site = Site { protection: Protection::default(), ..Site::soft(OpenLdap, 9) };
+    site.bind("a", "right");
+    (site.protection, site.right) = (Site::soft(OpenLdap, 9).protection, "nothing");
+    site.bind("a", "guess");
+    assert_eq!([0.0, 11.0].map(|seconds| (site.wait(seconds), site.sends(1, "right")).1), [true, true]);
+}
+
+#[test]
+fn a_success_ends_the_failures_under_the_other_names_if_its_password_is_among_them() {
+    for (password, purges) in [("early", 2), ("untried", 0)] {
+        let mut site = Site::reading(OpenLdap, 5);
+        site.bind("a", "early");
+        site.bind("b", "other");
+        site.change(password);
+        site.bind("b", password);
+        let purged = site.last.effects.iter().filter(|effect| matches!(effect, StoreEffect::Purged { .. }));
+        assert_eq!(purged.count(), purges, "the name a, and the DN");
+    }
+}
+
+#[test]
+fn a_password_that_succeeds_under_the_version_that_refused_it_shows_that_changes_are_unseen() {
+    for (counts, is_shown, is_unseen) in [(true, false, true), (true, true, false), (false, false, false)] {
+        let mut site = Site { counts, ..Site::reading(OpenLdap, 5) };
+        site.bind("a", "early");
+        site.flush();
+        if is_shown {
+            site.change("early");
+        }
+        site.right = "early";
+        assert!(site.sends(1, "early"));
+        assert_eq!(site.record().changed_unseen(site.state.password_version).is_some(), is_unseen);
+    }
 }

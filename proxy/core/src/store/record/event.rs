@@ -150,9 +150,6 @@ impl EventKind {
     /// Returns true if a record keeps only one of the two.
     pub(super) fn has_subject_of(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::HeldBack { presented: one, .. }, Self::HeldBack { presented: two, .. }) => {
-                one.password == two.password
-            }
             (
                 Self::Failed(FailedAttempt { presented: one, .. }),
                 Self::Failed(FailedAttempt { presented: two, .. }),
