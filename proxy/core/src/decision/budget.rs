@@ -134,7 +134,9 @@ impl Budget<'_> {
             (PasswordChange::Password(changed), Some(failed)) => failed <= changed,
             _ => false,
         };
-        follows_failures || record.awaits_login_after_change(current)
+        follows_failures
+            || record.awaits_login_after_change(current)
+            || record.changed_unseen(current) > record.last_success()
     }
 
     /// The logins that were in flight at a change do not use the owner's attempt.

@@ -13,6 +13,8 @@ use crate::store::record::{Record, RecordKey};
 const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
+/// The share of a bind that waits until no other one is in flight.
+const ALONE: fn(u32) -> u32 = |_| 1;
 
 impl<W> Admit<'_, W> {
     /// Returns the next step while no read holds.
@@ -45,7 +47,7 @@ impl<W> Admit<'_, W> {
         if is_trusted && (self.protection.enforced_soft_lockout().is_none() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        self.missing_slot(record_key, 1).filter(|_| self.admission.is_good).map_or(READ, |slots| self.take(slots))
+        self.missing_slot(record_key, ALONE).filter(|_| self.admission.is_good).map_or(READ, |slots| self.take(slots))
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
@@ -62,13 +64,11 @@ impl<W> Admit<'_, W> {
     /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
     fn send_good(&mut self, record_key: RecordKey) -> AdmitStep {
         self.admission.is_good = true;
-        if self.protection.enforced_soft_lockout().is_some() && self.admission.slots.is_none() {
-            let share = |threshold: u32| (threshold.saturating_sub(2) / (self.members)()).max(1);
-            let count =
-                self.accounts.last_read(&self.credential.name).map_or(1, |it| it.threshold.map_or(u32::MAX, share));
-            if let Some(slots) = self.missing_slot(record_key, count) {
-                return self.take(slots);
-            }
+        if self.admission.slots.is_none()
+            && let Some(slots) =
+                self.missing_slot(record_key, |threshold| threshold.saturating_sub(2) / (self.members)())
+        {
+            return self.take(slots);
         }
         AdmitStep::Send(self.forwarded(None))
     }
@@ -95,7 +95,7 @@ impl<W> Admit<'_, W> {
             return Some(self.wait_for(lock));
         }
         if is_good {
-            return self.missing_slot(record_key, 1).filter(|_| read.policy().is_some()).map(|slots| self.take(slots));
+            return self.missing_slot(record_key, ALONE).map(|slots| self.take(slots));
         }
         self.wait_for_logins(record_key, record, password)
     }
@@ -104,7 +104,7 @@ impl<W> Admit<'_, W> {
     /// tell when that has ended at this member; for the others there is only the time.
     fn wait_for_logins(&mut self, record_key: RecordKey, record: &Record, password: PasswordTags) -> Option<AdmitStep> {
         let noted_at = record.changed_since_login()?;
-        if let Some(slots) = self.missing_slot(record_key, 1) {
+        if let Some(slots) = self.missing_slot(record_key, ALONE) {
             return Some(self.take(slots));
         }
         let may_have_raced = match self.protection.enforced_soft_lockout() {
@@ -149,10 +149,14 @@ impl<W> Admit<'_, W> {
         if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
     }
 
-    fn missing_slot(&self, account: RecordKey, count: u32) -> Option<Slots> {
-        let has_one = self.admission.slots.is_some_and(|slots| slots.count <= count);
-        let needs_one = self.protection.enforced_soft_lockout().is_some() && !self.admission.is_out_of_turn;
-        (needs_one && !has_one).then_some(Slots { account, count })
+    /// Returns the slots of which the bind needs one. `share` gets the threshold; until that is read, there is one.
+    fn missing_slot(&self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Slots> {
+        if self.protection.enforced_soft_lockout().is_none() || self.admission.is_out_of_turn {
+            return None;
+        }
+        let last_read = self.accounts.last_read(&self.credential.name);
+        let count = last_read.map_or(1, |read| read.threshold.map_or(u32::MAX, share).max(1));
+        self.admission.slots.is_none_or(|held| held.count > count).then_some(Slots { account, count })
     }
 
     fn take(&mut self, slots: Slots) -> AdmitStep {

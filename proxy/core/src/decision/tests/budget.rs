@@ -329,3 +329,14 @@ fn a_password_that_was_held_back_and_has_failed_since_is_stale_when_its_time_is_
     site.fail_elsewhere(1);
     assert!(!site.sends(OWNER + 1, "old"));
 }
+
+#[test]
+fn a_change_that_only_the_failure_of_the_good_password_shows_gives_its_attempt_too() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.sends(OWNER, "right");
+    site.right = "new";
+    site.sends(GUESSER, "right");
+    site.fail_elsewhere(2);
+    assert!(site.sends(OWNER, "new"));
+    assert_eq!(site.scattered_guesses(), 3, "until somebody has logged in");
+}

@@ -60,6 +60,8 @@ fn an_account_whose_logins_overlap_is_read_once_a_minute() {
     assert_eq!(site.bind("a", "right"), "slot/3 glance send");
     site.wait(59.0);
     assert_eq!(site.bind("a", "right"), format!("slot/{} send", u32::MAX));
+    site.bind("a", "guess");
+    assert_eq!(site.bind("a", "right"), format!("slot/{} glance send", u32::MAX));
 }
 
 #[test]
