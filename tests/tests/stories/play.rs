@@ -176,6 +176,7 @@ impl Play {
         let proxies = &self.fixture.proxies;
         Said {
             safe: said_safe_before || counter.has_locked && proxies.say_safe(),
+            last_attempt: counter.has_locked && proxies.unprotected("last_attempt") > 0.0,
             too_many_logins: counter.has_locked && (proxies.name_too_little_room() || proxies.missed_slots() > 0.0),
         }
     }

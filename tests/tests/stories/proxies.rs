@@ -61,7 +61,11 @@ impl Proxies {
 
     /// Returns how many logins were sent because they had waited too long for their turn.
     pub(crate) fn missed_slots(&self) -> f64 {
-        let reason = [("reason", "too_many_logins")];
+        self.unprotected("too_many_logins")
+    }
+
+    pub(crate) fn unprotected(&self, reason: &str) -> f64 {
+        let reason = [("reason", reason)];
         self.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
     }
 

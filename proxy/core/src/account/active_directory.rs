@@ -76,6 +76,7 @@ pub(super) fn facts<'e>(
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure,
         failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
+        aged_failures: 0,
         is_edited_since_failure: false,
         lock,
         status: status(entry, flags.unwrap_or(0), change, now),

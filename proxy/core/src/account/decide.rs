@@ -258,6 +258,7 @@ pub(crate) mod tests {
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
+            doubtful_failures: 0,
             failures_began: None,
             is_edited_since_failure: false,
             lock,

@@ -63,6 +63,7 @@ pub(super) fn facts<'e>(
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure: policy.read.zip(count).and_then(|(read, count)| last_failure(sight, read, count)),
         failures_began: policy.kept.limits().zip(reset).and_then(began),
+        aged_failures: 0,
         is_edited_since_failure: false,
         lock: lock(sight, policy, count, now),
         status,

@@ -55,6 +55,7 @@ pub(super) fn facts(
         failures: count.map(|count| if counting || lock.is_in_force() { count } else { 0 }),
         last_failure,
         failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
+        aged_failures: 0,
         is_edited_since_failure: false,
         lock,
         status: status(sight, now),

@@ -54,12 +54,15 @@ pub(super) fn facts<'e>(
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
     let heeds_locks = policy.in_force().is_none_or(|policy| policy.heeds_locks);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
+    let [listed, counting] =
+        [failures.clone().count(), counting.count()].map(|it| u32::try_from(it).unwrap_or(u32::MAX));
     let last_failure = failures.clone().max();
     Ok(EntryFacts {
         id,
         change,
         key_version: None,
-        failures: (!sight.hides("pwdFailureTime")).then(|| u32::try_from(counting.count()).unwrap_or(u32::MAX)),
+        failures: (!sight.hides("pwdFailureTime")).then_some(counting),
+        aged_failures: listed - counting,
         last_failure,
         failures_began: failures.min(),
         // slapd moves `modifyTimestamp` with each failure, and when it clears them.

@@ -30,6 +30,7 @@ pub(super) struct EntryFacts<'e> {
     /// Tells passwords apart whose `change` is the same.
     pub(super) key_version: Option<u32>,
     pub(super) failures: Option<u32>,
+    pub(super) aged_failures: u32,
     pub(super) last_failure: Option<DirectoryTime>,
     pub(super) failures_began: Option<DirectoryTime>,
     pub(super) is_edited_since_failure: bool,
@@ -48,6 +49,8 @@ pub struct AccountState {
     pub changed: PasswordChange,
     /// The failed binds to which the next one would be added. `None`: the counter is hidden.
     pub failures: Option<u32>,
+    /// Further failures that the entry lists, which are too old to count only if the directory's clock agrees with ours.
+    pub doubtful_failures: u32,
     /// `None` if there is none, or the directory does not tell: 389 DS does only for the first and the one that locks.
     pub last_failure: Option<DirectoryTime>,
     /// No failure that the directory keeps for the account is older. `None` if that cannot be told.

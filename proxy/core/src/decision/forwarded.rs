@@ -13,7 +13,7 @@ use crate::store::sprays::SprayEvidence;
 use crate::store::{BindCache, Credential, PasswordTags, Source, StoreEffect, Verdict, VerdictClass};
 use crate::time::Tick;
 
-const ONE_TICK: Duration = Duration::from_millis(1);
+pub(super) const ONE_TICK: Duration = Duration::from_millis(1);
 const RECOUNT_PAUSES: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(120)];
 
 /// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
@@ -29,7 +29,8 @@ pub enum UnprotectedAttempt {
     UnknownPolicy,
     /// A login got no slot in time.
     TooManyLogins,
-    /// A good password met an account that one failure would lock, and a change could have gone unnoticed.
+    /// One failure may lock the account: the password is good but could have been changed unnoticed, or the counter is
+    /// low only by a clock that nothing has confirmed.
     LastAttempt,
 }
 

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::account::{ClockSample, Directory, DirectoryTime};
+use bindproxy_core::account::{ClockLead, ClockSample, Directory, DirectoryTime};
 
 use super::Reader;
 
 impl Reader {
     pub(super) fn time_of(&self, server: &str, directory: &Directory) -> DirectoryTime {
-        let lead = directory.clock_lead.or_else(|| self.measured_clocks.lock().get(server).copied());
-        lead.unwrap_or_default().time(self.clock.since_1970())
+        self.clock_lead(server, directory).unwrap_or_default().time(self.clock.since_1970())
+    }
+
+    pub(super) fn clock_lead(&self, server: &str, directory: &Directory) -> Option<ClockLead> {
+        directory.clock_lead.or_else(|| self.measured_clocks.lock().get(server).copied())
     }
 
     pub fn measure_clock(&self, server: &Arc<str>, sample: ClockSample) {

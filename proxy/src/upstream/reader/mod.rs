@@ -158,7 +158,7 @@ impl Reader {
         };
         let server = connection.target.name.clone();
         // Taken before the answer, so that a change just now never looks old.
-        let now = self.time_of(&server, &directory);
+        let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
         let mut inquiry = Inquiry { reader: self, connection, deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
         let reading = inquiry.reading(&account, now).await;
@@ -176,7 +176,10 @@ impl Reader {
         if let Some(gap) = gap.filter(|gap| !directory.gaps.contains(gap)) {
             self.to_recheck.note(&server, Finding::Gap(gap), &account.entry.dn);
         }
-        let state = AccountState { server: controller, ..reading?.state };
+        let mut state = AccountState { server: controller, ..reading?.state };
+        if is_clock_known {
+            state.doubtful_failures = 0;
+        }
         let surveyed = directory.lockout.unwrap_or(Lockout::Never);
         if state.policy.limits().is_some_and(|own| Lockout::After(own).locks_before(surveyed)) {
             self.to_recheck.note(&server, Finding::StricterPolicy, &state.dn);

@@ -46,7 +46,11 @@ impl World {
     ) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
         // A name whose only login met a failing read is not known to belong to the account.
-        if was_read.unwrap_or(!self.plan.reads_fail) {
+        // A password that has just succeeded may be in flight at each member.
+        let succeeded = self.succeeded.borrow().get(&(name, password)).copied();
+        let is_in_flight =
+            was_read.is_none() && succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
+        if was_read.unwrap_or(!self.plan.reads_fail) && !is_in_flight {
             self.must_be_new(server, login);
         }
         let (check, has_locked) = {
@@ -90,6 +94,7 @@ impl World {
         let mut tried = self.tried.borrow_mut();
         if is_right {
             tried.remove(&(account, login.password));
+            self.succeeded.borrow_mut().insert((login.name, login.password), now);
             self.were_right.borrow_mut().insert((account, login.password));
             let mut let_in = self.let_in.borrow_mut();
             if let_in.get(&account).is_none_or(|&(last, _)| last != login.password) {
@@ -151,6 +156,11 @@ impl World {
         let tries = *self.tries.borrow_mut().entry((account, login.password)).and_modify(|it| *it += 1).or_insert(1);
         report.cached += u64::from(told == Told::Remembered);
         report.held_back += u64::from(told == Told::HeldBack);
+        // The name repeats for a while that a stale password is held back.
+        let mut held_back = self.held_back.borrow_mut();
+        let is_repeated = held_back.get(&(login.member, login.name)).is_some_and(|at| began < at.after(CHECK));
+        held_back.extend((told == Told::HeldBack).then_some(((login.member, login.name), self.now())));
+        let told = if told == Told::Remembered && is_repeated { Told::HeldBack } else { told };
         let is_right = |server: usize| {
             servers[server].accounts[account].password == login.password
                 && !servers[server].is_locked(account, self.now())

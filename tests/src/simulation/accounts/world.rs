@@ -95,6 +95,10 @@ pub(super) struct World {
     pub(super) tried: RefCell<HashMap<(usize, u32), Tried>>,
     /// How often each password of an account was presented.
     pub(super) tries: RefCell<HashMap<(usize, u32), u32>>,
+    /// When each member last held a password of a name back.
+    pub(super) held_back: RefCell<HashMap<(usize, Name), Tick>>,
+    /// When a password last succeeded under a name.
+    pub(super) succeeded: RefCell<HashMap<(Name, u32), Tick>>,
     /// Failures of each account through members.
     pub(super) failures: RefCell<HashMap<usize, u32>>,
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
@@ -133,6 +137,8 @@ pub(super) fn run(seed: u64, fault: Option<Fault>, writes: bool) -> Result<Repor
         histories: RefCell::default(),
         tried: RefCell::default(),
         tries: RefCell::default(),
+        held_back: RefCell::default(),
+        succeeded: RefCell::default(),
         failures: RefCell::default(),
         flushed: RefCell::default(),
         were_right: RefCell::default(),

@@ -12,6 +12,11 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     if newest.has_raced && setup.reserve.is_some() && said.too_many_logins {
         return Ok(());
     }
+    // A restart forgets what is known about the directory's clock, and the next failure measures it.
+    let restarted = history.last(|event| event == Event::Restart);
+    if said.last_attempt && history.failures.iter().rev().nth(1).is_some_and(|it| it.span.began < restarted) {
+        return Ok(());
+    }
     // With a hidden counter, the proxies have only their own count, and a flush or a new password overrules it.
     let overruled = history.last(|event| matches!(event, Event::Flush | Event::Change(Place::Proxy)));
     let before = history.failures.iter().rev().nth(1).map_or(0.0, |failure| failure.span.began);

@@ -26,6 +26,8 @@ pub(crate) struct Said {
     pub(crate) safe: bool,
     /// Whether `status` or a metric says that the logins in flight can lock an account.
     pub(crate) too_many_logins: bool,
+    /// Whether a metric says that an attempt was sent that could lock.
+    pub(crate) last_attempt: bool,
 }
 
 /// Adds logins with one password to the history, during which it was changed.

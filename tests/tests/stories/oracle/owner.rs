@@ -155,6 +155,8 @@ fn most_failures(history: &History, now: f64, policy: Policy) -> u32 {
     let unshown = forwarded.clone().filter(|failure| failure.span.ended > recently && !failure.counts);
     // One controller cannot tell that an unlock has ended the failures at another.
     let counts_alone = history.setup.rights == Rights::NoCounter || history.setup.has_one_address;
-    let own_count = if counts_alone { forwarded.count() } else { 0 };
-    (shown + unshown.count() as u32).max(own_count as u32)
+    let own_count = if counts_alone { forwarded.clone().count() } else { 0 };
+    // 389 DS loses failures that meet a change, and a proxy counts them until they would have shown.
+    let lost = forwarded.clone().filter(|failure| failure.span.ended > recently).count();
+    (shown + unshown.count() as u32).max(own_count.max(lost) as u32)
 }

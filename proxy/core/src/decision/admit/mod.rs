@@ -14,7 +14,7 @@ pub use self::turns::LOGIN_ENDS;
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Found, Read};
 use super::budget::{Budget, Candidate, FailureCount, RETRY_RESERVE};
-use super::forwarded::{Forwarded, UnprotectedAttempt};
+use super::forwarded::{Forwarded, ONE_TICK, UnprotectedAttempt};
 use super::standing::{Evidence, Standing};
 use super::step::{Protection, RefusalReason, SlotResult, Slots, SprayCheck};
 use super::wrong::{ValidFailure, valid_failure};
@@ -169,8 +169,15 @@ impl<W> Admit<'_, W> {
     fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
         match record.good_password(password) {
             Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
-            None => self.admission.is_last_good && record.failure(password).is_none(),
+            // The record may have it under a hashing key that is gone. But the name may also have missed later passwords.
+            None => self.admission.is_last_good && record.failure(password).is_none() && self.is_latest_login(record),
         }
+    }
+
+    fn is_latest_login(&self, record: &Record) -> bool {
+        // The record has a success one tick after it was sent.
+        let within = |at| self.now.since(at) + 2 * ONE_TICK;
+        record.last_success().is_none_or(|at| self.cache.has_succeeded_within(self.credential, within(at), self.now))
     }
 
     /// Marks the failures that this server's counter includes, so that they stop counting when it is reset.
@@ -361,6 +368,9 @@ fn hidden(read: &Read) -> Option<UnprotectedAttempt> {
         }
         Found::Account(AccountState { lock: Lock::Hidden, .. }) => Some(UnprotectedAttempt::HiddenLock),
         Found::Account(AccountState { changed: PasswordChange::Hidden, .. }) => Some(UnprotectedAttempt::HiddenChange),
+        Found::Account(AccountState { failures: Some(failures), doubtful_failures: doubtful @ 1.., .. }) => {
+            read.policy().filter(|it| it.would_lock(failures + doubtful)).map(|_| UnprotectedAttempt::LastAttempt)
+        }
         Found::Account(_) => None,
     }
 }

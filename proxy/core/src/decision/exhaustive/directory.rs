@@ -116,6 +116,7 @@ impl ModelDirectory {
             changed: PasswordChange::Password(time(self.changed)),
             failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),
+            doubtful_failures: 0,
             failures_began: None,
             lock: if self.is_locked { Lock::ForGood } else { Lock::Open },
             status: AccountStatus::Usable,

@@ -10,8 +10,8 @@ use crate::account::{AccountId, AccountPolicy, AccountState, Lock, Lockout, Pass
 use crate::decision::Found;
 use crate::decision::forwarded::UnprotectedAttempt;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult};
-use crate::store::StoreEffect;
 use crate::store::sprays::SprayEvidence;
+use crate::store::{HashKey, Keys, StoreEffect, StorePolicy, fixture};
 
 fn after_login(mut site: Site) -> Site {
     site.bind("a", "right");
@@ -315,4 +315,34 @@ fn the_names_that_were_read_lead_to_their_account() {
     let (account, other) = (site.state.account, AccountId([9; 16]));
     assert_eq!(site.accounts.names_of(&[account]), [(account, site.cache.name_key(b"a"))]);
     assert!(site.accounts.names_of(&[other]).is_empty());
+}
+
+#[test]
+fn a_counter_that_is_low_only_by_an_unconfirmed_clock_is_not_taken_for_safe() {
+    for (failures, doubtful, is_safe) in [(1, 2, true), (1, 3, false), (4, 0, true)] {
+        let mut site = Site { counts: false, ..Site::soft(OpenLdap, 5) };
+        (site.state.failures, site.state.doubtful_failures, site.state.lock) = (Some(failures), doubtful, Lock::Over);
+        assert!(site.sends(1, "guess"));
+        assert_eq!(site.last.unprotected, (!is_safe).then_some(UnprotectedAttempt::LastAttempt));
+    }
+}
+
+#[test]
+fn the_last_password_of_a_name_is_not_good_once_two_others_have_followed_it() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    for password in ["second", "third"] {
+        site.change(password);
+        site.bind("b", password);
+    }
+    assert_eq!(site.bind("a", "right"), "budget read send");
+}
+
+#[test]
+fn a_good_password_stays_good_when_the_record_has_it_under_a_key_that_is_gone() {
+    let mut site = after_login(Site::soft(OpenLdap, 5));
+    let [old, new] = [3, 4].map(|octet| HashKey::from_bytes([octet; 32]));
+    site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
+    site.bind("a", "right");
+    site.cache.set_policy(StorePolicy { keys: Keys::new(&new, None, true), ..fixture::policy() });
+    assert_eq!((site.scattered_guesses(), site.sends(1, "right")), (3, true));
 }
