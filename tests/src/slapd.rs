@@ -156,6 +156,10 @@ impl Slapd {
     }
 
     /// The process, for stopping and continuing it.
+    pub fn clock_lead(&self) -> i32 {
+        self.clock_lead
+    }
+
     pub fn process(&self) -> &Process {
         &self.process
     }

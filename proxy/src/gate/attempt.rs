@@ -36,7 +36,7 @@ pub struct Attempt {
     gate: Arc<Gate>,
     pub flow: Box<Flow>,
     /// Set if the owner of the name waits for the outcome.
-    report: Option<Report>,
+    report: Option<Box<Report>>,
 }
 
 impl Driver for Presented<'_> {
@@ -131,7 +131,7 @@ impl Attempt {
                 AskOwnerStep::Await => {
                     match tokio::time::timeout(clock.now().until(rules.due()), question.reply()).await {
                         Ok((permission, granted)) => {
-                            *report = granted.or(report.take());
+                            *report = granted.map(Box::new).or(report.take());
                             rules.told(permission, clock.now())
                         }
                         Err(_) => rules.late(clock.now().max(rules.due())),

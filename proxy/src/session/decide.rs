@@ -62,9 +62,9 @@ impl Session {
                 }
                 Step::PassAnswer(settlement) => {
                     drop((lock, slot));
-                    self.note_spray_evidence(&simple, credential.name, settlement.spray_evidence);
+                    self.note_spray_evidence(&simple, credential.name, attempt.flow.spray_evidence());
                     self.count_failure(bind, credential, &settlement);
-                    if let Some(sample) = settlement.clock_sample {
+                    if let Some(sample) = attempt.flow.clock_sample() {
                         self.measure_clock(sample);
                     }
                     return match answer {
@@ -72,9 +72,9 @@ impl Session {
                         None => self.answer_error(bind, FlowError::NoDirectory, unanswered),
                     };
                 }
-                Step::Refuse { verdict, reason, spray_evidence } => {
+                Step::Refuse { verdict, reason } => {
                     drop((lock, slot));
-                    self.note_spray_evidence(&simple, credential.name, spray_evidence);
+                    self.note_spray_evidence(&simple, credential.name, attempt.flow.spray_evidence());
                     let password = PasswordCounter::one(&credential.digest);
                     return Box::pin(self.answer_refusal(bind, &verdict, reason, password)).await;
                 }

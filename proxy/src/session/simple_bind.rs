@@ -37,7 +37,7 @@ impl<'a> SimpleBind<'a> {
 
     pub(super) fn request(&self) -> Request<'_> {
         let &Self { version, name, password, ref with_controls } = self;
-        let secret = with_controls.as_ref().map_or_else(|| without_reserved(name, password), |joined| joined);
+        let secret = with_controls.as_deref().map_or_else(|| without_reserved(name, password), Vec::as_slice);
         Request { version, name, password, secret }
     }
 }

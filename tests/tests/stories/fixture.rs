@@ -111,6 +111,18 @@ impl<'d> Fixture<'d> {
         self.tap.take();
     }
 
+    /// Lets a bind of another account fail at each member, as it soon does at any site. The tap forgets them.
+    pub(crate) fn let_members_measure_the_clock(&self) {
+        let (user, mut admin) = (format!("{}-clock", self.user), self.admin.lock());
+        for member in (0..self.setup.members).filter(|_| self.directory.has_wrong_clock()) {
+            self.directory.add_user(&mut admin, &user, "right", None);
+            let mut other = self.connect(Way { member, source: 100, name: 0 });
+            assert_eq!(other.bind(&self.directory.dn(&user), format!("wrong-{}", self.tap.now())), 49);
+            self.directory.entries(&user).iter().for_each(|dn| drop(admin.ask(&request::delete(dn))));
+            self.tap.take();
+        }
+    }
+
     /// Tries a password under the DN while the account has another. Returns how long that took. The tap forgets it.
     pub(crate) fn login_while_renamed(&self, way: Way, password: &str) -> Span {
         let (rdn, parent) = self.dn().split_once(',').unwrap();

@@ -24,6 +24,7 @@ const SPRAYED: &str = "sprayed-guess";
 pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story) -> Result<usize, String> {
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
     let fixture = Fixture::set(directory, user, story.setup.clone());
+    fixture.let_members_measure_the_clock();
     let mut play = Play {
         history: History::new(directory.kind(), story.default, fixture.setup.clone(), passwords),
         fixture,
@@ -108,7 +109,10 @@ impl Play {
             Step::Flush(way) => {
                 self.event(Event::Flush, |fixture| fixture.proxies.flush(way.member, fixture.name(way)))
             }
-            Step::Restart { member } => self.event(Event::Restart, |fixture| fixture.proxies.restart(member)),
+            Step::Restart { member } => self.event(Event::Restart, |fixture| {
+                fixture.proxies.restart(member);
+                fixture.let_members_measure_the_clock();
+            }),
             Step::Wait { milliseconds } => thread::sleep(Duration::from_millis(milliseconds)),
         }
         // No login, but the directory is asked.

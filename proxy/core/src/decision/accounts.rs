@@ -28,6 +28,7 @@ pub struct Read {
 }
 
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly every read finds an account")]
 pub enum Found {
     Account(AccountState),
     /// No account is found for the name. The directory may take it for one all the same.

@@ -22,8 +22,8 @@ use super::ask_owner::Permit;
 use super::forwarded::{Answered, Forwarded};
 use super::standing::note_device;
 use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, SlotResult, Step};
-use crate::account::AccountId;
 use crate::account::decide::{self, Retention, RetryDecision};
+use crate::account::{AccountId, ClockSample};
 use crate::store::sprays::SprayEvidence;
 use crate::store::{
     BindCache, CachedFailure, Conclusion, Credential, Decision, Lease, Outcome, Release, Settled, Source, Verdict,
@@ -44,6 +44,8 @@ pub struct Flow {
     would_be_refused: Option<bool>,
     /// Equal binds wait while the flow has it.
     lease: Option<Lease>,
+    clock_sample: Option<ClockSample>,
+    spray_evidence: Option<SprayEvidence>,
     stage: Stage,
 }
 
@@ -111,6 +113,8 @@ impl Flow {
             was_remembered: would_be_refused == Some(true),
             would_be_refused,
             lease,
+            clock_sample: None,
+            spray_evidence: None,
             stage: Stage::AwaitingEqual,
         });
         let step = match ticket {
@@ -175,6 +179,18 @@ impl Flow {
     #[must_use]
     pub fn was_remembered(&self) -> bool {
         self.was_remembered
+    }
+
+    /// Returns the time that the directory has written for the bind's failure, once the flow has ended.
+    #[must_use]
+    pub fn clock_sample(&self) -> Option<ClockSample> {
+        self.clock_sample
+    }
+
+    /// Returns what the bind has shown about its password, once the flow has ended.
+    #[must_use]
+    pub fn spray_evidence(&self) -> Option<SprayEvidence> {
+        self.spray_evidence
     }
 
     /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
@@ -410,17 +426,16 @@ impl Flow {
         }
         settled.effects.extend(forwarded.record(&answered, (class, retention), &settled.effects));
         pass_on(settled, out);
-        let spray_evidence = driver.sprays().and(class).and_then(|class| forwarded.spray_evidence(&answered, class));
-        let clock_sample = forwarded.clock_sample(&answered);
-        let settlement =
-            Settlement { has_locked, spray_evidence, clock_sample, ..self.settlement(code.zip(class), retention) };
+        self.spray_evidence = driver.sprays().and(class).and_then(|class| forwarded.spray_evidence(&answered, class));
+        self.clock_sample = forwarded.clock_sample(&answered);
+        let settlement = Settlement { has_locked, ..self.settlement(code.zip(class), retention) };
         out.settlement = Some(settlement);
         Step::PassAnswer(settlement)
     }
 
     fn settlement(&self, answer: Option<(u32, VerdictClass)>, retention: Retention) -> Settlement {
         let would_be_refused = self.would_be_refused;
-        Settlement { answer, retention, would_be_refused, has_locked: false, spray_evidence: None, clock_sample: None }
+        Settlement { answer, retention, would_be_refused, has_locked: false }
     }
 
     /// Ends the flow with an answer that equal binds get too.
@@ -441,8 +456,8 @@ impl Flow {
             && driver.sprays().is_some()
             && !self.admission.is_account_locked
             && !cache.was_right(&self.credential);
-        let spray_evidence = is_guess.then(|| SprayEvidence::Guess(self.admission.account()));
-        Step::Refuse { verdict, reason, spray_evidence }
+        self.spray_evidence = is_guess.then(|| SprayEvidence::Guess(self.admission.account()));
+        Step::Refuse { verdict, reason }
     }
 
     fn fail<D: Driver>(&mut self, driver: &D, error: FlowError, out: &mut Output<D::Waiter>) -> Step<D::Ticket> {

@@ -9,10 +9,9 @@ use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::ask_owner::Permit;
 use super::forwarded::UnprotectedAttempt;
+use crate::account::AccountId;
 use crate::account::decide::Retention;
-use crate::account::{AccountId, ClockSample};
 use crate::store::record::RecordKey;
-use crate::store::sprays::SprayEvidence;
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, StoreEffect, Verdict, VerdictClass,
 };
@@ -119,7 +118,6 @@ pub enum Step<Ticket> {
     Refuse {
         verdict: Arc<Verdict>,
         reason: RefusalReason,
-        spray_evidence: Option<SprayEvidence>,
     },
     /// Answer with an error that says nothing about the password.
     Fail(FlowError),
@@ -188,8 +186,6 @@ pub struct Settlement {
     pub would_be_refused: Option<bool>,
     /// True if the account was open before the bind, and is locked now.
     pub has_locked: bool,
-    pub spray_evidence: Option<SprayEvidence>,
-    pub clock_sample: Option<ClockSample>,
 }
 
 /// What the driver passes on after each call, in the order of the fields: the other members must have the outcome of a

@@ -48,8 +48,7 @@ impl World {
         // A name whose only login met a failing read is not known to belong to the account.
         // A password that has just succeeded may be in flight at each member.
         let succeeded = self.succeeded.borrow().get(&(name, password)).copied();
-        let is_in_flight =
-            was_read.is_none() && succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
+        let is_in_flight = succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
         if was_read.unwrap_or(!self.plan.reads_fail) && !is_in_flight {
             self.must_be_new(server, login);
         }

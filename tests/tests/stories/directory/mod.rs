@@ -44,6 +44,10 @@ pub(crate) trait Directory: Sync {
         request::replace_password(dn, new)
     }
 
+    fn has_wrong_clock(&self) -> bool {
+        false
+    }
+
     /// Returns the rights for which there is a reading account.
     fn rights(&self) -> &'static [Rights] {
         &Rights::ALL

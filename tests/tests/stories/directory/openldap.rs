@@ -56,6 +56,10 @@ impl Directory for Slapd {
         Kind::OpenLdap
     }
 
+    fn has_wrong_clock(&self) -> bool {
+        self.clock_lead() != 0
+    }
+
     fn servers(&self) -> Vec<Endpoint> {
         vec![self.endpoint()]
     }

@@ -72,3 +72,12 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
         });
     }
 }
+
+#[test]
+fn an_attempt_is_not_called_safe_by_a_clock_that_nothing_has_measured() {
+    with_clock(-300, 1, |fixture| {
+        (0..4).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        assert_eq!(fixture.proxies.unprotected("last_attempt"), 1.0);
+    });
+}

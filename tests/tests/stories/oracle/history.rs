@@ -10,8 +10,8 @@ use crate::tap::{Forwarded, Span};
 /// Seconds after which a proxy must have seen a change at the directory: `checkSeconds` or `firstTTLSeconds`, the two
 /// seconds in which a change is fresh, and the fraction that the directory cuts from its times.
 pub(super) const SEEN: f64 = 3.5;
-/// Seconds beyond a time of the policy: the directory and the proxy may each round up.
-pub(super) const ROUNDING: f64 = 2.1;
+/// Seconds beyond a time of the policy: the proxy adds 1.5, by a clock that the directory tells in whole seconds.
+pub(super) const ROUNDING: f64 = 2.6;
 /// A proxy waits half a second for the state of an account, and may then go on without it.
 pub(crate) const SLOW: f64 = 0.45;
 /// Names that have logged in within so many seconds do not wait for each other.

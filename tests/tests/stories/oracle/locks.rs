@@ -12,9 +12,9 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     if newest.has_raced && setup.reserve.is_some() && said.too_many_logins {
         return Ok(());
     }
-    // A restart forgets what is known about the directory's clock, and the next failure measures it.
-    let restarted = history.last(|event| event == Event::Restart);
-    if said.last_attempt && history.failures.iter().rev().nth(1).is_some_and(|it| it.span.began < restarted) {
+    // A good password always passes, and a hidden change leaves it good.
+    let was_good = history.successes.iter().any(|success| success.password == newest.password);
+    if was_good && setup.rights == Rights::NoChange && said.last_attempt && !said.safe {
         return Ok(());
     }
     // With a hidden counter, the proxies have only their own count, and a flush or a new password overrules it.

@@ -26,7 +26,7 @@ pub(crate) struct Said {
     pub(crate) safe: bool,
     /// Whether `status` or a metric says that the logins in flight can lock an account.
     pub(crate) too_many_logins: bool,
-    /// Whether a metric says that an attempt was sent that could lock.
+    /// Whether a metric says that a good password was sent whose failure could lock.
     pub(crate) last_attempt: bool,
 }
 

@@ -7,7 +7,8 @@ use bindproxy_config::SoftLockout;
 
 use crate::account::decide::tests::account;
 use crate::account::{
-    AccountId, AccountPolicy, AccountState, Kind, Lock, Lockout, LockoutPolicy, PasswordChange, PasswordVersion,
+    AccountId, AccountPolicy, AccountState, ClockSample, Kind, Lock, Lockout, LockoutPolicy, PasswordChange,
+    PasswordVersion,
 };
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
@@ -57,6 +58,7 @@ pub(super) struct LastBind {
     pub(super) spray_evidence: Option<SprayEvidence>,
     pub(super) reads_after: Vec<Duration>,
     pub(super) was_remembered: bool,
+    pub(super) clock_sample: Option<ClockSample>,
     pub(super) effects: Vec<StoreEffect>,
 }
 
@@ -188,11 +190,12 @@ impl Site {
                 ("send", Some(Happened::Answered(self.answer(password))))
             }
             Step::PassAnswer(settlement) => {
-                (self.last.settlement, self.last.spray_evidence) = (Some(settlement), settlement.spray_evidence);
+                self.last.clock_sample = flow.clock_sample();
+                (self.last.settlement, self.last.spray_evidence) = (Some(settlement), flow.spray_evidence());
                 ("", None)
             }
-            Step::Refuse { reason, spray_evidence, verdict: _ } => {
-                (self.last.refusal, self.last.spray_evidence) = (Some(reason), spray_evidence);
+            Step::Refuse { reason, verdict: _ } => {
+                (self.last.refusal, self.last.spray_evidence) = (Some(reason), flow.spray_evidence());
                 let words = match reason {
                     RefusalReason::StillWrong | RefusalReason::Coalesced => "wrong",
                     RefusalReason::HeldBack { .. } => "held",

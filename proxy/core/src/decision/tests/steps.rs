@@ -255,7 +255,7 @@ fn the_time_of_a_failure_is_a_sample_of_the_clock() {
         let mut site = Site { counts, ..Site::soft(OpenLdap, 5) };
         site.fail_elsewhere(1);
         site.bind("a", "guess");
-        let written = site.last.settlement.unwrap().clock_sample.map(|sample| sample.written);
+        let written = site.last.clock_sample.map(|sample| sample.written);
         assert_eq!(written, site.state.last_failure.filter(|_| counts));
     }
 }
