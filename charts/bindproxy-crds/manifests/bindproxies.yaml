@@ -2289,7 +2289,7 @@ spec:
                     !has(self.loadBalancerSourceRanges))
               softLockout:
                 description: |-
-                  Holds back passwords that were not right before, shortly before the directory would lock the account. Default:
+                  Holds back new and stale passwords shortly before the directory would lock the account. Default:
                   off.
                 properties:
                   reserve:
