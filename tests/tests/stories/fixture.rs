@@ -64,7 +64,10 @@ impl<'d> Fixture<'d> {
         let tap = Arc::new(Tap::new(directory.administrator().0));
         let taps: Vec<_> = directory.servers().into_iter().map(|server| Front::before(server, tap.clone())).collect();
         let mut servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
-        let setup = Setup { has_one_address: setup.has_one_address && servers.len() > 1, ..setup };
+        let has_one_address = setup.has_one_address && servers.len() > 1;
+        // Only the proxies know the failures at all controllers, so the manual asks for the file.
+        let has_state_file = setup.has_state_file || (has_one_address && setup.members == 1);
+        let setup = Setup { has_one_address, has_state_file, ..setup };
         let balancer = setup.has_one_address.then(|| Balancer::start(servers[1].socket_address()));
         if let Some(balancer) = &balancer {
             servers = vec![Endpoint::tcp(balancer.address())];

@@ -32,7 +32,7 @@ pub struct Budget<'a> {
     pub forgotten_at: Option<Tick>,
 }
 
-/// A password that is not wrong at present.
+/// A password that is neither good nor wrong.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     pub(super) password: PasswordTags,
@@ -75,7 +75,7 @@ impl Budget<'_> {
     pub(super) fn allows(&self, candidate: &Candidate) -> bool {
         let spent = self.count.spent();
         match (candidate.standing, self.left()) {
-            (Standing::Good, _) | (_, AttemptsLeft::Free) => true,
+            (_, AttemptsLeft::Free) => true,
             (Standing::ProbablyGood, _) => !self.would_lock(spent),
             (Standing::Stale, _) => self.leaves_extra_attempt(spent),
             (Standing::New, AttemptsLeft::Reserved) => {

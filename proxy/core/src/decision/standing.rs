@@ -1,4 +1,4 @@
-//! What the record of an account says about a password that is not wrong at present.
+//! What the record of an account says about a password that is neither good nor wrong.
 
 use crate::account::{AccountState, PasswordChange, PasswordVersion, decide};
 use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, Validity};
@@ -7,9 +7,7 @@ use crate::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// It succeeded, and the password has not been changed since.
-    Good,
-    /// It succeeded, and the change that the entry shows may have left it right.
+    /// It succeeded, and what has happened since may have left it right.
     ProbablyGood,
     /// Most likely a device's.
     Stale,
@@ -54,10 +52,10 @@ impl Evidence<'_> {
     }
 
     fn standing_after_success(&self, version: Option<PasswordVersion>) -> Standing {
-        if !self.has_changed_since(version) {
-            return Standing::Good;
+        if !self.has_changed_since(version) || self.shows_any_write() || self.has_succeeded_since_change {
+            return Standing::ProbablyGood;
         }
-        if self.shows_any_write() || self.has_succeeded_since_change { Standing::ProbablyGood } else { Standing::Stale }
+        Standing::Stale
     }
 
     fn is_stale(&self) -> bool {

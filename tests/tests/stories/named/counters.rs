@@ -1,5 +1,7 @@
 //! The counter that is read is not the one that locks.
 
+use std::net::Ipv4Addr;
+
 use bindproxy_tests::balancer::Balancer;
 use bindproxy_tests::front;
 use bindproxy_tests::ldap::Endpoint;
@@ -23,7 +25,8 @@ fn controllers_behind_one_address_are_one_budget() {
     let (front, mut staying) = (proxies.member(0).endpoint(), Vec::new());
     for number in 0..8 {
         balancer.point_at(controllers[1 + number % 2].socket_address());
-        assert_eq!(login(&front, &dn, &format!("guess-{number}")), 49);
+        let mut guesser = front.connect_from(Ipv4Addr::new(127, 0, 1, 1 + number as u8));
+        assert_eq!(guesser.bind(&dn, format!("guess-{number}")), 49);
         // This client keeps the connection, so the next guess needs a new one.
         let (user, mut client) = (format!("staying-{number}"), front.connect());
         domain.add_user(&mut admin, &user, "right", None);
@@ -32,7 +35,7 @@ fn controllers_behind_one_address_are_one_budget() {
     }
     assert!(balancer.connections() >= 8, "otherwise this test shows nothing");
     let counter = domain.counter(&mut admin, &dn, setup.policy);
-    assert_eq!((counter.failures, counter.has_locked), (2, false));
+    assert_eq!((counter.failures, counter.has_locked), (3, false));
 }
 
 /// As on Debian, this slapd has no `cn=Monitor` that would tell its time.

@@ -58,11 +58,12 @@ fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&d
 }
 
 fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
-    let Some(slapd) = openldap::shared() else { return };
+    let Some(slapd) = &openldap::start(Settings::default()) else { return };
     let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
     Directory::add_user(slapd, &mut slapd.admin(), user, "password-0", Some(setup.policy));
     let (dn, front) = (Slapd::dn(user), slow_front(slapd, user, 3));
     let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    wait::until_true("the survey", PATIENCE, || proxies.say_safe());
     let name = |client: usize| if client.is_multiple_of(names) { dn.clone() } else { dn.replacen('r', "\\72", 1) };
     for round in 0..3 {
         let (former, new) = (format!("password-{round}"), format!("password-{}", round + 1));
@@ -72,8 +73,8 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
             assert_eq!(slapd.admin().ask(&slapd.new_password(&dn, None, &new)).code(), 0);
             more(150);
         });
-        if proxies.missed_slots() > 0.0 {
-            return assert!(!proxies.say_safe(), "this machine is too slow for turns, and the proxies must say so");
+        if !proxies.say_safe() {
+            return assert!(proxies.missed_slots() > 0.0, "only on a machine that is too slow for turns");
         }
         assert!((1..=3).contains(&slapd.failures(&dn)), "{} failures in round {round}", slapd.failures(&dn));
         assert_eq!(login(&proxies.member(0).endpoint(), &dn, &new), 0);

@@ -168,6 +168,8 @@ impl<W> Admit<'_, W> {
     /// Returns true if the password was right, and nothing says that it has been changed.
     fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
         match record.good_password(password) {
+            // A change through a member need not show. It looks like a flush, but ends the last good password of each name.
+            Some(right) if record.failures_forgotten_at() > Some(right.at) && !self.admission.is_last_good => false,
             Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
             // The record may have it under a hashing key that is gone. But the name may also have missed later passwords.
             None => self.admission.is_last_good && record.failure(password).is_none() && self.is_latest_login(record),

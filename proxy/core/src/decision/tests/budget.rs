@@ -340,3 +340,19 @@ fn a_change_that_only_the_failure_of_the_good_password_shows_gives_its_attempt_t
     assert!(site.sends(OWNER, "new"));
     assert_eq!(site.scattered_guesses(), 3, "until somebody has logged in");
 }
+
+#[test]
+fn a_change_through_the_proxy_counts_although_it_does_not_show() {
+    for (is_changed, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.sends(OWNER, "right");
+        site.flush();
+        if is_changed {
+            site.cache.password_changed(b"a", site.now);
+        }
+        site.wait(1.0);
+        site.sends(GUESSER, "guess");
+        site.fail_elsewhere(failures - 1);
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_changed} {failures}");
+    }
+}
