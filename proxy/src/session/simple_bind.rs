@@ -29,6 +29,7 @@ struct Sprayed<'a> {
 }
 
 impl<'a> SimpleBind<'a> {
+    #[inline]
     pub(super) fn of(&BindRequest { version, name, authentication, controls }: &BindRequest<'a>) -> Option<Self> {
         let Authentication::Simple(password) = authentication else { return None };
         let version = LdapVersion::from_number(version).filter(|_| !name.is_empty() && !password.is_empty())?;

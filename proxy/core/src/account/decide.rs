@@ -52,6 +52,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(86_400);
 const FOR_TTL: u64 = 0xFFFF << 48;
 
 /// Returns the version to store with a failure that ends with its TTL, or earlier when `version` changes.
+#[inline]
 #[must_use]
 pub(crate) fn for_ttl(version: PasswordVersion) -> PasswordVersion {
     PasswordVersion::from_bits(version.bits() | FOR_TTL).unwrap_or(version)
@@ -69,6 +70,7 @@ impl CurrentVersion {
     }
 
     /// Returns whether a failure under `version` holds, or `None` if its TTL decides.
+    #[inline]
     #[must_use]
     pub fn holds(self, version: PasswordVersion) -> Option<bool> {
         if version == self.version && self.is_conclusive {
@@ -79,6 +81,7 @@ impl CurrentVersion {
 }
 
 /// Returns true if a failure was stored under the `current` version, for its TTL or until a change.
+#[inline]
 #[must_use]
 pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool {
     stored == current || stored == for_ttl(current)
@@ -212,8 +215,11 @@ impl Refused<'_> {
     fn is_overtaken(&self) -> bool {
         let after = self.after;
         let was_locked_meanwhile = after.directory.hides_locks() && after.lock.is_in_force();
-        let has_changed_meanwhile = self.before.is_some_and(|it| it.password_version != after.password_version);
-        was_locked_meanwhile || has_changed_meanwhile || is_settling(after)
+        was_locked_meanwhile || self.has_changed_meanwhile() || is_settling(after)
+    }
+
+    pub(crate) fn has_changed_meanwhile(&self) -> bool {
+        self.before.is_some_and(|before| before.password_version != self.after.password_version)
     }
 }
 

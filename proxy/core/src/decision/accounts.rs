@@ -90,6 +90,7 @@ pub(super) struct LastRead {
 
 impl LastRead {
     /// Returns whether a failure under `version` holds, or `None` if its TTL decides. A read is used for `within`.
+    #[inline]
     pub(super) fn holds(&self, version: PasswordVersion, within: Duration, now: Tick) -> Option<bool> {
         let Some(present) = self.present.filter(|_| (self.at..self.at.after(within)).contains(&now)) else {
             return Some(false);
@@ -109,6 +110,7 @@ impl Accounts {
         Self { seen: OnceLock::new(), places }
     }
 
+    #[inline]
     pub(super) fn last_read(&self, name: &NameKey) -> Option<LastRead> {
         self.place(name).lock().filter(|seen| seen.name == *name)
     }
@@ -174,10 +176,12 @@ impl Accounts {
         all.filter(|(account, _)| accounts.contains(account)).collect()
     }
 
+    #[inline]
     fn place(&self, name: &NameKey) -> &Mutex<Option<LastRead>> {
         &self.all_places()[name.short() as usize % self.places]
     }
 
+    #[inline]
     fn all_places(&self) -> &[Mutex<Option<LastRead>>] {
         self.seen.get_or_init(|| (0..self.places).map(|_| Mutex::new(None)).collect())
     }

@@ -284,7 +284,9 @@ impl Forwarded {
 
     /// Returns the failures of the account with this one, or 0 if the directory is known not to have counted it.
     fn spent_with(&self, refused: Option<Refused<'_>>) -> u32 {
-        let own_count = self.spent.unwrap_or(0).saturating_add(1);
+        let was_cleared =
+            |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
+        let own_count = self.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
         let Some((refused, counter)) = refused.and_then(|it| Some((it, it.after.failures?))) else { return own_count };
         if refused.after.directory.spares_former_password() && !refused.was_counted() {
             0

@@ -198,6 +198,7 @@ impl Entries {
 
     /// Returns the stored answer to an attempt, and counts a hit. `holds` gets the password version of the failure and its
     /// hits so far, and returns `None` if only the TTL can decide.
+    #[inline]
     pub(super) fn answer(
         &mut self,
         name: &NameKey,

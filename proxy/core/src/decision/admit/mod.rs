@@ -137,7 +137,8 @@ impl<W> Admit<'_, W> {
             }
             return AdmitStep::Refuse(verdict, RefusalReason::StillWrong);
         }
-        self.admission.is_good = self.is_known_good(&record, password, state.map(|state| state.password_version));
+        self.admission.is_good = self.is_known_good(&record, password, state.map(|state| state.password_version))
+            && !state.is_some_and(|state| is_superseded(&record, password, state));
         if let Some(step) = self.wait_for_turn(record_key, &record, password, &read) {
             return step;
         }
@@ -168,12 +169,16 @@ impl<W> Admit<'_, W> {
     /// Returns true if the password was right, and nothing says that it has been changed.
     fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
         match record.good_password(password) {
-            // A change through a member need not show. It looks like a flush, but ends the last good password of each name.
-            Some(right) if record.failures_forgotten_at() > Some(right.at) && !self.admission.is_last_good => false,
+            Some(right) if self.was_changed_through_member(record, right.at) => false,
             Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
             // The record may have it under a hashing key that is gone. But the name may also have missed later passwords.
             None => self.admission.is_last_good && record.failure(password).is_none() && self.is_latest_login(record),
         }
+    }
+
+    /// Such a change need not show. The record has it as a flush, but it also ends the last good password of each name.
+    fn was_changed_through_member(&self, record: &Record, since: Tick) -> bool {
+        record.failures_forgotten_at() > Some(since) && !record.logins().any(|name| self.cache.has_last_good(&name))
     }
 
     fn is_latest_login(&self, record: &Record) -> bool {
@@ -356,6 +361,12 @@ impl<W> Admit<'_, W> {
             sent_at: self.now,
         }
     }
+}
+
+/// Returns true if another password has succeeded since this one. Two changes within a second show as one.
+fn is_superseded(record: &Record, password: PasswordTags, state: &AccountState) -> bool {
+    !state.directory.spares_former_password()
+        && record.good_password(password).is_some_and(|good| Some(good.at) < record.last_success())
 }
 
 /// Returns the reason why the soft lockout cannot be sure about this account.

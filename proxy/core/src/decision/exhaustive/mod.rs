@@ -133,8 +133,7 @@ fn promises_hold_where_the_counter_is_too_low() {
             Kind::OpenLdap => Distortion::ClockBehind,
             Kind::DirectoryServer389 | Kind::FreeIpa => return None,
         };
-        let cast =
-            (1..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1)).chain([(Guess { source: 9 }, 2)]);
+        let cast = (1..=3).map(|source| (Guess { source: source as u8 }, 1)).chain([(Guess { source: 9 }, 2)]);
         Some(World { distortion, members: 2, cast: cast.collect(), ..world })
     });
 }

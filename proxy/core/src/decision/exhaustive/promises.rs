@@ -86,8 +86,6 @@ impl History {
 
     pub(super) fn changed(&mut self, threshold: u32) {
         self.second_chance(threshold, Standing::Stale);
-        // A member cannot see a change of an account that it has never met, and the budget is whole then.
-        self.has_extra_attempt = !self.tries.is_empty();
         for standing in self.standings.values_mut().filter(|standing| **standing == Standing::Good) {
             *standing = Standing::Former;
         }
@@ -100,7 +98,8 @@ impl History {
     /// `device` is what becomes of a password that has come as often as the threshold.
     fn second_chance(&mut self, threshold: u32, device: Standing) {
         self.failing.clear();
-        self.has_extra_attempt = true;
+        // Members keep nothing about an account that they have never met, and its budget is whole.
+        self.has_extra_attempt = !self.tries.is_empty();
         for password in self.tries.keys().map(|(password, ..)| *password).collect::<BTreeSet<_>>() {
             let tries = || self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, tries)| *tries);
             let standing = match self.standing(password) {

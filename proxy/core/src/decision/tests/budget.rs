@@ -356,3 +356,16 @@ fn a_change_through_the_proxy_counts_although_it_does_not_show() {
         assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_changed} {failures}");
     }
 }
+
+#[test]
+fn a_good_password_that_another_has_followed_does_not_take_the_last_failure() {
+    for (kind, is_sent) in [(OpenLdap, false), (ActiveDirectory, true)] {
+        let mut site = Site::soft(kind, 5);
+        site.sends(OWNER, "right");
+        site.right = "new";
+        site.bind("b", "new");
+        site.sends(GUESSER, "guess");
+        site.fail_elsewhere(3);
+        assert_eq!(site.sends(OWNER, "right"), is_sent);
+    }
+}

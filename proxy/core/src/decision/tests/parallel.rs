@@ -276,3 +276,17 @@ fn a_server_that_is_behind_has_the_last_word_unless_the_password_has_succeeded()
         assert_eq!(matches!(step, Step::Refuse { .. }), !has_succeeded, "{step:?}");
     }
 }
+
+#[test]
+fn a_failure_that_a_change_has_overtaken_is_at_most_the_first_of_a_cleared_counter() {
+    for (kind, spent) in [(OpenLdap, 1), (FreeIpa, 2)] {
+        let site = &mut Site::soft(kind, 5);
+        site.bind("a", "first");
+        let bind = Bind::begin(site, "a", "second").prepare(site);
+        site.counts = false;
+        let outcome = site.answer("second");
+        site.change_just_now("new");
+        bind.finish(site, outcome);
+        assert_eq!(site.record().failures().next_back().unwrap().1.spent, spent);
+    }
+}
