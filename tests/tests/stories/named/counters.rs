@@ -27,11 +27,13 @@ fn controllers_behind_one_address_are_one_budget() {
         balancer.point_at(controllers[1 + number % 2].socket_address());
         let mut guesser = front.connect_from(Ipv4Addr::new(127, 0, 1, 1 + number as u8));
         assert_eq!(guesser.bind(&dn, format!("guess-{number}")), 49);
-        // This client keeps the connection, so the next guess needs a new one.
-        let (user, mut client) = (format!("staying-{number}"), front.connect());
-        domain.add_user(&mut admin, &user, "right", None);
-        assert_eq!(client.bind(&domain.dn(&user), "right"), 0);
-        staying.push(client);
+        // These clients keep the idle connections of both workers, so the next guess needs a new one.
+        for worker in 0..2 {
+            let (user, mut client) = (format!("staying-{number}-{worker}"), front.connect());
+            domain.add_user(&mut admin, &user, "right", None);
+            assert_eq!(client.bind(&domain.dn(&user), "right"), 0);
+            staying.push(client);
+        }
     }
     assert!(balancer.connections() >= 8, "otherwise this test shows nothing");
     let counter = domain.counter(&mut admin, &dn, setup.policy);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::super::event::{MetricEvent, NodeEffect};
 use super::super::message::MemberPhase;
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::time::Tick;
 
 /// The largest difference between two clocks at which the order of their facts can still be trusted: 5 s.
@@ -22,7 +22,7 @@ pub(super) struct Alignment {
 
 impl Node {
     /// Follows the time that another member sent, if it is ahead.
-    pub(super) fn align<S>(&mut self, step: &mut Step<'_, S>, standing: MemberPhase, theirs: Tick) {
+    pub(super) fn align<S>(&mut self, step: &mut NodeStep<'_, S>, standing: MemberPhase, theirs: Tick) {
         if standing == MemberPhase::Joining {
             // Its time still comes from its wall clock. It will adopt ours.
             return;

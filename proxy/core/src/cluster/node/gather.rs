@@ -2,11 +2,11 @@
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::message::Message;
-use super::{Node, Step, leave};
+use super::{Node, NodeStep, leave};
 
 impl Node {
     /// Asks all reachable members. `ClusterHandle::gather` notices those that do not answer.
-    pub(super) fn gather<S>(&mut self, step: &mut Step<'_, S>, number: u64, query: Option<Vec<u8>>) {
+    pub(super) fn gather<S>(&mut self, step: &mut NodeStep<'_, S>, number: u64, query: Option<Vec<u8>>) {
         let (links, message) = match query {
             Some(body) => (self.members.dialled_links(), Message::Query { number, body }),
             None => {
@@ -20,7 +20,7 @@ impl Node {
     }
 
     /// Notes that a member has processed everything that was sent before a barrier.
-    pub(super) fn passed<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, number: u64) {
+    pub(super) fn passed<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, number: u64) {
         if number == leave::BARRIER {
             self.leaving.forget(link);
         } else if let Some(member) = self.members.at(link) {
@@ -29,7 +29,7 @@ impl Node {
     }
 
     /// Passes a member's answer on to the admin API.
-    pub(super) fn replied<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, number: u64, body: Vec<u8>) {
+    pub(super) fn replied<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, number: u64, body: Vec<u8>) {
         if let Some(member) = self.members.at(link) {
             step.effects.push(NodeEffect::Gathered { number, from: member.name.clone(), body: Some(body) });
         }

@@ -7,7 +7,7 @@
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{self, Beat, Member};
 use super::super::message::{MemberPhase, Message};
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::store::Fact;
 
 /// Beats until a node starts with what it has: 10 s.
@@ -70,7 +70,7 @@ impl Joining {
 
 impl Node {
     /// Takes the next step of joining, if one is due.
-    pub(super) fn advance_join<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_join<S>(&mut self, step: &mut NodeStep<'_, S>) {
         if let JoinStage::Together { since, complete } = self.joining.stage {
             return self.await_other_joiners(step, since, complete);
         }
@@ -117,7 +117,7 @@ impl Node {
         }
     }
 
-    fn join<S>(&mut self, step: &mut Step<'_, S>, complete: bool) {
+    fn join<S>(&mut self, step: &mut NodeStep<'_, S>, complete: bool) {
         self.standing = MemberPhase::Joined;
         self.tell_standing(step);
         step.effects.push(NodeEffect::MembersChanged);
@@ -127,7 +127,7 @@ impl Node {
         self.await_other_joiners(step, self.beat, complete);
     }
 
-    fn await_other_joiners<S>(&mut self, step: &mut Step<'_, S>, since: Beat, complete: bool) {
+    fn await_other_joiners<S>(&mut self, step: &mut NodeStep<'_, S>, since: Beat, complete: bool) {
         let keys = self.settings.keys;
         let joins = |member: &Member| member.standing == MemberPhase::Joining && member.channel(&keys).is_some();
         let is_patient = self.beat.since(since) < OTHER_JOINERS_TIMEOUT && self.beat.0 < JOIN_TIMEOUT;
@@ -138,7 +138,13 @@ impl Node {
     }
 
     /// Merges a part of a member's snapshot, and requests the next one.
-    pub(super) fn take_snapshot<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, facts: &[Fact], next: Option<u64>) {
+    pub(super) fn take_snapshot<S>(
+        &mut self,
+        step: &mut NodeStep<'_, S>,
+        link: LinkId,
+        facts: &[Fact],
+        next: Option<u64>,
+    ) {
         if self.joining.stage != JoinStage::Snapshot(link) {
             return;
         }
@@ -151,7 +157,7 @@ impl Node {
     }
 
     /// Sends a part of everything that this node knows.
-    pub(super) fn send_snapshot<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, cursor: u64) {
+    pub(super) fn send_snapshot<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, cursor: u64) {
         let mut facts = Vec::new();
         let mut octets = 0;
         let mut next = Some(cursor);

@@ -10,7 +10,7 @@ use super::super::members::Beat;
 use super::super::message::{AskId, KeyId, LeaseAnswer, MemberPhase, Message, NodeId};
 use super::super::owners::Owner;
 use super::super::waiter::{PeerWaiter, Waiter};
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::store::{Conclusion, Credential, Decision, Digest, Fact, Lease, NameKey, Release, Source};
 
 /// The most attempts of other members that an owner coordinates. Further ones go on without a lease.
@@ -54,7 +54,7 @@ impl Leases {
     }
 
     /// Lets sessions ask again if their owner is unreachable. Attempts that it granted are under way already.
-    pub(super) fn owner_lost<S>(&mut self, step: &mut Step<'_, S>, owner: NodeId) {
+    pub(super) fn owner_lost<S>(&mut self, step: &mut NodeStep<'_, S>, owner: NodeId) {
         self.asked.retain(|&ask, asked| {
             let lost = asked.owner == owner;
             if lost && !asked.granted {
@@ -67,7 +67,7 @@ impl Leases {
 
 impl Node {
     /// Asks the owner of the name on behalf of a session.
-    pub(super) fn ask<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, credential: &Credential) {
+    pub(super) fn ask<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, credential: &Credential) {
         let permission = match self.owners.owner_of(credential) {
             // This node owns the name by now, and the session already holds a lease of this node's cache.
             Owner::Myself => Permission::Free,
@@ -91,7 +91,7 @@ impl Node {
     }
 
     /// Withdraws the question of a session that no longer waits.
-    pub(super) fn withdrawn<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, timed_out: bool) {
+    pub(super) fn withdrawn<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, timed_out: bool) {
         let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         let Some(member) = self.members.get_mut(owner) else { return };
         let link = member.dialled;
@@ -105,7 +105,7 @@ impl Node {
     }
 
     /// Reports the outcome of an attempt to the owner that granted it.
-    pub(super) fn concluded<S>(&mut self, step: &mut Step<'_, S>, ask: AskId, conclusion: Conclusion) {
+    pub(super) fn concluded<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, conclusion: Conclusion) {
         let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
         if let Some(link) = self.members.get(owner).and_then(|member| member.dialled) {
             self.say(step, vec![link], Message::Concluded { ask, conclusion });
@@ -113,7 +113,7 @@ impl Node {
     }
 
     /// Passes the owner's answer on to the session.
-    pub(super) fn answered<S>(&mut self, step: &mut Step<'_, S>, owner: NodeId, ask: AskId, answer: LeaseAnswer) {
+    pub(super) fn answered<S>(&mut self, step: &mut NodeStep<'_, S>, owner: NodeId, ask: AskId, answer: LeaseAnswer) {
         // A question that is no longer known was withdrawn, which the owner knows or will learn.
         let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.owner == owner) else { return };
         let permission = match answer {
@@ -144,7 +144,7 @@ impl Node {
     #[expect(clippy::too_many_arguments, reason = "the fields of one message")]
     pub(super) fn asked<S>(
         &mut self,
-        step: &mut Step<'_, S>,
+        step: &mut NodeStep<'_, S>,
         link: LinkId,
         node: NodeId,
         ask: AskId,
@@ -188,20 +188,20 @@ impl Node {
     }
 
     /// Ends a granted attempt with the outcome that the member reports.
-    pub(super) fn conclude<S>(&mut self, step: &mut Step<'_, S>, node: NodeId, ask: AskId, conclusion: Conclusion) {
+    pub(super) fn conclude<S>(&mut self, step: &mut NodeStep<'_, S>, node: NodeId, ask: AskId, conclusion: Conclusion) {
         if let Some(Grant { lease, since: _ }) = self.leases.granted.remove(&(node, ask)) {
             self.release_waiters(step, lease, conclusion);
         }
     }
 
     /// Ends an attempt that a member no longer waits for. If it was granted, it was not made.
-    pub(super) fn withdraw<S>(&mut self, step: &mut Step<'_, S>, node: NodeId, ask: AskId) {
+    pub(super) fn withdraw<S>(&mut self, step: &mut NodeStep<'_, S>, node: NodeId, ask: AskId) {
         self.leases.parked.remove(&PeerWaiter { node, ask });
         self.conclude(step, node, ask, Conclusion::Fault);
     }
 
     /// Ends all attempts of a member that is unreachable.
-    pub(super) fn asker_lost<S>(&mut self, step: &mut Step<'_, S>, node: NodeId) {
+    pub(super) fn asker_lost<S>(&mut self, step: &mut NodeStep<'_, S>, node: NodeId) {
         self.leases.parked.retain(|waiter| waiter.node != node);
         let held = (node, AskId(0))..=(node, AskId(u64::MAX));
         let asks: Vec<AskId> = self.leases.granted.range(held).map(|(&(_, ask), _)| ask).collect();
@@ -211,7 +211,7 @@ impl Node {
     }
 
     /// Takes back leases that were held for too long.
-    pub(super) fn take_back_leases<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn take_back_leases<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let beats = u64::try_from(self.settings.lease_life.as_millis() / 500).unwrap_or(u64::MAX).saturating_add(1);
         let beat = self.beat;
         let overdue = |grant: &Grant| beat.since(grant.since) > beats;
@@ -223,14 +223,14 @@ impl Node {
     }
 
     /// Tells another member that its waiting attempt has a verdict or its turn.
-    pub(super) fn released<S>(&mut self, step: &mut Step<'_, S>, waiter: PeerWaiter, release: Release) {
+    pub(super) fn released<S>(&mut self, step: &mut NodeStep<'_, S>, waiter: PeerWaiter, release: Release) {
         if let Some(lease) = self.pass_on(step, waiter, release) {
             self.release_waiters(step, lease, Conclusion::Fault);
         }
     }
 
     /// Returns the lease if the member waits no longer.
-    fn pass_on<S>(&mut self, step: &mut Step<'_, S>, waiter: PeerWaiter, release: Release) -> Option<Lease> {
+    fn pass_on<S>(&mut self, step: &mut NodeStep<'_, S>, waiter: PeerWaiter, release: Release) -> Option<Lease> {
         let channel = self.members.get(waiter.node).and_then(|member| member.accepted);
         let waits = self.leases.parked.remove(&waiter);
         let (link, answer) = match (channel.filter(|_| waits), release) {
@@ -246,7 +246,7 @@ impl Node {
 
     /// Ends an attempt in this node's cache, and releases those that waited for it. Members that wait no longer pass
     /// their turn on, however many they are.
-    fn release_waiters<S>(&mut self, step: &mut Step<'_, S>, lease: Lease, conclusion: Conclusion) {
+    fn release_waiters<S>(&mut self, step: &mut NodeStep<'_, S>, lease: Lease, conclusion: Conclusion) {
         let mut sessions = Vec::new();
         let mut ended = vec![(lease, conclusion)];
         while let Some((lease, conclusion)) = ended.pop() {

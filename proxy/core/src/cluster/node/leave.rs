@@ -3,7 +3,7 @@
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::Beat;
 use super::super::message::{MemberPhase, Message};
-use super::{Node, Step};
+use super::{Node, NodeStep};
 
 /// The number of the barrier that a leaving node waits for. Gathers count up from 0 and never reach it.
 pub(super) const BARRIER: u64 = u64::MAX;
@@ -26,7 +26,7 @@ impl Leaving {
 }
 
 impl Node {
-    pub(super) fn leave<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn leave<S>(&mut self, step: &mut NodeStep<'_, S>) {
         if self.leaving.since.is_some() {
             return;
         }
@@ -38,7 +38,7 @@ impl Node {
         self.say(step, links, Message::Barrier { number: BARRIER });
     }
 
-    pub(super) fn advance_leave<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_leave<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let Some(since) = self.leaving.since else { return };
         let over = self.leaving.waiting.is_empty() || self.beat.since(since) >= LEAVE_TIMEOUT;
         if over && !std::mem::replace(&mut self.leaving.done, true) {

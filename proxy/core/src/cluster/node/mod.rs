@@ -63,13 +63,13 @@ pub struct Node {
 }
 
 /// The inputs of one step, and the effects that it produces.
-struct Step<'a, S> {
+struct NodeStep<'a, S> {
     cache: &'a BindCache<Waiter<S>>,
     now: Tick,
     effects: Vec<NodeEffect<S>>,
 }
 
-impl<S> Step<'_, S> {
+impl<S> NodeStep<'_, S> {
     fn count(&mut self, count: MetricEvent) {
         self.effects.push(NodeEffect::Count(count));
     }
@@ -104,7 +104,7 @@ impl Node {
         now: Tick,
         random: &mut impl rand::Rng,
     ) -> Vec<NodeEffect<S>> {
-        let mut step = Step { cache, now, effects: Vec::new() };
+        let mut step = NodeStep { cache, now, effects: Vec::new() };
         match event {
             NodeEvent::Linked { link, direction, hello } => self.linked(&mut step, link, direction, &hello),
             NodeEvent::Received { link, message } => self.received(&mut step, link, message),
@@ -134,7 +134,7 @@ impl Node {
 
     /// Sends the facts that were collected since the last flush.
     pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
-        let mut step = Step { cache, now, effects: Vec::new() };
+        let mut step = NodeStep { cache, now, effects: Vec::new() };
         self.flush_outbox(&mut step);
         step.effects
     }
@@ -178,7 +178,7 @@ impl Node {
         self.standing
     }
 
-    fn linked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
+    fn linked<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, direction: Direction, hello: &Hello) {
         if let Some(replaced) = self.members.linked(link, direction, hello) {
             step.effects.push(NodeEffect::Close { link: replaced, why: "the member opened another connection" });
             self.forget_link(step, replaced, hello.node, direction);
@@ -197,7 +197,7 @@ impl Node {
         }
     }
 
-    fn unlinked<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
+    fn unlinked<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
         let Some((node, direction)) = self.members.unlinked(link, self.beat) else { return };
         self.forget_link(step, link, node, direction);
         step.effects.push(NodeEffect::MembersChanged);
@@ -205,7 +205,7 @@ impl Node {
     }
 
     /// Ends everything that depended on a connection that is gone.
-    fn forget_link<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, node: NodeId, direction: Direction) {
+    fn forget_link<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, node: NodeId, direction: Direction) {
         self.syncs.forget(link);
         self.joining.forget(link);
         self.leaving.forget(link);
@@ -215,7 +215,7 @@ impl Node {
         }
     }
 
-    fn received<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, message: Message) {
+    fn received<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, message: Message) {
         let Some(member) = self.members.at_mut(link) else { return };
         let (node, standing) = (member.node, member.standing);
         let shares_a_key = members::share_a_key(&self.settings.keys, &member.keys);
@@ -282,7 +282,7 @@ impl Node {
         }
     }
 
-    fn updated<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, standing: MemberPhase, keys: KeyIds) {
+    fn updated<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, standing: MemberPhase, keys: KeyIds) {
         let Some(member) = self.members.at_mut(link) else { return };
         let rotated = member.keys != keys;
         let joined = member.standing == MemberPhase::Joining && standing == MemberPhase::Joined;
@@ -302,7 +302,7 @@ impl Node {
         }
     }
 
-    fn rotated<S>(&mut self, step: &mut Step<'_, S>, keys: KeyIds) {
+    fn rotated<S>(&mut self, step: &mut NodeStep<'_, S>, keys: KeyIds) {
         self.settings.keys = keys;
         self.tell_standing(step);
         self.reckon_owners(step);
@@ -310,7 +310,7 @@ impl Node {
     }
 
     /// Recomputes which members may own names.
-    fn reckon_owners<S>(&mut self, step: &mut Step<'_, S>) {
+    fn reckon_owners<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let keys = self.settings.keys;
         let owners = || self.members.iter().filter(|member| member.owner_channel(&keys).is_some());
         // Suspect members count too, because they may come back: their purges must match the entries stored here.
@@ -329,13 +329,13 @@ impl Node {
         step.effects.push(NodeEffect::OwnersChanged);
     }
 
-    fn tell_standing<S>(&mut self, step: &mut Step<'_, S>) {
+    fn tell_standing<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let message = Message::Update { standing: self.standing, keys: self.settings.keys };
         let links = self.members.all_links();
         self.say(step, links, message);
     }
 
-    fn ticked<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
+    fn ticked<S>(&mut self, step: &mut NodeStep<'_, S>, random: &mut impl rand::Rng) {
         self.beat.0 += 1;
         if self.members.forget(self.beat) {
             step.effects.push(NodeEffect::MembersChanged);
@@ -347,13 +347,13 @@ impl Node {
         self.schedule_sync(step, random);
     }
 
-    fn ping<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>) {
+    fn ping<S>(&mut self, step: &mut NodeStep<'_, S>, links: Vec<LinkId>) {
         let (now, number) = (step.now, self.beat.0);
         self.say(step, links, Message::Ping { now, number });
     }
 
     /// Sends a message, after all facts that were learned before it.
-    fn say<S>(&mut self, step: &mut Step<'_, S>, links: Vec<LinkId>, message: Message) {
+    fn say<S>(&mut self, step: &mut NodeStep<'_, S>, links: Vec<LinkId>, message: Message) {
         self.flush_outbox(step);
         if !links.is_empty() {
             step.effects.push(NodeEffect::Send { links, message, repairable: false });

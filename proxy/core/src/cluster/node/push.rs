@@ -4,7 +4,7 @@ use super::super::event::{LinkId, MetricEvent, NodeEffect};
 use super::super::message::Message;
 use super::super::{members, wire};
 use super::clock::MAX_CLOCK_JUMP;
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::store::record::EventKind;
 use crate::store::{EventTime, Fact, FailureFact, Stamp, StoreEffect};
 use crate::time::Tick;
@@ -17,12 +17,12 @@ pub(super) struct Outbox {
 
 impl Node {
     /// Collects what this node's cache learned, for the other members.
-    pub(super) fn learned<S>(&mut self, step: &mut Step<'_, S>, effects: Vec<StoreEffect>) {
+    pub(super) fn learned<S>(&mut self, step: &mut NodeStep<'_, S>, effects: Vec<StoreEffect>) {
         self.outbox.facts.extend(effects.iter().filter_map(|effect| step.cache.fact_of(effect, step.now)));
     }
 
     /// Sends the collected facts to all members that share a hashing key.
-    pub(super) fn flush_outbox<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn flush_outbox<S>(&mut self, step: &mut NodeStep<'_, S>) {
         if self.outbox.facts.is_empty() {
             return;
         }
@@ -34,7 +34,7 @@ impl Node {
     }
 
     /// Merges pushed facts, and measures how long new ones took to arrive.
-    pub(super) fn receive_facts<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
+    pub(super) fn receive_facts<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
         let news = self.merge(step, link, facts);
         if news {
             let milliseconds = u64::try_from(step.now.since(sent).as_millis()).unwrap_or(u64::MAX);
@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// Merges facts, and sends back newer ones that override them. Returns whether any was new.
-    pub(super) fn merge<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, facts: &[Fact]) -> bool {
+    pub(super) fn merge<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, facts: &[Fact]) -> bool {
         let Some(member) = self.members.at(link) else { return false };
         let teller = member.node;
         if !members::share_a_key(&self.settings.keys, &member.keys) {
@@ -80,7 +80,7 @@ impl Node {
 
 /// Sends facts in messages of limited size. Facts that void failures go first, in messages of their own: a full queue may
 /// drop failures, which a comparison brings later, but a flush that was acknowledged must have arrived.
-pub(super) fn send_facts<S>(step: &mut Step<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
+pub(super) fn send_facts<S>(step: &mut NodeStep<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
     let may_be_dropped = |fact: &Fact| match fact {
         Fact::Failure(_) => true,
         Fact::Account(fact) => fact.event.kind != EventKind::FailuresForgotten,

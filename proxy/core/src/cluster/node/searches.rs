@@ -3,14 +3,14 @@
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{Member, State};
 use super::super::message::{Message, SEARCH_CACHE};
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::search_cache::update::{Change, SearchUpdate};
 
 /// In a larger cluster, sending every answer to every member costs more than it saves.
 const MAX_SHARING_MEMBERS: usize = 5;
 
 impl Node {
-    pub(super) fn broadcast_search_update<S>(&mut self, step: &mut Step<'_, S>, update: SearchUpdate) {
+    pub(super) fn broadcast_search_update<S>(&mut self, step: &mut NodeStep<'_, S>, update: SearchUpdate) {
         let (links, repairable): (Vec<LinkId>, bool) = match &update {
             SearchUpdate::Changed(change) => {
                 self.last_change = self.last_change.max(Some(change.until));
@@ -36,7 +36,7 @@ impl Node {
     }
 
     /// Makes up for the changes that a member may have missed before this connection was up.
-    pub(super) fn repeat_changes<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
+    pub(super) fn repeat_changes<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
         let missed = self.last_change.filter(|_| self.members.at(link).is_some_and(knows_searches));
         if let Some(until) = missed {
             let message =

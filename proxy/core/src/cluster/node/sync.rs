@@ -13,7 +13,7 @@ use super::super::members::Beat;
 use super::super::message::{ACCOUNT_RECORDS, Leaf, MemberPhase, Message, Sums, SyncId};
 use super::clock::MAX_CLOCK_JUMP;
 use super::push::send_facts;
-use super::{Node, Step};
+use super::{Node, NodeStep};
 use crate::store::{ComparedFacts, Fact, Tree};
 use crate::time::Tick;
 
@@ -107,7 +107,7 @@ impl Node {
     }
 
     /// Now and then compares with a random member, even if nothing seems to be missing.
-    pub(super) fn schedule_sync<S>(&mut self, step: &mut Step<'_, S>, random: &mut impl rand::Rng) {
+    pub(super) fn schedule_sync<S>(&mut self, step: &mut NodeStep<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
         self.syncs.active.take_if(|active| beat.since(active.since) > SYNC_TIMEOUT);
         self.syncs.served.retain(|_, served| beat.since(served.since) <= SYNC_TIMEOUT);
@@ -128,7 +128,7 @@ impl Node {
     }
 
     /// Begins the next comparison if none is running.
-    pub(super) fn advance_sync<S>(&mut self, step: &mut Step<'_, S>) {
+    pub(super) fn advance_sync<S>(&mut self, step: &mut NodeStep<'_, S>) {
         if self.syncs.active.is_some() {
             return;
         }
@@ -156,7 +156,7 @@ impl Node {
 
     /// A member that is joining takes a snapshot. Beside that, a comparison would send a large store once more, with a
     /// pass over the store for each batch, so it waits until the member has joined.
-    fn take_due_comparison<S>(&mut self, step: &Step<'_, S>) -> Option<(LinkId, Extent)> {
+    fn take_due_comparison<S>(&mut self, step: &NodeStep<'_, S>) -> Option<(LinkId, Extent)> {
         let is_large = || {
             let stats = step.cache.stats();
             stats.live + stats.names > BATCH
@@ -167,7 +167,7 @@ impl Node {
     }
 
     /// Answers a comparison that another member begins.
-    pub(super) fn compare<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, root: u64) {
+    pub(super) fn compare<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sync: SyncId, cut: Tick, root: u64) {
         let tree = step.cache.tree(self.compared(link, cut), step.now);
         if tree.root() == root {
             return self.say(step, vec![link], Message::Same { sync });
@@ -178,14 +178,14 @@ impl Node {
         self.say(step, vec![link], Message::Branches { sync, sums });
     }
 
-    pub(super) fn same<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId) {
+    pub(super) fn same<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sync: SyncId) {
         if self.syncs.active(link, sync).is_some() {
             self.syncs.active = None;
             step.count(MetricEvent::SyncSame);
         }
     }
 
-    pub(super) fn branches<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, theirs: &Sums) {
+    pub(super) fn branches<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sync: SyncId, theirs: &Sums) {
         let Some(active) = self.syncs.active(link, sync) else { return };
         let branches = differing(theirs, |branch| active.tree.branch(branch));
         let cut = active.compared.cut;
@@ -199,7 +199,7 @@ impl Node {
 
     pub(super) fn descend<S>(
         &mut self,
-        step: &mut Step<'_, S>,
+        step: &mut NodeStep<'_, S>,
         link: LinkId,
         sync: SyncId,
         cut: Tick,
@@ -219,7 +219,7 @@ impl Node {
 
     pub(super) fn leaf_sums<S>(
         &mut self,
-        step: &mut Step<'_, S>,
+        step: &mut NodeStep<'_, S>,
         link: LinkId,
         sync: SyncId,
         branch: u8,
@@ -252,7 +252,7 @@ impl Node {
     }
 
     /// Sends the next leaves, or ends the comparison.
-    fn show_leaves<S>(&mut self, step: &mut Step<'_, S>, link: LinkId) {
+    fn show_leaves<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
         let Some(active) = &mut self.syncs.active else { return };
         if active.to_show.is_empty() {
             self.syncs.active = None;
@@ -275,7 +275,14 @@ impl Node {
     }
 
     /// Sends the facts that the other side lacks, and asks for those that this side lacks.
-    pub(super) fn leaves<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, cut: Tick, leaves: &[Leaf]) {
+    pub(super) fn leaves<S>(
+        &mut self,
+        step: &mut NodeStep<'_, S>,
+        link: LinkId,
+        sync: SyncId,
+        cut: Tick,
+        leaves: &[Leaf],
+    ) {
         let indexes: Vec<u16> = leaves.iter().map(|leaf| leaf.index).collect();
         let mut mine: HashMap<u16, Vec<(u64, Fact)>> = HashMap::new();
         for (leaf, fingerprint, fact) in step.cache.on_leaves(&indexes, self.compared(link, cut), step.now) {
@@ -298,7 +305,7 @@ impl Node {
         self.say(step, vec![link], Message::Want { sync, leaves: wanted });
     }
 
-    pub(super) fn wanted<S>(&mut self, step: &mut Step<'_, S>, link: LinkId, sync: SyncId, leaves: &[Leaf]) {
+    pub(super) fn wanted<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sync: SyncId, leaves: &[Leaf]) {
         let beat = self.beat;
         let Some(active) = self.syncs.active(link, sync) else { return };
         active.since = beat;

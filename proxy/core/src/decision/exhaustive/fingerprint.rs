@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::mem::discriminant;
 
-use super::site::{Member, NAMES, OpenBind, Site};
+use super::site::{ModelMember, ModelSite, NAMES, OpenBind};
 use crate::store::record::{EventKind, FailedAttempt};
 use crate::store::{Fact, NameQuery};
 use crate::time::Tick;
@@ -22,7 +22,7 @@ impl Fingerprint {
         value.hash(&mut self.hasher);
     }
 
-    pub(super) fn add_site(&mut self, site: &Site) {
+    pub(super) fn add_site(&mut self, site: &ModelSite) {
         let (directory, now) = (&site.directory, site.now);
         self.add((directory.right, directory.failures(now), directory.is_counting, directory.is_locked));
         self.add(directory.local_failures);
@@ -43,7 +43,7 @@ impl Fingerprint {
         self.hasher.finish()
     }
 
-    fn add_member(&mut self, Member { cache, accounts }: &Member, now: Tick, threshold: u32) {
+    fn add_member(&mut self, ModelMember { cache, accounts }: &ModelMember, now: Tick, threshold: u32) {
         let mut facts: Vec<_> = cache.export(0, usize::MAX, now).facts.iter().map(|fact| summary(fact, now)).collect();
         facts.sort_unstable();
         for (hash, times) in facts {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::directory::Password;
-use super::site::{Login, Sent, Site};
+use super::site::{ModelLogin, ModelSite, Sent};
 
 /// Longer than a read is used, and than a person needs to type a password again.
 pub(super) const PAUSE: Duration = Duration::from_secs(3);
@@ -14,7 +14,7 @@ const FRESH_PASSWORD: Password = 9_999;
 
 /// What has become of a password.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-enum Standing {
+enum ExpectedStanding {
     #[default]
     New,
     Good,
@@ -31,7 +31,7 @@ enum Standing {
 /// What clients have done.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct History {
-    standings: BTreeMap<Password, Standing>,
+    standings: BTreeMap<Password, ExpectedStanding>,
     /// By password, member and name.
     tries: BTreeMap<(Password, usize, usize), u32>,
     /// The new passwords that have failed since the last success, change or flush, after their sources.
@@ -43,7 +43,7 @@ pub(super) struct History {
 }
 
 impl History {
-    fn standing(&self, password: Password) -> Standing {
+    fn standing(&self, password: Password) -> ExpectedStanding {
         self.standings.get(&password).copied().unwrap_or_default()
     }
 
@@ -52,61 +52,64 @@ impl History {
     }
 
     pub(super) fn may_be_new(&self, password: Password) -> bool {
-        matches!(self.standing(password), Standing::New | Standing::Doubtful)
+        matches!(self.standing(password), ExpectedStanding::New | ExpectedStanding::Doubtful)
     }
 
     /// Returns true if the right password is new, and does not reach the directory.
-    pub(super) fn keeps_new_password_out(&self, site: &Site) -> bool {
+    pub(super) fn keeps_new_password_out(&self, site: &ModelSite) -> bool {
         let (mut site, password) = (site.clone(), site.directory.right);
         site.wait(PAUSE);
-        self.standing(password) == Standing::New
-            && site.bind(Login { member: 0, name: 1, source: 1, password }).is_none()
+        self.standing(password) == ExpectedStanding::New
+            && site.bind(ModelLogin { member: 0, name: 1, source: 1, password }).is_none()
     }
 
-    pub(super) fn presented(&mut self, login: Login, threshold: u32) {
+    pub(super) fn presented(&mut self, login: ModelLogin, threshold: u32) {
         let tries = self.tries.entry((login.password, login.member, login.name)).or_default();
         *tries = threshold.min(*tries + 1);
     }
 
-    pub(super) fn sent(&mut self, sent: Sent, site: &Site) {
+    pub(super) fn sent(&mut self, sent: Sent, site: &ModelSite) {
         let Sent { login, is_right, is_unprotected } = sent;
         self.was_unprotected = !is_right && (self.was_unprotected || is_unprotected);
         if is_right {
             self.failing.clear();
-        } else if self.standing(login.password) == Standing::New {
+        } else if self.standing(login.password) == ExpectedStanding::New {
             self.failing.insert((login.source, login.password));
         }
         self.has_extra_attempt &= !is_right && site.directory.failures(site.now) <= budget(site);
-        let was_in_use = matches!(self.standing(login.password), Standing::Former | Standing::Stale);
-        self.standings.insert(login.password, if is_right { Standing::Good } else { Standing::Wrong });
+        let was_in_use = matches!(self.standing(login.password), ExpectedStanding::Former | ExpectedStanding::Stale);
+        self.standings.insert(login.password, if is_right { ExpectedStanding::Good } else { ExpectedStanding::Wrong });
         if was_in_use && !is_right {
             self.tries.insert((login.password, login.member, login.name), site.directory.threshold);
         }
     }
 
     pub(super) fn changed(&mut self, threshold: u32) {
-        self.second_chance(threshold, Standing::Stale);
-        for standing in self.standings.values_mut().filter(|standing| **standing == Standing::Good) {
-            *standing = Standing::Former;
+        self.second_chance(threshold, ExpectedStanding::Stale);
+        for standing in self.standings.values_mut().filter(|standing| **standing == ExpectedStanding::Good) {
+            *standing = ExpectedStanding::Former;
         }
     }
 
     pub(super) fn flushed(&mut self, threshold: u32) {
-        self.second_chance(threshold, Standing::Doubtful);
+        self.second_chance(threshold, ExpectedStanding::Doubtful);
     }
 
     /// `device` is what becomes of a password that has come as often as the threshold.
-    fn second_chance(&mut self, threshold: u32, device: Standing) {
+    fn second_chance(&mut self, threshold: u32, device: ExpectedStanding) {
         self.failing.clear();
         // Members keep nothing about an account that they have never met, and its budget is whole.
         self.has_extra_attempt = !self.tries.is_empty();
         for password in self.tries.keys().map(|(password, ..)| *password).collect::<BTreeSet<_>>() {
             let tries = || self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, tries)| *tries);
             let standing = match self.standing(password) {
-                kept @ (Standing::Good | Standing::Former | Standing::Stale | Standing::Doubtful) => kept,
+                kept @ (ExpectedStanding::Good
+                | ExpectedStanding::Former
+                | ExpectedStanding::Stale
+                | ExpectedStanding::Doubtful) => kept,
                 _ if tries().any(|tries| tries >= threshold) => device,
-                _ if tries().sum::<u32>() >= threshold => Standing::Doubtful,
-                _ => Standing::New,
+                _ if tries().sum::<u32>() >= threshold => ExpectedStanding::Doubtful,
+                _ => ExpectedStanding::New,
             };
             self.standings.insert(password, standing);
         }
@@ -118,21 +121,21 @@ impl History {
     }
 
     /// A: nothing that passes a member locks the account, unless the member has said that it cannot be sure.
-    pub(super) fn breaks_a(&self, site: &Site) -> bool {
+    pub(super) fn breaks_a(&self, site: &ModelSite) -> bool {
         site.directory.is_locked && !self.was_unprotected
     }
 
     /// Tries the right password on copies of the site, and returns the promise to its owner that is broken.
-    pub(super) fn broken_b(&self, site: &Site) -> Option<&'static str> {
+    pub(super) fn broken_b(&self, site: &ModelSite) -> Option<&'static str> {
         let mut site = site.clone();
         site.wait(PAUSE);
         let (password, member) = (site.directory.right, site.members.len() - 1);
-        let from = |source| Login { member, name: 1, source, password };
-        let gets_in = |site: &mut Site, source| site.bind(from(source)).is_some();
+        let from = |source| ModelLogin { member, name: 1, source, password };
+        let gets_in = |site: &mut ModelSite, source| site.bind(from(source)).is_some();
         let failing = self.failing.first().map(|(source, _)| *source);
         match self.standing(password) {
-            Standing::Good if !gets_in(&mut site, failing.unwrap_or(FRESH_SOURCE)) => Some("B1"),
-            Standing::New if self.has_attempt(&site) => {
+            ExpectedStanding::Good if !gets_in(&mut site, failing.unwrap_or(FRESH_SOURCE)) => Some("B1"),
+            ExpectedStanding::New if self.has_attempt(&site) => {
                 if !gets_in(&mut site.clone(), FRESH_SOURCE) {
                     return Some("B2");
                 }
@@ -145,33 +148,33 @@ impl History {
         }
     }
 
-    fn has_attempt(&self, site: &Site) -> bool {
+    fn has_attempt(&self, site: &ModelSite) -> bool {
         let limit = (budget(site) + u32::from(self.has_extra_attempt)).min(site.directory.threshold - 1);
         site.directory.failures(site.now) < limit.max(1)
     }
 
     /// Returns true if a failure of this login must leave an attempt: that of a stale password, or one more guess of a
     /// source that has been guessing. A password that has come as often as the threshold is a device's, and no guess.
-    pub(super) fn must_leave_attempt(&self, login: Login, threshold: u32) -> bool {
+    pub(super) fn must_leave_attempt(&self, login: ModelLogin, threshold: u32) -> bool {
         let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
         let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.standing(login.password) {
-            Standing::Former | Standing::Stale => true,
-            Standing::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
-            Standing::Good | Standing::Wrong | Standing::Doubtful => false,
+            ExpectedStanding::Former | ExpectedStanding::Stale => true,
+            ExpectedStanding::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
+            ExpectedStanding::Good | ExpectedStanding::Wrong | ExpectedStanding::Doubtful => false,
         }
     }
 }
 
 /// Returns true if a new password from a new source would reach the directory.
-pub(super) fn sends_new_password(site: &Site) -> bool {
+pub(super) fn sends_new_password(site: &ModelSite) -> bool {
     let mut site = site.clone();
     site.wait(PAUSE);
-    site.bind(Login { member: 0, name: 0, source: FRESH_SOURCE, password: FRESH_PASSWORD }).is_some()
+    site.bind(ModelLogin { member: 0, name: 0, source: FRESH_SOURCE, password: FRESH_PASSWORD }).is_some()
 }
 
 /// The threshold less a reserve of 2, which shrinks until two passwords can be tried.
-fn budget(site: &Site) -> u32 {
+fn budget(site: &ModelSite) -> u32 {
     let threshold = site.directory.threshold;
     (threshold - 2).max(2.min(threshold - 1))
 }

@@ -21,7 +21,7 @@ pub(super) const NAMES: [&str; 2] = ["uid=alice", "alice@example"];
 const STEP: Duration = Duration::from_millis(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Login {
+pub(super) struct ModelLogin {
     pub(super) member: usize,
     pub(super) name: usize,
     pub(super) source: u8,
@@ -31,14 +31,14 @@ pub(super) struct Login {
 /// What the directory made of a bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sent {
-    pub(super) login: Login,
+    pub(super) login: ModelLogin,
     pub(super) is_right: bool,
     /// True if the member has said that it may lock the account.
     pub(super) is_unprotected: bool,
 }
 
 #[derive(Clone)]
-pub(super) struct Member {
+pub(super) struct ModelMember {
     pub(super) cache: BindCache<u32>,
     pub(super) accounts: Accounts,
 }
@@ -46,7 +46,7 @@ pub(super) struct Member {
 #[derive(Clone)]
 pub(super) struct OpenBind {
     number: u32,
-    pub(super) login: Login,
+    pub(super) login: ModelLogin,
     pub(super) flow: Box<Flow>,
     pub(super) step: Step<()>,
     pub(super) release: Option<Release>,
@@ -56,9 +56,9 @@ pub(super) struct OpenBind {
 }
 
 #[derive(Clone)]
-pub(super) struct Site {
+pub(super) struct ModelSite {
     protection: Protection,
-    pub(super) members: Vec<Member>,
+    pub(super) members: Vec<ModelMember>,
     pub(super) directory: ModelDirectory,
     pub(super) binds: Vec<OpenBind>,
     pub(super) now: Tick,
@@ -66,8 +66,8 @@ pub(super) struct Site {
 }
 
 struct Presented<'a> {
-    site: &'a Site,
-    login: Login,
+    site: &'a ModelSite,
+    login: ModelLogin,
     number: u32,
     password: [u8; 4],
 }
@@ -105,12 +105,12 @@ impl Driver for Presented<'_> {
     }
 }
 
-impl Site {
+impl ModelSite {
     pub(super) fn new(directory: ModelDirectory, members: u64, protection: Protection) -> Self {
         let member = |number| {
             let cache = BindCache::new(100, fixture::policy());
             cache.set_origin(Origin::new(number));
-            Member { cache, accounts: Accounts::with_places(61) }
+            ModelMember { cache, accounts: Accounts::with_places(61) }
         };
         let (members, now) = ((0..members).map(member).collect(), Tick(1_000_000_000));
         Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }
@@ -133,7 +133,7 @@ impl Site {
     }
 
     /// Takes a bind from its first step to its last. No other one may be under way.
-    pub(super) fn bind(&mut self, login: Login) -> Option<Sent> {
+    pub(super) fn bind(&mut self, login: ModelLogin) -> Option<Sent> {
         self.begin(login);
         let mut sent = None;
         while !self.binds.is_empty() {
@@ -143,7 +143,7 @@ impl Site {
         sent
     }
 
-    pub(super) fn begin(&mut self, login: Login) {
+    pub(super) fn begin(&mut self, login: ModelLogin) {
         self.wait(STEP);
         self.next_number += 1;
         let number = self.next_number;
@@ -232,7 +232,7 @@ impl Site {
         sent
     }
 
-    fn present(&self, login: Login, number: u32) -> Presented<'_> {
+    fn present(&self, login: ModelLogin, number: u32) -> Presented<'_> {
         Presented { site: self, login, number, password: login.password.to_be_bytes() }
     }
 

@@ -8,7 +8,7 @@ use bindproxy_config::SoftLockout;
 use super::directory::{Distortion, ModelDirectory, Password, WINDOW};
 use super::fingerprint::Fingerprint;
 use super::promises::{History, PAUSE, sends_new_password};
-use super::site::{Login, Site};
+use super::site::{ModelLogin, ModelSite};
 use crate::account::Kind;
 use crate::decision::step::Protection;
 
@@ -66,9 +66,9 @@ enum Move {
 }
 
 #[derive(Clone)]
-struct State {
-    site: Site,
-    without_directory: Option<Site>,
+struct StoryState {
+    site: ModelSite,
+    without_directory: Option<ModelSite>,
     history: History,
     /// By place in the cast.
     left: Vec<u32>,
@@ -100,16 +100,16 @@ impl World {
         Ok(seen.len())
     }
 
-    fn replay(&self, story: &[Move]) -> State {
+    fn replay(&self, story: &[Move]) -> StoryState {
         let soft_lockout = self.has_soft_lockout.then(SoftLockout::default);
         let protection = Protection { check_after: Some(Duration::from_secs(2)), soft_lockout, is_shadow: false };
         let site = |protection| {
-            Site::new(ModelDirectory::new(self.kind, self.threshold, self.distortion), self.members, protection)
+            ModelSite::new(ModelDirectory::new(self.kind, self.threshold, self.distortion), self.members, protection)
         };
         let without_directory = (!self.has_soft_lockout).then(|| site(Protection::default()));
         let left = self.cast.iter().map(|(_, times)| *times).collect();
         let mut state =
-            State { site: site(protection), without_directory, history: History::default(), left, guesses: 0 };
+            StoryState { site: site(protection), without_directory, history: History::default(), left, guesses: 0 };
         for action in &self.prologue {
             state.act(*action, 0, false, false);
         }
@@ -119,7 +119,7 @@ impl World {
         state
     }
 
-    fn moves(&self, State { site, left, .. }: &State) -> Vec<Move> {
+    fn moves(&self, StoryState { site, left, .. }: &StoryState) -> Vec<Move> {
         let mut moves: Vec<_> = (0..site.binds.len()).filter(|bind| site.can_go_on(*bind)).map(Move::GoOn).collect();
         assert!(site.binds.is_empty() || !moves.is_empty(), "all binds wait for each other");
         for (place, (action, _)) in self.cast.iter().enumerate().filter(|(place, _)| left[*place] > 0) {
@@ -134,7 +134,7 @@ impl World {
         moves
     }
 
-    fn play(&self, state: &mut State, next: Move, is_judged: bool) -> Option<&'static str> {
+    fn play(&self, state: &mut StoryState, next: Move, is_judged: bool) -> Option<&'static str> {
         match next {
             Move::Act(place, member) => {
                 state.left[place] -= 1;
@@ -163,14 +163,16 @@ impl World {
     }
 }
 
-impl State {
+impl StoryState {
     fn act(&mut self, action: Action, member: usize, is_parallel: bool, is_judged: bool) -> Option<&'static str> {
         let (login, times) = match action {
-            Action::Owner { name, source } => (Login { member, name, source, password: self.site.directory.right }, 1),
-            Action::Device { password, name, source, times } => (Login { member, name, source, password }, times),
+            Action::Owner { name, source } => {
+                (ModelLogin { member, name, source, password: self.site.directory.right }, 1)
+            }
+            Action::Device { password, name, source, times } => (ModelLogin { member, name, source, password }, times),
             Action::Guess { source } => {
                 self.guesses += 1;
-                (Login { member, name: 0, source, password: FIRST_GUESS + self.guesses }, 1)
+                (ModelLogin { member, name: 0, source, password: FIRST_GUESS + self.guesses }, 1)
             }
             Action::Change(password) => {
                 self.history.changed(self.site.directory.threshold);
@@ -178,7 +180,7 @@ impl State {
             }
             Action::Flush => {
                 self.history.flushed(self.site.directory.threshold);
-                return self.everywhere(Site::flush);
+                return self.everywhere(ModelSite::flush);
             }
             Action::Pause => return self.everywhere(|site| site.wait(PAUSE)),
             Action::LongPause => {
@@ -194,12 +196,12 @@ impl State {
         (0..times).find_map(|_| self.bind(login, is_judged))
     }
 
-    fn everywhere(&mut self, happen: impl Fn(&mut Site)) -> Option<&'static str> {
+    fn everywhere(&mut self, happen: impl Fn(&mut ModelSite)) -> Option<&'static str> {
         self.without_directory.iter_mut().chain([&mut self.site]).for_each(happen);
         None
     }
 
-    fn bind(&mut self, login: Login, is_judged: bool) -> Option<&'static str> {
+    fn bind(&mut self, login: ModelLogin, is_judged: bool) -> Option<&'static str> {
         let Self { site, without_directory, history, .. } = self;
         let threshold = site.directory.threshold;
         // With a threshold of 2, the first failure leaves nothing, whatever it is.
