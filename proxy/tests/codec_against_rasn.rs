@@ -181,13 +181,15 @@ proptest! {
             })
             .collect();
         let request = ProtocolOp::ModifyRequest(ModifyRequest { object: entry.as_str().into(), changes });
-        let concerned = attributes.iter().any(|name| {
-            let name = name.split(';').next().unwrap().to_ascii_lowercase();
-            ["userpassword", "unicodepwd", "lockouttime"].contains(&name.as_str())
+        let is_among = |known: &[&str]| attributes.iter().any(|name| {
+            known.contains(&name.split(';').next().unwrap().to_ascii_lowercase().as_str())
         });
+        let concerned = is_among(&["userpassword", "unicodepwd", "lockouttime"]);
         for frame in both_forms(id, request.clone(), None) {
             let seen = modify::credential_change(&frame, &peeked(&frame, id, op::MODIFY_REQUEST)).unwrap();
             prop_assert_eq!(seen, concerned.then_some(entry.as_bytes()));
+            let set = modify::password_change(&frame, &peeked(&frame, id, op::MODIFY_REQUEST)).unwrap();
+            prop_assert_eq!(set, is_among(&["userpassword", "unicodepwd"]).then_some(entry.as_bytes()));
         }
     }
 

@@ -25,6 +25,18 @@ const LOCK_ATTRIBUTES: [&[u8]; 8] = [
 /// # Errors
 /// [`ElementError`] if the request cannot be read. Forward it anyway.
 pub fn credential_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a [u8]>, ElementError> {
+    entry_that_changes(frame, peek, &[&PASSWORD_ATTRIBUTES, &LOCK_ATTRIBUTES])
+}
+
+/// Returns the entry whose password the request changes.
+///
+/// # Errors
+/// [`ElementError`] if the request cannot be read. Forward it anyway.
+pub fn password_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a [u8]>, ElementError> {
+    entry_that_changes(frame, peek, &[&PASSWORD_ATTRIBUTES])
+}
+
+fn entry_that_changes<'a>(frame: &'a [u8], peek: &Peek, any_of: &[&[&[u8]]]) -> Result<Option<&'a [u8]>, ElementError> {
     let mut rest = frame.get(peek.op_offset..peek.total).ok_or(ElementError::Truncated)?;
     let mut body = element::expect(&mut rest, crate::op::MODIFY_REQUEST)?.body;
     let entry = element::expect(&mut body, element::OCTET_STRING)?.body;
@@ -34,7 +46,7 @@ pub fn credential_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a 
         element::expect(&mut change, element::ENUMERATED)?;
         let mut attribute = element::expect(&mut change, element::SEQUENCE)?.body;
         let description = element::expect(&mut attribute, element::OCTET_STRING)?.body;
-        if is_among(description, &PASSWORD_ATTRIBUTES) || is_among(description, &LOCK_ATTRIBUTES) {
+        if any_of.iter().any(|list| is_among(description, list)) {
             return Ok(Some(entry));
         }
     }

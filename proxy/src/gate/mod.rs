@@ -90,6 +90,11 @@ impl Gate {
         self.learned(self.cache.password_changed(name, self.time.of(now)));
     }
 
+    /// Like [`Self::password_changed`], for a write that has replaced the password.
+    pub fn password_set(&self, name: &[u8], now: Tick) {
+        self.learned(self.cache.password_set(name, self.time.of(now)));
+    }
+
     /// Forgets failed binds, here and at the other members.
     pub fn flush(&self, scope: FlushScope<'_>) -> Flushed {
         let flushed = self.cache.flush(scope, self.time.now());

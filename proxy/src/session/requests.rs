@@ -10,7 +10,7 @@ use crate::clock::Precise;
 use crate::codec::bind::Bind;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, build, code, edit, element, modify, oid, op};
+use crate::codec::{bind_request, build, code, edit, element, oid, op};
 use crate::metrics::{BindDecision, BindResult, CloseReason, Operation, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
 
@@ -124,13 +124,8 @@ impl Session {
             }
             op::EXTENDED_REQUEST => self.take_extended(request, peek, now, to_upstream),
             op::MODIFY_REQUEST | op::ADD_REQUEST | op::MODIFY_DN_REQUEST => {
-                let changed = match peek.op {
-                    op::MODIFY_REQUEST => modify::credential_change(request, peek).map(|entry| entry.map(Box::from)),
-                    op::ADD_REQUEST => modify::added_account(request, peek).map(|entry| entry.map(Box::from)),
-                    _ => modify::new_name(request, peek).map(|name| Some(name.into())),
-                };
                 // A request that cannot be parsed is forwarded, and the directory refuses it.
-                let on_success = changed.ok().flatten().map_or(OnSuccess::Nothing, OnSuccess::CredentialChanged);
+                let on_success = OnSuccess::of_write(request, peek).unwrap_or(OnSuccess::Nothing);
                 self.forward(request, peek, on_success, now, to_upstream)
             }
             op::SEARCH_REQUEST
@@ -226,7 +221,7 @@ impl Session {
                     | Login::Opaque
                     | Login::OpaqueMaybeWrapped => None,
                 });
-                let on_success = user.map_or(OnSuccess::Nothing, OnSuccess::CredentialChanged);
+                let on_success = user.map_or(OnSuccess::Nothing, OnSuccess::PasswordSet);
                 self.forward(request, peek, on_success, now, to_upstream)
             }
             oid::WHO_AM_I | oid::CANCEL => self.forward(request, peek, OnSuccess::Nothing, now, to_upstream),

@@ -163,11 +163,15 @@ impl Session {
             self.finish_watched(*watched, operation.request, message, peek, now);
         }
         match operation.on_success {
+            OnSuccess::PasswordSet(name) if code.is_none_or(|code| code == code::SUCCESS) => {
+                self.worker.shared.gate.password_set(&name, now);
+                self.hold_answers();
+            }
             OnSuccess::CredentialChanged(name) if code.is_none_or(|code| code == code::SUCCESS) => {
                 self.worker.shared.gate.password_changed(&name, now);
                 self.hold_answers();
             }
-            OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
+            OnSuccess::PasswordSet(_) | OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
         }
         Passing::Pass
     }

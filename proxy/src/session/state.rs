@@ -6,7 +6,9 @@ use bindproxy_core::store::Verdict;
 use bindproxy_core::time::Tick;
 
 use crate::codec::bind::{Bind, Method};
-use crate::codec::{code, op};
+use crate::codec::element::ElementError;
+use crate::codec::frame::Peek;
+use crate::codec::{code, modify, op};
 use crate::search_cache::{Fetch, Write};
 use crate::upstream::target::session_slots::HeldByClients;
 
@@ -65,8 +67,25 @@ impl std::fmt::Debug for Login {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OnSuccess {
     Nothing,
-    /// The password or the lock state of this name changes, so a password that was rejected before may be right now.
+    /// The password of this name is replaced.
+    PasswordSet(Box<[u8]>),
+    /// The name is unlocked, or gets an account, so a password that was rejected before may be right now.
     CredentialChanged(Box<[u8]>),
+}
+
+impl OnSuccess {
+    /// Returns the effect of a modify, an add or a rename.
+    pub(super) fn of_write(request: &[u8], peek: &Peek) -> Result<Self, ElementError> {
+        let changed = match peek.op {
+            op::MODIFY_REQUEST => match modify::password_change(request, peek)? {
+                Some(entry) => return Ok(Self::PasswordSet(entry.into())),
+                None => modify::credential_change(request, peek)?.map(Box::from),
+            },
+            op::ADD_REQUEST => modify::added_account(request, peek)?.map(Box::from),
+            _ => Some(modify::new_name(request, peek)?.into()),
+        };
+        Ok(changed.map_or(Self::Nothing, Self::CredentialChanged))
+    }
 }
 
 /// An operation that the search cache follows. The cache notices if it is dropped without an answer.

@@ -96,7 +96,8 @@ fn explain_beside(commit: &str, finding: &str) {
     let both_answer = |member| explain(member, "here")["answered"].as_array().map(Vec::len) == Some(2);
     wait::until_true("the members to know each other", PATIENCE, || members.iter().all(both_answer));
     for (member, dn) in members.iter().zip([&old_here, &old_there]) {
-        assert_eq!([(); 3].map(|()| login(&member.endpoint(), dn, "stale")), [49; 3]);
+        // At its third try, which is the threshold, a password is known as a device's and costs the owner no try.
+        assert_eq!([(); 2].map(|()| login(&member.endpoint(), dn, "stale")), [49; 2]);
     }
     for (member, who) in members.iter().zip(["there", "here"]) {
         let explained = explain(member, who);

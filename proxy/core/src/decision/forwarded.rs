@@ -278,7 +278,9 @@ impl Forwarded {
         let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
         let unseen = state.filter(|state| was_counted && was_changed_unseen(subject, state));
         let unseen = unseen.map(|state| EventKind::ChangedUnseen(state.password_version));
-        let changed = version.filter(|_| is_former && record.last_version() != version).map(EventKind::Changed);
+        // The next password must wait for the logins in flight, also if only this read shows the change.
+        let has_logins = is_former || record.last_success().is_some();
+        let changed = version.filter(|_| has_logins && record.last_version() != version).map(EventKind::Changed);
         unseen.into_iter().chain(changed).chain([EventKind::Failed(failed)]).map(|kind| (kind, at)).collect()
     }
 

@@ -337,12 +337,6 @@ impl<W> BindCache<W> {
         is((name, digest)) || previous.is_some_and(is)
     }
 
-    /// Returns true if the password with which the name last logged in is still taken for right.
-    #[must_use]
-    pub(crate) fn has_last_good(&self, name: &NameKey) -> bool {
-        self.shard(name).names.last_good_at(name).is_some()
-    }
-
     /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
     #[must_use]
     pub fn was_right(&self, credential: &Credential) -> bool {

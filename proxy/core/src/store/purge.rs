@@ -31,6 +31,20 @@ impl<W> BindCache<W> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
 
+    /// Like [`Self::password_changed`], and ends the good passwords of the account even if its entry shows no change.
+    pub fn password_set(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
+        let mut effects = self.password_changed(name, now);
+        let good_under = |name| {
+            let records = self.records.read();
+            let (record_key, record) = records.of_name(name)?;
+            Some((record_key, record.version_of_last_success()?))
+        };
+        for (record_key, version) in self.name_keys(name).all().filter_map(good_under) {
+            effects.extend(self.add_event(record_key, EventKind::ChangedUnseen(version), now));
+        }
+        effects
+    }
+
     /// Purges failures on request.
     pub fn flush(&self, scope: FlushScope<'_>, now: Tick) -> Flushed {
         match scope {

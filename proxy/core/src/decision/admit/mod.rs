@@ -169,16 +169,11 @@ impl<W> Admit<'_, W> {
     /// Returns true if the password was right, and nothing says that it has been changed.
     fn is_known_good(&self, record: &Record, password: PasswordTags, version: Option<PasswordVersion>) -> bool {
         match record.good_password(password) {
-            Some(right) if self.was_changed_through_member(record, right.at) => false,
+            Some(right) if right.version.and_then(|it| record.changed_unseen(it)) > Some(right.at) => false,
             Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
             // The record may have it under a hashing key that is gone. But the name may also have missed later passwords.
             None => self.admission.is_last_good && record.failure(password).is_none() && self.is_latest_login(record),
         }
-    }
-
-    /// Such a change need not show. The record has it as a flush, but it also ends the last good password of each name.
-    fn was_changed_through_member(&self, record: &Record, since: Tick) -> bool {
-        record.failures_forgotten_at() > Some(since) && !record.logins().any(|name| self.cache.has_last_good(&name))
     }
 
     fn is_latest_login(&self, record: &Record) -> bool {

@@ -208,13 +208,14 @@ impl StoryState {
         let must_leave_attempt = is_judged && threshold > 2 && history.must_leave_attempt(login, threshold);
         let (is_untried, may_be_new) = (history.is_untried(login.password), history.may_be_new(login.password));
         history.presented(login, threshold);
+        let was_open = !site.directory.is_locked;
         let sent = site.bind(login);
         if let Some(sent) = sent {
             history.sent(sent, site);
         }
         if let Some(other) = without_directory {
             let is_kept_back_there = other.bind(login).is_none();
-            let has_harmed = site.directory.is_locked && is_kept_back_there && !may_be_new;
+            let has_harmed = was_open && site.directory.is_locked && is_kept_back_there && !may_be_new;
             return (has_harmed || (is_untried && sent.is_none())).then_some("D");
         }
         let has_failed = sent.is_some_and(|sent| !sent.is_right && !sent.is_unprotected);

@@ -342,18 +342,18 @@ fn a_change_that_only_the_failure_of_the_good_password_shows_gives_its_attempt_t
 }
 
 #[test]
-fn a_change_through_the_proxy_counts_although_it_does_not_show() {
-    for (is_changed, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
+fn a_password_that_is_set_through_the_proxy_ends_the_good_one_although_it_does_not_show() {
+    for (is_set, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.sends(OWNER, "right");
-        site.flush();
-        if is_changed {
-            site.cache.password_changed(b"a", site.now);
-        }
+        site.wait(1.0);
+        // An unlock and a rename forget the failures too.
+        let _ =
+            if is_set { site.cache.password_set(b"a", site.now) } else { site.cache.password_changed(b"a", site.now) };
         site.wait(1.0);
         site.sends(GUESSER, "guess");
         site.fail_elsewhere(failures - 1);
-        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_changed} {failures}");
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_set} {failures}");
     }
 }
 

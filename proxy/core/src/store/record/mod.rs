@@ -103,6 +103,10 @@ impl Record {
         self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then_some(())).map(|(at, ())| at)
     }
 
+    pub(super) fn version_of_last_success(&self) -> Option<PasswordVersion> {
+        self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then(|| kind.version()))?.1
+    }
+
     /// Returns the failures, the oldest first.
     pub fn failures(&self) -> impl DoubleEndedIterator<Item = (Tick, FailedAttempt)> {
         self.without_held_back().filter_map(|event| match event.kind {
