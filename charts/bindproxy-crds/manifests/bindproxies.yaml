@@ -735,6 +735,12 @@ spec:
                       - LDAPS
                       - TLS
                       type: string
+                    whenDown:
+                      description: What new clients get while all directory servers are down.
+                      enum:
+                      - Answer
+                      - Refuse
+                      type: string
                   required:
                   - name
                   - port
@@ -2978,6 +2984,9 @@ spec:
                       - TLSVerifyFailed
                       - OwnIdentity
                       - PointsAtItself
+                      - DatabaseUnavailable
+                      - EntriesMissing
+                      - LoginsFail
                       - Unavailable
                       type: string
                     totalPods:

@@ -141,6 +141,44 @@ groups:
         First: look for "upstream is down" in `kubectl -n {{ $labels.namespace }} logs -l app.kubernetes.io/instance={{ $labels.bindproxy }} --tail=-1`.
       runbook_url: $runbookBaseURL/BindProxyEndpointsDown.md
 
+  - alert: BindProxyUpstreamSick
+    expr: max by (namespace, bindproxy, upstream, reason) (bindproxy_upstream_sick{$selector}) == 1
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Directory server {{ $labels.upstream }} of {{ $labels.namespace }}/{{ $labels.bindproxy }} is sick
+      description: >-
+        The directory server {{ $labels.upstream }} answers, but cannot log people in ({{ $labels.reason }}). The pods prefer the other servers, if there are any.
+        First: read the condition UpstreamsHealthy in `kubectl -n {{ $labels.namespace }} describe bp {{ $labels.bindproxy }}`.
+      runbook_url: $runbookBaseURL/BindProxyUpstreamSick.md
+
+  - alert: BindProxyUpstreamCertificateExpiring
+    expr: |-
+      min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) < 7 * 86400
+      and min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) >= 86400
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: The certificate of directory server {{ $labels.upstream }} expires in {{ $value | humanizeDuration }}
+      description: >-
+        {{ $labels.namespace }}/{{ $labels.bindproxy }} will not use {{ $labels.upstream }} once its certificate has expired.
+        First: renew the certificate at the directory server.
+      runbook_url: $runbookBaseURL/BindProxyUpstreamCertificateExpiring.md
+
+  - alert: BindProxyUpstreamCertificateExpiring
+    expr: min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) < 86400
+    for: 15m
+    labels:
+      severity: critical
+    annotations:
+      summary: The certificate of directory server {{ $labels.upstream }} expires within a day or has expired
+      description: >-
+        {{ $labels.namespace }}/{{ $labels.bindproxy }} does not use {{ $labels.upstream }} once its certificate has expired.
+        First: renew the certificate at the directory server now.
+      runbook_url: $runbookBaseURL/BindProxyUpstreamCertificateExpiring.md
+
   - alert: BindProxyUpstreamSlow
     # Only binds, because searches can legitimately take long.
     expr: |-

@@ -9,6 +9,11 @@ groups:
   - alert: BindproxyUpstreamDown          # one of several is down
     expr: bindproxy_upstream_up == 0
     for: 10m
+  - alert: BindproxyUpstreamSick          # it answers, but cannot log people in
+    expr: bindproxy_upstream_sick == 1
+    for: 10m
+  - alert: BindproxyUpstreamCertificateEnds
+    expr: bindproxy_upstream_certificate_not_after_timestamp_seconds - time() < 7 * 86400
   - alert: BindproxyUpstreamDistrusted   # right passwords are refused, for example because saslauthd is down
     expr: bindproxy_upstream_distrusted == 1
   - alert: BindproxyPoolExhausted         # clients were answered busy

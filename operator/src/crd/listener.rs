@@ -1,7 +1,7 @@
 //! `spec.listeners` and `spec.serverTLS`.
 
 use bindproxy_config as config;
-use bindproxy_config::{CacheMode, ClientCertificate};
+use bindproxy_config::{CacheMode, ClientCertificate, WhenDown};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,6 +50,9 @@ pub struct Listener {
     /// Enforce or Shadow for the clients of this listener. Default: cache.mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_mode: Option<CacheMode>,
+    /// What new clients get while all directory servers are down. Default: Answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_down: Option<WhenDown>,
 }
 
 impl Listener {
@@ -63,6 +66,7 @@ impl Listener {
             proxy_protocol: ProxyProtocol::default(),
             relay: None,
             cache_mode: None,
+            when_down: None,
         }]
     }
 }

@@ -213,7 +213,7 @@ impl Sharing {
     }
 }
 
-/// Health checks: each pod reads the root entry of each server, without logging in.
+/// Health checks: each pod reads the root entry and the base entries of each server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HealthCheck {

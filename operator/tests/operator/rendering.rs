@@ -120,6 +120,19 @@ fn a_config_map_that_is_not_there_or_has_not_the_key_is_named() {
 }
 
 #[test]
+fn a_listener_refuses_while_all_servers_are_down_only_with_health_checks() {
+    let refusing = format!("{MINIMAL}  listeners: [{{name: ldap, port: 389, whenDown: Refuse}}]\n");
+    let bind_proxy = stored(&refusing);
+    let validated = judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable");
+    let reviewed = bindproxy_config::review(&validated.configuration.text).expect("a good configuration");
+    assert_eq!(reviewed.config.listeners[0].when_down, Some(bindproxy_config::WhenDown::Refuse));
+
+    let unchecked = stored(&format!("{refusing}  upstreamPolicy: {{healthCheck: {{enabled: false}}}}\n"));
+    let refusal = judge(&unchecked, &all_there(&unchecked)).expect_err("nothing would open the listener again");
+    assert!(refusal.message.contains("whenDown: only a health check"), "{}", refusal.message);
+}
+
+#[test]
 fn a_pinned_certificate_lies_where_the_configuration_names_it() {
     let pinned = "pinnedCertificate: {kind: Secret, name: dc1-tls, key: tls.crt}";
     let bind_proxy = stored(&MINIMAL.replace("ca: {kind: ConfigMap, name: corp-ca}", pinned));

@@ -59,3 +59,10 @@ pub fn password_modify_user(value: Option<&[u8]>) -> Option<&[u8]> {
     // OpenLDAP also accepts an authzId here (RFC 4513 section 5.2.1.8).
     (first.tag == 0x80).then(|| first.body.strip_prefix(b"dn:").unwrap_or(first.body))
 }
+
+/// Returns the new password of a Password Modify request, or `None` if the directory is to choose one.
+#[must_use]
+pub fn password_modify_new(value: Option<&[u8]>) -> Option<&[u8]> {
+    let body = element::expect(&mut value?, element::SEQUENCE).ok()?.body;
+    element::each(body).find(|part| part.tag == 0x82).map(|part| part.body)
+}

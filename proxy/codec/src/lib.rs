@@ -18,6 +18,7 @@ pub mod control;
 pub mod dn;
 pub mod edit;
 pub mod element;
+pub mod endless;
 pub mod extended;
 mod filter;
 pub mod frame;
@@ -135,6 +136,7 @@ pub mod code {
     pub const OPERATIONS_ERROR: u32 = 1;
     pub const PROTOCOL_ERROR: u32 = 2;
     pub const AUTH_METHOD_NOT_SUPPORTED: u32 = 7;
+    pub const REFERRAL: u32 = 10;
     pub const CONFIDENTIALITY_REQUIRED: u32 = 13;
     pub const SASL_BIND_IN_PROGRESS: u32 = 14;
     /// 389 DS uses it for a locked account.
@@ -146,4 +148,5 @@ pub mod code {
     pub const UNAVAILABLE: u32 = 52;
     pub const UNWILLING_TO_PERFORM: u32 = 53;
     pub const LOOP_DETECT: u32 = 54;
+    pub const OTHER: u32 = 80;
 }

@@ -36,6 +36,31 @@ pub fn password_change<'a>(frame: &'a [u8], peek: &Peek) -> Result<Option<&'a [u
     entry_that_changes(frame, peek, &[&PASSWORD_ATTRIBUTES])
 }
 
+/// Returns the password that a ModifyRequest writes, as a bind would send it. `None` if the request has only a hash.
+#[must_use]
+pub fn new_password(frame: &[u8], peek: &Peek) -> Option<Vec<u8>> {
+    const DELETE: &[u8] = &[1];
+    let body = element::expect(&mut frame.get(peek.op_offset..peek.total)?, crate::op::MODIFY_REQUEST).ok()?.body;
+    element::each(element::each(body).nth(1)?.body).find_map(|change| {
+        let mut parts = element::each(change.body);
+        parts.next().filter(|operation| operation.body != DELETE)?;
+        let mut attribute = element::each(parts.next()?.body);
+        let (description, value) = (attribute.next()?.body, element::each(attribute.next()?.body).next()?.body);
+        if is_among(description, &[b"unicodePwd"]) {
+            return unquoted_utf_16(value);
+        }
+        // A hash begins with the name of its scheme (RFC 2307 section 5.3).
+        (is_among(description, &[b"userPassword", b"2.5.4.35"]) && !value.starts_with(b"{")).then(|| value.to_vec())
+    })
+}
+
+/// [MS-ADTS] 3.1.1.3.1.5.1.
+fn unquoted_utf_16(value: &[u8]) -> Option<Vec<u8>> {
+    let (units, _) = value.strip_prefix(b"\"\0")?.strip_suffix(b"\"\0")?.as_chunks();
+    let text: Result<String, _> = char::decode_utf16(units.iter().copied().map(u16::from_le_bytes)).collect();
+    text.ok().map(String::into_bytes)
+}
+
 fn entry_that_changes<'a>(frame: &'a [u8], peek: &Peek, any_of: &[&[&[u8]]]) -> Result<Option<&'a [u8]>, ElementError> {
     let mut rest = frame.get(peek.op_offset..peek.total).ok_or(ElementError::Truncated)?;
     let mut body = element::expect(&mut rest, crate::op::MODIFY_REQUEST)?.body;

@@ -58,7 +58,7 @@ pub use discover::Discover;
 pub use hash::{CONFIG_SCHEMA, ConfigHash};
 pub use host_port::{HostPort, HostPortError};
 pub use layers::{Layers, names};
-pub use listener::{ClientCertificate, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls};
+pub use listener::{ClientCertificate, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, WhenDown};
 pub use named_files::{contents as named_files, read_bounded};
 pub use overrides::Overrides;
 pub use problem::{Problem, Problems, Report};

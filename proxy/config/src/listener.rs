@@ -40,6 +40,18 @@ pub struct Listener {
     /// `Enforce` or `Shadow` for the clients of this listener. Default: `cache.mode`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_mode: Option<CacheMode>,
+    /// What new clients get while all directory servers are down. Default: `Answer`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_down: Option<WhenDown>,
+}
+
+/// What new clients get while all directory servers are down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum WhenDown {
+    /// They can connect, and their requests get `unavailable` (52).
+    Answer,
+    /// The port is closed, so that they try their next address.
+    Refuse,
 }
 
 impl Listener {

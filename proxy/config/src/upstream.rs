@@ -303,7 +303,7 @@ pub enum Strategy {
     Affinity,
 }
 
-/// Health checks: the proxy reads the root entry of each server, without logging in.
+/// Health checks: the proxy reads the root entry and the base entries of each server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct HealthCheck {

@@ -119,8 +119,7 @@ async fn upstream(
     let place = format!("{} ({})", target.upstream, target.endpoint);
     // These connections do not count as those of clients.
     let permits = Permits::new(u32::MAX);
-    let Some(permit) = permits.try_take() else { return Vec::new() };
-    if let Err(error) = check::read_root(dialer, target, permit, &targets.check_mark, limit).await {
+    if let Err(error) = check::read_root(dialer, target, &targets.check_mark, limit).await {
         let message = diagnose(target, &error).map_or_else(|| error.to_string(), |fault| fault.detail);
         return vec![Finding::failed(place, &message)];
     }

@@ -5,7 +5,6 @@ use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -21,7 +20,7 @@ use crate::upstream::check::{self, RootDse};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::target::mark::CheckMark;
-use crate::upstream::target::permits::Permits;
+use crate::upstream::target::own_identity::OwnIdentityProofs;
 use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
 
 const LDAP_PORT: u16 = 389;
@@ -47,18 +46,16 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         endpoint,
         tls: encryption,
         has_own_identity: false,
-        own_identity_checked: AtomicBool::new(false),
-        hides_login: AtomicBool::new(false),
+        own_identity: OwnIdentityProofs::default(),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),
     });
     let limit = Duration::from_secs(u64::from(timeout_seconds.get()));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let read = runtime.block_on(async {
-        let permit = Permits::new(1).try_take().context("no permit")?;
         let dialer = Dialer::new(Clock::start());
         let mark = CheckMark::of_process(rand::rng().next_u64());
-        let reading = check::read_root(&dialer, &target, permit, &mark, limit);
+        let reading = check::read_root(&dialer, &target, &mark, limit);
         match tokio::time::timeout(limit, reading).await {
             Ok(read) => read.map_err(|error| anyhow::anyhow!("{}", Escaped(error.to_string().as_bytes()))),
             Err(_) => bail!("no answer within {} s", limit.as_secs()),

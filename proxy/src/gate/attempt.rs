@@ -7,7 +7,7 @@ use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
 use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{self, Driver, Happened, Output, Protection, Request, SprayCheck};
-use bindproxy_core::store::{BindCache, Credential, Release, Source, Verdict};
+use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Release, Source, Verdict};
 use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
@@ -104,11 +104,14 @@ impl Presented<'_> {
 }
 
 impl Attempt {
-    pub fn advance(&mut self, presented: &Presented<'_>, happened: Happened) -> Step {
+    /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
+    /// account.
+    pub fn advance(&mut self, presented: &Presented<'_>, happened: Happened) -> (Step, Option<DoubtfulFailure>) {
         let mut out = Output::default();
         let step = self.flow.advance(presented, happened, &mut out);
+        let doubtful = DoubtfulFailure::among(&out.effects);
         self.pass_on(out);
-        step
+        (step, doubtful)
     }
 
     /// Performs [`Step::AskOwner`], for up to `limit`.

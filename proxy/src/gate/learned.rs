@@ -28,7 +28,7 @@ pub(super) fn show(metrics: &Metrics, effects: &[StoreEffect], origin: Origin) {
             StoreEffect::Succeeded { removed, .. } | StoreEffect::PasswordWasRight { removed, .. } => {
                 cache.removed(Removal::SuccessSeen, u64::from(*removed));
             }
-            StoreEffect::Recorded(_) | StoreEffect::Copied(_) => {}
+            StoreEffect::Recorded(_) | StoreEffect::Derived(_) => {}
             StoreEffect::LastGoodEnded { name } => {
                 tracing::debug!(name = %ShortHash(name.short()), "the last good password is no longer valid");
             }

@@ -9,6 +9,7 @@ mod attempt;
 mod failure_stats;
 mod learned;
 mod login_slots;
+mod password_change;
 mod reading_account;
 mod settlement;
 mod spraying;
@@ -19,14 +20,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::store::{BindCache, FlushScope, Flushed, Outcome, Release, StoreEffect};
+use bindproxy_core::store::{BindCache, FlushScope, Flushed, Outcome, Release, StoreEffect, UnknownChanges};
 use bindproxy_core::time::Tick;
+use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
 pub use self::attempt::{Attempt, Presented, Step, await_equal};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
+pub use self::password_change::PasswordChange;
 pub use self::reading_account::ReadingAccount;
 pub use self::spraying::SprayWatch;
 use crate::clock::Clock;
@@ -44,6 +47,7 @@ pub struct Gate {
     pub accounts: Accounts,
     pub login_slots: LoginSlots,
     pub sprays: SprayWatch,
+    unknown_changes: Mutex<UnknownChanges>,
     has_news: AtomicBool,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -66,6 +70,7 @@ impl Gate {
             accounts: Accounts::default(),
             login_slots: LoginSlots::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
+            unknown_changes: Mutex::default(),
             has_news: AtomicBool::new(false),
             clock,
             metrics,
@@ -88,11 +93,6 @@ impl Gate {
     /// right now. `now` is a tick of this process's clock.
     pub fn password_changed(&self, name: &[u8], now: Tick) {
         self.learned(self.cache.password_changed(name, self.time.of(now)));
-    }
-
-    /// Like [`Self::password_changed`], for a write that has replaced the password.
-    pub fn password_set(&self, name: &[u8], now: Tick) {
-        self.learned(self.cache.password_set(name, self.time.of(now)));
     }
 
     /// Forgets failed binds, here and at the other members.

@@ -55,7 +55,7 @@ mod tests {
         let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
         let outcome =
             Outcome::Verdict { verdict: Verdict::from_response(&response, &peek).unwrap(), upstream: "a".into() };
-        match attempt.unwrap().advance(&gate.present(b"uid=alice", b"old"), Happened::Answered(outcome)) {
+        match attempt.unwrap().advance(&gate.present(b"uid=alice", b"old"), Happened::Answered(outcome)).0 {
             Step::PassAnswer(settlement) => settlement.would_be_refused,
             other => panic!("{other:?}"),
         }

@@ -45,7 +45,7 @@ impl Gate {
                     return Err(NoTurn::Failed(FlowError::NoDirectory));
                 }
             };
-            step = attempt.advance(&self.present(name, password), happened);
+            (step, _) = attempt.advance(&self.present(name, password), happened);
         }
     }
 }

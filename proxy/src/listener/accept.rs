@@ -12,10 +12,12 @@ use std::time::Duration;
 
 use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
+use tokio::time::MissedTickBehavior;
 
 use super::admission::{Admission, AdmissionLimits};
 use super::bind_sockets::{BACKLOG, BoundSocket};
 use super::handshake::{self, Accepted, AcceptedSocket};
+use super::when_down::{self, Reopening};
 use crate::codec::{build, code};
 use crate::config::ListenerTls;
 use crate::limit_log::Limit;
@@ -44,10 +46,16 @@ impl Drop for Open {
 }
 
 /// Returns the job that accepts connections on a worker until the process drains.
-pub fn job(shared: &Arc<Shared>, socket: BoundSocket, listener: Arc<ListenerContext>, admission: Admission) -> Job {
+pub fn job(
+    shared: &Arc<Shared>,
+    socket: BoundSocket,
+    listener: Arc<ListenerContext>,
+    admission: Admission,
+    reopening: Option<Reopening>,
+) -> Job {
     let open = Open::new(shared);
     Box::new(move |worker| {
-        let accepting = run(worker.clone(), socket, listener.clone(), admission);
+        let accepting = run(worker.clone(), socket, listener.clone(), admission, reopening);
         tokio::task::spawn_local(async move {
             let _open = open;
             if let Err(error) = accepting.await {
@@ -62,13 +70,23 @@ async fn run(
     socket: BoundSocket,
     listener: Arc<ListenerContext>,
     admission: Admission,
+    reopening: Option<Reopening>,
 ) -> io::Result<()> {
     let mut stop = pin!(worker.stop_accepting.notified());
-    let socket = Socket::register(socket)?;
+    let (mut socket, mut poll) = (Socket::register(socket)?, tokio::time::interval(when_down::POLL));
+    poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // The process may have begun to drain before `stop` existed.
     while !worker.shared.status.is_draining() {
         tokio::select! {
             () = &mut stop => break,
+            _ = poll.tick(), if reopening.is_some() => {
+                let Some(reopening) = reopening.as_ref().filter(|_| when_down::are_all_down(&worker)) else { continue };
+                drop(socket);
+                socket = tokio::select! {
+                    () = &mut stop => return Ok(()),
+                    reopened = reopening.when_up(&worker) => Socket::register(reopened)?,
+                };
+            }
             accepted = socket.accept() => match accepted {
                 Ok(accepted) => place(&worker, accepted, &listener, &admission),
                 Err(error) => fault(&worker, &listener, &error).await,
@@ -196,7 +214,7 @@ mod tests {
             socket.set_nonblocking(true).unwrap();
             let address = socket.local_addr().unwrap();
             let _clients = [(); 20].map(|()| std::net::TcpStream::connect(address).unwrap());
-            let job = job(&worker.shared, BoundSocket::Tcp(socket, address), listener, Admission::default());
+            let job = job(&worker.shared, BoundSocket::Tcp(socket, address), listener, Admission::default(), None);
             worker.shared.status.set_draining();
             assert!(worker.shared.has_open_listener());
             job(&worker);

@@ -57,7 +57,7 @@ pub fn bind_all(listeners: &[Listener]) -> Result<Vec<BoundSocket>, BindError> {
     listeners.iter().enumerate().map(|(index, listener)| bind(index, listener)).collect()
 }
 
-fn bind(index: usize, listener: &Listener) -> Result<BoundSocket, BindError> {
+pub(super) fn bind(index: usize, listener: &Listener) -> Result<BoundSocket, BindError> {
     match (&listener.address, &listener.socket) {
         (_, Some(path)) => bind_unix(path, listener.mode.as_deref())
             .map(|socket| BoundSocket::Unix(socket, path.clone()))

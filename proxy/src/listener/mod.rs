@@ -5,3 +5,4 @@ pub(crate) mod accept;
 pub(crate) mod admission;
 pub(crate) mod bind_sockets;
 pub(crate) mod handshake;
+pub(crate) mod when_down;

@@ -485,6 +485,15 @@ core_label! {
 }
 
 closed_label! {
+    /// The reason why a server that answers is used only while no other is well.
+    SickReason {
+        DatabaseUnavailable = "database_unavailable",
+        EntriesMissing = "entries_missing",
+        LoginsFail = "logins_fail",
+    }
+}
+
+closed_label! {
     /// The state of one server of an upstream.
     EndpointState {
         /// In use.

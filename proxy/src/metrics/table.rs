@@ -9,8 +9,8 @@ use bindproxy_core::search_cache::invalidations::SearchRemoval;
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
     ConnectFailure, CoreLabel as _, EndpointState, Lookup, MessageDirection, MessageKind, Operation, Origin, OwnReason,
-    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, StreamDirection, SyncResult,
-    TimedOperation, UpstreamResult, Would,
+    PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SickReason, StreamDirection,
+    SyncResult, TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -146,6 +146,10 @@ families! {
     UPSTREAM_ENDPOINTS = Kind::Gauge, "bindproxy_upstream_endpoints",
         [UPSTREAM, closed("state", EndpointState::LABELS)],
         "Servers of the upstream: those that `discover` has found, or the one that `host` or `socket` names.";
+    UPSTREAM_SICK = Kind::Gauge, "bindproxy_upstream_sick", [UPSTREAM, closed("reason", SickReason::LABELS)],
+        "1 while a directory server of the upstream answers but cannot log people in, so that others are preferred.";
+    UPSTREAM_CERTIFICATE_NOT_AFTER = Kind::Gauge, "bindproxy_upstream_certificate_not_after_timestamp_seconds", [UPSTREAM],
+        "Expiry time of the first certificate to expire among those that the directory server shows, in seconds since 1970. Absent until a handshake has succeeded, and for a pinned certificate.";
     UPSTREAM_DISTRUSTED = Kind::Gauge, "bindproxy_upstream_distrusted", [UPSTREAM],
         "1 while the directory server refuses passwords that were right, for many accounts at once. Its refusals are cached for `cache.firstTTLSeconds` only.";
     UPSTREAM_CONNECTIONS = Kind::Gauge, "bindproxy_upstream_connections",

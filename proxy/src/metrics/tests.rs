@@ -51,6 +51,7 @@ fn exercise(metrics: &Metrics, listeners: &[String], upstreams: &[String]) {
         ConnectFailure::ALL.iter().for_each(|reason| upstream.connect_failure(*reason));
         upstreams.iter().filter(|to| *to != name).for_each(|to| metrics.failover(name, to));
         metrics.certificate_not_after(&format!("upstream/{name}"), 2_000_000_000);
+        upstream.certificate_not_after(name, Some(2_000_000_000));
     }
     metrics.search_cache().rule("groups").looked_up(super::labels::SearchLookup::Hit);
     metrics.relay("mail").received.inc();
@@ -78,9 +79,8 @@ fn four_listeners_and_four_upstreams_stay_under_650_series_and_all_exist_from_th
         later.iter().filter(|series| !series.starts_with("bindproxy_relay_") && !series.contains("rule=")).count();
     assert!(count < 650, "{count} series");
     let new: Vec<&String> = later.difference(&at_start).collect();
-    let expected = |series: &&String| {
-        series.starts_with("bindproxy_config_info") || series.starts_with("bindproxy_certificate_not_after")
-    };
+    let expected =
+        |series: &&String| series.starts_with("bindproxy_config_info") || series.contains("certificate_not_after");
     assert!(new.iter().all(expected), "appeared late: {new:?}");
 }
 

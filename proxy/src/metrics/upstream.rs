@@ -6,7 +6,7 @@ use std::time::Duration;
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 use super::histogram::{Histogram, HistogramFamily};
-use super::labels::{ConnectFailure, EndpointState, Operation, PoolState, TimedOperation, UpstreamResult};
+use super::labels::{ConnectFailure, EndpointState, Operation, PoolState, SickReason, TimedOperation, UpstreamResult};
 use super::register::Registrar;
 use super::table;
 
@@ -40,6 +40,9 @@ struct Counters {
     requests: Vec<Vec<IntCounter>>,
     durations: Vec<Histogram>,
     connect_failures: Vec<IntCounter>,
+    sick: Vec<IntGauge>,
+    /// The family, because the series exists only while the time is known.
+    certificates: IntGaugeVec,
 }
 
 impl UpstreamMetrics {
@@ -68,6 +71,19 @@ impl UpstreamMetrics {
         self.counters.durations[TimedOperation::from(operation) as usize].observe_alike(taken, count);
     }
 
+    #[must_use]
+    pub fn sick(&self, reason: SickReason) -> &IntGauge {
+        &self.counters.sick[reason as usize]
+    }
+
+    /// Records the expiry time of the certificates of `upstream`, in seconds since 1970.
+    pub fn certificate_not_after(&self, upstream: &str, unix: Option<i64>) {
+        match unix {
+            Some(unix) => self.counters.certificates.with_label_values(&[upstream]).set(unix),
+            None => _ = self.counters.certificates.remove_label_values(&[upstream]),
+        }
+    }
+
     /// Counts a failed connection attempt.
     pub fn connect_failure(&self, reason: ConnectFailure) {
         self.counters.connect_failures[reason as usize].inc();
@@ -81,6 +97,8 @@ pub(super) struct UpstreamFamilies {
     exhausted: IntGaugeVec,
     sharing: IntGaugeVec,
     distrusted: IntGaugeVec,
+    sick: IntGaugeVec,
+    certificates: IntGaugeVec,
     connections: IntGaugeVec,
     shared_sessions: IntGaugeVec,
     requests: IntCounterVec,
@@ -97,6 +115,8 @@ impl UpstreamFamilies {
             exhausted: registrar.gauges(&table::UPSTREAM_EXHAUSTED),
             sharing: registrar.gauges(&table::UPSTREAM_SHARING),
             distrusted: registrar.gauges(&table::UPSTREAM_DISTRUSTED),
+            sick: registrar.gauges(&table::UPSTREAM_SICK),
+            certificates: registrar.gauges(&table::UPSTREAM_CERTIFICATE_NOT_AFTER),
             connections: registrar.gauges(&table::UPSTREAM_CONNECTIONS),
             shared_sessions: registrar.gauges(&table::SHARED_SESSIONS),
             requests: registrar.counters(&table::UPSTREAM_REQUESTS),
@@ -144,6 +164,11 @@ impl UpstreamFamilies {
                 requests,
                 durations: durations.collect(),
                 connect_failures: failures.collect(),
+                sick: SickReason::LABELS
+                    .iter()
+                    .map(|reason| self.sick.with_label_values(&[upstream, reason]))
+                    .collect(),
+                certificates: self.certificates.clone(),
             }),
         }
     }
@@ -161,6 +186,10 @@ impl UpstreamFamilies {
         let _ = self.sharing.remove_label_values(&[upstream]);
         let _ = self.distrusted.remove_label_values(&[upstream]);
         let _ = self.shared_sessions.remove_label_values(&[upstream]);
+        let _ = self.certificates.remove_label_values(&[upstream]);
+        for reason in SickReason::LABELS {
+            let _ = self.sick.remove_label_values(&[upstream, reason]);
+        }
         for state in EndpointState::LABELS {
             let _ = self.endpoints.remove_label_values(&[upstream, state]);
         }

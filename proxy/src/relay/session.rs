@@ -99,7 +99,8 @@ impl Carrying<'_> {
                 | Command::Detach
                 | Command::CloseExchange
                 | Command::CloseUnfinished
-                | Command::ExpireExtended,
+                | Command::ExpireExtended
+                | Command::FollowServer,
             )
             | None => {}
         }

@@ -64,6 +64,7 @@ impl Control {
         tokio::spawn(reloader.clone().watch());
         tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
         tokio::spawn(sweep_store(shared.clone()));
+        tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
         tokio::spawn(state_file.clone().run(settings.clone()));
         if let Some(opening) = opening {
             tokio::spawn(open_when_joined(shared.clone(), opening));
@@ -121,5 +122,25 @@ async fn sweep_store(shared: Arc<Shared>) {
             tracing::error!(lost = stats.leases_lost, "binds ended without an outcome: please report this bug");
         }
         before = stats;
+    }
+}
+
+/// Ends what was learned from a server without its entries, and the failures of passwords that may have been set.
+async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
+    let gate = &shared.gate;
+    loop {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        gate.follow_unknown_changes();
+        for target in settings.load().targets.iter() {
+            let is_distrusted = gate.cache.distrusts(&target.name);
+            for address in target.state.addresses.all() {
+                if let Some(failures) =
+                    target.update(&address, |health| health.sweep(is_distrusted, shared.clock.now()))
+                {
+                    gate.learned(gate.cache.withdraw_failures(&target.name, failures, gate.time.now()));
+                    shared.searches.flush_all();
+                }
+            }
+        }
     }
 }

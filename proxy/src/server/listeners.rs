@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::Cidr;
-use crate::config::Listener;
+use crate::config::{Cidr, Listener};
 use crate::listener::accept;
 use crate::listener::admission::Admission;
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};
+use crate::listener::when_down::Reopening;
 use crate::relay::Relays;
 use crate::session::listener::ListenerContext;
 use crate::worker::{Message, Shared};
@@ -54,9 +54,10 @@ pub(super) fn open_listeners(shared: &Arc<Shared>, opening: Opening) -> Result<(
     let admission = Admission::default();
     for (index, (socket, listener)) in opening.sockets.into_iter().zip(&opening.listeners).enumerate() {
         bind_sockets::listen(index, &socket)?;
+        let reopening = Reopening::of(index, listener, &socket);
         let (listener, admission) = (listener_context(shared, listener, &opening.relays), admission.clone());
         if let Some(worker) = workers.get(index % workers.len().max(1)) {
-            let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission)));
+            let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission, reopening)));
         }
     }
     shared.status.set_listening();

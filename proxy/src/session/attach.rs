@@ -245,6 +245,9 @@ impl Session {
             let is_cut_off = matches!(&attached, Attachment::Shared(channel) if channel.is_cut_off());
             let (code, text) = if is_cut_off { (code::BUSY, TOO_SLOW) } else { (code::UNAVAILABLE, LOST) };
             tracing::debug!(upstream = %attached.target().name, detail, "upstream connection lost");
+            if !is_cut_off && !self.operations.is_empty() {
+                attached.address().note_loss(self.worker.now());
+            }
             for operation in self.operations.take_all() {
                 let kind = Operation::from_tag(operation.request);
                 attached.target().metrics.request(kind, UpstreamResult::ConnectionLost);

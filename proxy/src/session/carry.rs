@@ -11,8 +11,10 @@ use super::close::reason_of;
 use super::{Flow, Session};
 use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
+use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::target::address_health::Advice;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.
@@ -44,6 +46,11 @@ impl Session {
                 }
                 Command::Drain if quiet => return Flow::End(CloseReason::Drain),
                 Command::Close => return Flow::End(CloseReason::Drain),
+                Command::FollowServer => match self.advice() {
+                    Advice::CutOff => return Flow::End(CloseReason::UpstreamLost),
+                    Advice::Leave if quiet => return Flow::End(CloseReason::UpstreamLost),
+                    Advice::Leave | Advice::Stay => {}
+                },
                 Command::CloseAged | Command::Drain => {}
                 // These commands concern LDAP requests, which the proxy cannot see here.
                 Command::Detach | Command::CloseExchange | Command::CloseUnfinished | Command::ExpireExtended => {}
@@ -68,6 +75,9 @@ impl Session {
         if client_is_ready && directory_is_ready {
             let buffer = &mut self.worker.scratch.borrow_mut().read;
             let Some(own) = attached.own() else { return Poll::Ready(Err(CloseReason::UpstreamLost)) };
+            if own.transport().liveness() == Liveness::Readable {
+                own.address().note_heard(self.worker.now());
+            }
             let carried = exchange.carry(cx, &mut self.client.transport, own.transport(), buffer);
             let carried = carried.map_err(|broken| match broken {
                 Broken::Client(error) => reason_of(&error),

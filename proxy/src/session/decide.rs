@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, Settlement, SlotResult};
 use bindproxy_core::stats::{Failed, PasswordCounter};
-use bindproxy_core::store::{Credential, Outcome, Verdict};
+use bindproxy_core::store::{Credential, DoubtfulFailure, Outcome, Verdict};
 use tokio::sync::oneshot;
 
 use super::Session;
@@ -20,11 +20,14 @@ use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::CheckoutError;
 use crate::upstream::select::affinity::NameHash;
+use crate::upstream::target::Target;
+use crate::upstream::target::addresses::Address;
 
 impl Session {
     pub(super) async fn decide(&mut self, bind: &Bind, mut attempt: Attempt, mut step: Step) {
         let Some(simple) = bind.parsed().as_ref().and_then(SimpleBind::of) else { return };
         let (mut lock, mut slot, mut answer, mut unanswered) = (None, None, None, None);
+        let mut doubtful = None;
         loop {
             let counts_apart = |_: &_| self.worker.with_settings(|settings| settings.targets.counts_apart());
             self.counted_at = attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
@@ -67,6 +70,9 @@ impl Session {
                     if let Some(sample) = attempt.flow.clock_sample() {
                         self.measure_clock(sample);
                     }
+                    if let Some((target, address)) = answer.as_ref().and_then(|answer| answer.refused_at.as_ref()) {
+                        self.note_refusal(target, address, credential, doubtful);
+                    }
                     return match answer {
                         Some(answer) => self.pass_answer(bind, answer).await,
                         None => self.answer_error(bind, FlowError::NoDirectory, unanswered),
@@ -80,7 +86,8 @@ impl Session {
                 }
                 Step::Fail(error) => return self.answer_error(bind, error, unanswered),
             };
-            step = self.present(&simple, self.worker.now(), |presented| attempt.advance(presented, happened));
+            (step, doubtful) =
+                self.present(&simple, self.worker.now(), |presented| attempt.advance(presented, happened));
         }
     }
 
@@ -106,6 +113,23 @@ impl Session {
     async fn await_slot(&mut self, queued: oneshot::Receiver<SlotGuard>) -> (Option<SlotGuard>, SlotResult) {
         self.prepare_to_wait();
         await_slot(queued).await.map_or((None, SlotResult::Missed), |guard| (Some(guard), SlotResult::AmongOthers))
+    }
+
+    /// Tells the health of a server about a password that it has refused.
+    fn note_refusal(
+        &self,
+        target: &Target,
+        address: &Address,
+        credential: &Credential,
+        doubtful: Option<DoubtfulFailure>,
+    ) {
+        let cache = &self.worker.shared.gate.cache;
+        if let Some(failure) = doubtful {
+            target.update(address, |health| health.add_doubtful(failure));
+        }
+        if cache.distrusts(&target.name) && cache.was_right(credential) {
+            target.update(address, |health| health.refused_good_password(self.worker.now()));
+        }
     }
 
     fn note_unprotected(&self, bind: &Bind, reason: UnprotectedAttempt) {

@@ -18,6 +18,8 @@ use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::shared::queue::Serial;
+use crate::upstream::target::Target;
+use crate::upstream::target::addresses::Address;
 use crate::upstream::target::session_slots::HeldByClients;
 
 /// How Active Directory and FreeIPA say that an account is locked.
@@ -29,6 +31,8 @@ pub(super) struct Answer {
     pub(super) verdict: Option<Verdict>,
     /// The configured name of the server that answered.
     pub(super) upstream: Arc<str>,
+    /// `None` for a success.
+    pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
     /// Taken before the bind was sent.
     pub(super) serial: Serial,
 }
@@ -75,20 +79,24 @@ impl Session {
         let metrics = &attached.target().metrics;
         match exchanged {
             Ok((message, answer)) => {
-                attached.target().state.bind_timeouts.clear();
                 let taken = started.elapsed();
                 metrics.duration(Operation::Bind, taken);
                 worker.shared.metrics.request_forwarded(Operation::Bind, taken);
                 let verdict = Verdict::from_response(&message, &answer).ok();
                 metrics.request(Operation::Bind, upstream_result(verdict.as_ref()));
+                let code = verdict.as_ref().map(Verdict::code);
+                attached.target().bind_answered(attached.address(), bind, code);
+                let refused_at =
+                    (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
                 let upstream = attached.target().name.clone();
-                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, serial })
+                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
             }
             Err(error) => {
                 let (result, text) = match error {
                     ExchangeError::Timeout(limit) => {
-                        worker.pool.record_timeout(attached.target(), answers, limit);
+                        attached.address().suspect(bind);
+                        worker.pool.record_timeout(attached, answers, limit);
                         (UpstreamResult::Timeout, "the directory did not answer in time")
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
@@ -96,6 +104,7 @@ impl Session {
                     }
                 };
                 metrics.request(Operation::Bind, result);
+                attached.address().note_loss(worker.now());
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
                 (self.attached, self.last_server) = (None, None);
                 Err(Unanswered { code: code::UNAVAILABLE, text: text.to_owned() })
@@ -141,8 +150,10 @@ impl Session {
         }
         let Some(attached) = &self.attached else { return Ok(()) };
         let continues = self.continues_login(bind);
-        let is_fit = continues
-            || (attached.takes_binds() && self.worker.pool.is_right_server(attached.target(), self.need_of(bind)));
+        let takes_bind =
+            |own: &ExclusiveConnection| own.is_in_step() && self.worker.pool.is_right_server(own, self.need_of(bind));
+        // No bind is sent on a connection that others use.
+        let is_fit = continues || matches!(attached, Attachment::Own(own, _) if takes_bind(own));
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {
             Liveness::Quiet => false,

@@ -15,6 +15,7 @@ mod client_side;
 pub mod close;
 mod decide;
 mod dedicated;
+mod follow_server;
 pub mod forward_bind;
 mod large_request;
 pub mod listener;
@@ -90,6 +91,8 @@ pub struct Session {
     has_written: bool,
     /// True while the next request waits for the answers to earlier ones, because it needs another connection.
     awaits_answers: bool,
+    /// True while the session waits for its answers before it leaves its server.
+    is_leaving: bool,
 }
 
 /// Work that a pass over the sockets cannot do without waiting.
@@ -160,6 +163,7 @@ impl Session {
             shares_last: false,
             has_written: false,
             awaits_answers: false,
+            is_leaving: false,
         })
     }
 

@@ -81,6 +81,9 @@ impl Session {
         if worker.is_draining() && !matches!(phase, Phase::Working | Phase::Stalled) {
             return Poll::Ready(Step::Commanded(Command::Drain));
         }
+        if self.is_leaving && !matches!(phase, Phase::Working | Phase::Stalled) {
+            return Poll::Ready(Step::Commanded(Command::FollowServer));
+        }
         if self.is_due_to_detach(cx, phase) {
             return Poll::Ready(Step::Commanded(Command::Detach));
         }
@@ -91,10 +94,11 @@ impl Session {
         Poll::Pending
     }
 
-    fn phase(&self) -> Phase {
+    pub(super) fn phase(&self) -> Phase {
         match &self.attached {
             // A client that does not read its answers is stalled, even if operations are outstanding.
             _ if self.client.is_stalled() => Phase::Stalled,
+            _ if self.operations.are_all_endless() && !self.is_mid_message() => Phase::Listening,
             // The start of a request does not count as outstanding, so a client that never completes it is idle.
             _ if self.is_answering() => Phase::Working,
             Some(_) if self.login == Login::SaslUnderWay => Phase::Exchanging,
@@ -302,7 +306,9 @@ impl Session {
             Command::CloseExchange => Limit::SaslStep,
             Command::CloseAged => Limit::Age,
             Command::CloseUnfinished => Limit::MessageTime,
-            Command::Detach | Command::Drain | Command::Close | Command::ExpireExtended => return,
+            Command::Detach | Command::Drain | Command::Close | Command::ExpireExtended | Command::FollowServer => {
+                return;
+            }
         };
         limit.log(self.worker.now());
     }
@@ -318,6 +324,7 @@ impl Session {
                 }
                 Flow::Continue
             }
+            Command::FollowServer => self.follow_server(),
             Command::CloseIdle => Flow::End(CloseReason::Idle),
             Command::CloseExchange => Flow::Dismiss(
                 CloseReason::Idle,

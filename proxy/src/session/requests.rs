@@ -8,9 +8,11 @@ use super::state::{Login, OnSuccess, Outstanding};
 use super::{Session, Step};
 use crate::clock::Precise;
 use crate::codec::bind::Bind;
+use crate::codec::element::ElementError;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, build, code, edit, element, oid, op};
+use crate::codec::{bind_request, build, code, edit, element, endless, modify, oid, op};
+use crate::gate::PasswordChange;
 use crate::metrics::{BindDecision, BindResult, CloseReason, Operation, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
 
@@ -125,7 +127,7 @@ impl Session {
             op::EXTENDED_REQUEST => self.take_extended(request, peek, now, to_upstream),
             op::MODIFY_REQUEST | op::ADD_REQUEST | op::MODIFY_DN_REQUEST => {
                 // A request that cannot be parsed is forwarded, and the directory refuses it.
-                let on_success = OnSuccess::of_write(request, peek).unwrap_or(OnSuccess::Nothing);
+                let on_success = self.effect_of_write(request, peek).unwrap_or(OnSuccess::Nothing);
                 self.forward(request, peek, on_success, now, to_upstream)
             }
             op::SEARCH_REQUEST
@@ -221,13 +223,34 @@ impl Session {
                     | Login::Opaque
                     | Login::OpaqueMaybeWrapped => None,
                 });
-                let on_success = user.map_or(OnSuccess::Nothing, OnSuccess::PasswordSet);
+                let new = extended::password_modify_new(value);
+                let on_success = user.map_or(OnSuccess::Nothing, |user| self.password_set(&user, new));
                 self.forward(request, peek, on_success, now, to_upstream)
             }
             oid::WHO_AM_I | oid::CANCEL => self.forward(request, peek, OnSuccess::Nothing, now, to_upstream),
             // Some extended operations (AD's fast bind) change the connection for good, so no other session may get it.
             _ => self.forward_tainting(request, peek, now, to_upstream),
         }
+    }
+
+    /// Returns the effect of a modify, an add or a rename.
+    fn effect_of_write(&self, request: &[u8], peek: &Peek) -> Result<OnSuccess, ElementError> {
+        let changed = match peek.op {
+            op::MODIFY_REQUEST => match modify::password_change(request, peek)? {
+                Some(entry) => return Ok(self.password_set(entry, modify::new_password(request, peek).as_deref())),
+                None => modify::credential_change(request, peek)?.map(Box::from),
+            },
+            op::ADD_REQUEST => match modify::added_account(request, peek)? {
+                Some(entry) => return Ok(self.password_set(entry, None)),
+                None => None,
+            },
+            _ => Some(modify::new_name(request, peek)?.into()),
+        };
+        Ok(changed.map_or(OnSuccess::Nothing, OnSuccess::CredentialChanged))
+    }
+
+    fn password_set(&self, name: &[u8], new: Option<&[u8]>) -> OnSuccess {
+        OnSuccess::PasswordSet(Box::new(PasswordChange::new(&self.worker.shared.gate, name, new)))
     }
 
     fn forward_tainting(&mut self, request: &[u8], peek: &Peek, now: Tick, to_upstream: &mut Vec<u8>) -> Handled {
@@ -243,7 +266,7 @@ impl Session {
         &mut self,
         request: &[u8],
         peek: &Peek,
-        on_success: OnSuccess,
+        mut on_success: OnSuccess,
         now: Tick,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
@@ -264,11 +287,15 @@ impl Session {
         }
         self.has_written |=
             matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
+        if let OnSuccess::PasswordSet(change) = &mut on_success {
+            change.sent();
+        }
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,
             on_success,
             since: now,
+            is_endless: matches!(class, Class::Own(_)) && endless::is_endless(request, peek),
             watched: None,
         });
         self.watch_write(request, peek);

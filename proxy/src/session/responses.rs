@@ -121,6 +121,9 @@ impl Session {
         if let Some(attached) = &self.attached {
             let result = code.map_or(UpstreamResult::Other, UpstreamResult::from_code);
             attached.target().metrics.answered(kind, result, taken, count);
+            if let Some(code @ 1..) = code {
+                attached.target().request_answered(attached.address(), code);
+            }
         }
         let result = code.map_or(RequestResult::Other, RequestResult::from_code);
         self.worker.shared.metrics.forwarded(kind, result, taken, count);
@@ -149,7 +152,7 @@ impl Session {
             return Passing::Pass;
         }
         let is_page = self.paging.awaits(peek.message_id);
-        let matters = is_page || operation.on_success != OnSuccess::Nothing || operation.watched.is_some();
+        let matters = is_page || !matches!(operation.on_success, OnSuccess::Nothing) || operation.watched.is_some();
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
         }
@@ -163,15 +166,16 @@ impl Session {
             self.finish_watched(*watched, operation.request, message, peek, now);
         }
         match operation.on_success {
-            OnSuccess::PasswordSet(name) if code.is_none_or(|code| code == code::SUCCESS) => {
-                self.worker.shared.gate.password_set(&name, now);
-                self.hold_answers();
+            OnSuccess::PasswordSet(change) => {
+                if change.answered(code, now) {
+                    self.hold_answers();
+                }
             }
             OnSuccess::CredentialChanged(name) if code.is_none_or(|code| code == code::SUCCESS) => {
                 self.worker.shared.gate.password_changed(&name, now);
                 self.hold_answers();
             }
-            OnSuccess::PasswordSet(_) | OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
+            OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
         }
         Passing::Pass
     }

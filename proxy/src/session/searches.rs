@@ -152,6 +152,7 @@ impl Session {
     /// Takes the final answer to an operation with the tag `request`, before the client gets it.
     pub(super) fn finish_watched(&mut self, watched: Watched, request: u8, answer: &[u8], peek: &Peek, now: Tick) {
         match watched {
+            Watched::Search(_) if self.attached.as_ref().is_some_and(|it| it.address().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time.of(now)),
             Watched::Write(write) => {
                 if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {

@@ -6,9 +6,8 @@ use bindproxy_core::store::Verdict;
 use bindproxy_core::time::Tick;
 
 use crate::codec::bind::{Bind, Method};
-use crate::codec::element::ElementError;
-use crate::codec::frame::Peek;
-use crate::codec::{code, modify, op};
+use crate::codec::{code, op};
+use crate::gate::PasswordChange;
 use crate::search_cache::{Fetch, Write};
 use crate::upstream::target::session_slots::HeldByClients;
 
@@ -64,28 +63,11 @@ impl std::fmt::Debug for Login {
 }
 
 /// The effect of an outstanding operation on the failed-bind store if it succeeds.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OnSuccess {
     Nothing,
-    /// The password of this name is replaced.
-    PasswordSet(Box<[u8]>),
+    PasswordSet(Box<PasswordChange>),
     /// The name is unlocked, or gets an account, so a password that was rejected before may be right now.
     CredentialChanged(Box<[u8]>),
-}
-
-impl OnSuccess {
-    /// Returns the effect of a modify, an add or a rename.
-    pub(super) fn of_write(request: &[u8], peek: &Peek) -> Result<Self, ElementError> {
-        let changed = match peek.op {
-            op::MODIFY_REQUEST => match modify::password_change(request, peek)? {
-                Some(entry) => return Ok(Self::PasswordSet(entry.into())),
-                None => modify::credential_change(request, peek)?.map(Box::from),
-            },
-            op::ADD_REQUEST => modify::added_account(request, peek)?.map(Box::from),
-            _ => Some(modify::new_name(request, peek)?.into()),
-        };
-        Ok(changed.map_or(Self::Nothing, Self::CredentialChanged))
-    }
 }
 
 /// An operation that the search cache follows. The cache notices if it is dropped without an answer.
@@ -101,6 +83,7 @@ pub struct Outstanding {
     pub request: u8,
     pub on_success: OnSuccess,
     pub since: Tick,
+    pub is_endless: bool,
     pub watched: Option<Box<Watched>>,
 }
 
@@ -198,6 +181,12 @@ impl Operations {
         overdue
     }
 
+    /// Returns whether there are operations, and the directory will end none of them.
+    #[must_use]
+    pub fn are_all_endless(&self) -> bool {
+        !self.list.is_empty() && self.list.iter().all(|operation| operation.is_endless)
+    }
+
     /// Returns the time at which the oldest extended operation was forwarded.
     #[must_use]
     pub fn oldest_extended(&self) -> Option<Tick> {
@@ -220,7 +209,14 @@ mod tests {
     use super::*;
 
     fn operation(message_id: u32, request: u8, since: u64) -> Outstanding {
-        Outstanding { message_id, request, on_success: OnSuccess::Nothing, since: Tick(since), watched: None }
+        Outstanding {
+            message_id,
+            request,
+            on_success: OnSuccess::Nothing,
+            since: Tick(since),
+            is_endless: false,
+            watched: None,
+        }
     }
 
     #[test]

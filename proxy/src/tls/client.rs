@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use bindproxy_config::{KeyExchange, TlsVersion};
 use rustls::client::Resumption;
+use rustls::pki_types::CertificateDer;
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, NamedGroup, SupportedProtocolVersion};
+use rustls::{ClientConfig, ClientConnection, HandshakeKind, NamedGroup, SupportedProtocolVersion};
 
 use super::{Identity, MaterialError, Trust, provider};
-use bindproxy_config::{KeyExchange, TlsVersion};
 
 /// Sessions remembered for one upstream. A configuration dials one server, which is one entry; rustls keeps up to eight
 /// tickets in it.
@@ -43,4 +44,18 @@ pub fn client_config(
     // Early data could be replayed, and a bind must never be sent twice.
     config.enable_early_data = false;
     Ok(Arc::new(config))
+}
+
+/// Returns the same configuration for a handshake in which the server must show its certificate.
+#[must_use]
+pub fn without_resumption(config: &ClientConfig) -> Arc<ClientConfig> {
+    let mut config = config.clone();
+    config.resumption = Resumption::disabled();
+    Arc::new(config)
+}
+
+/// Returns the server's certificates, if they were verified in this handshake.
+#[must_use]
+pub fn verified_chain(connection: &ClientConnection) -> Option<&[CertificateDer<'static>]> {
+    connection.peer_certificates().filter(|_| connection.handshake_kind() != Some(HandshakeKind::Resumed))
 }

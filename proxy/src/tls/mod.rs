@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 pub use accept::{HandshakeError, accept};
 pub use algorithms::SIGN_AGAIN;
-pub use client::client_config;
+pub use client::{client_config, verified_chain, without_resumption};
 pub use error::MaterialError;
 pub use fault::TlsFault;
 pub use file::{MaterialFile, Skipped, certificates, private_key};
@@ -37,7 +37,7 @@ use rustls::crypto::CryptoProvider;
 pub use server::{ClientAuthentication, SharedKeys, server_config};
 pub use trust::Trust;
 pub use turns::{ROUND_STEPS, Turns};
-pub use validity::{Validity, validity};
+pub use validity::{Validity, end_of_chain, validity};
 
 /// Returns the cryptography provider of this program, with the SHA-256 cipher suite first.
 ///

@@ -1,8 +1,9 @@
 //! Reads the validity period of a certificate.
 
-use super::MaterialError;
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+use super::MaterialError;
 
 /// The validity period of one certificate (RFC 5280 section 4.1.2.5).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,4 +40,15 @@ pub fn validity(certificate: &CertificateDer<'_>) -> Result<Validity, NotX509> {
         not_before: period.not_before.to_string(),
         not_after: period.not_after.to_string(),
     })
+}
+
+/// Returns when the first certificate of an accepted chain ends, in seconds since 1970. One that has ended before `now`
+/// was not needed.
+#[must_use]
+pub fn end_of_chain(chain: &[CertificateDer<'_>], now: i64) -> Option<i64> {
+    chain
+        .iter()
+        .filter_map(|certificate| Some(validity(certificate).ok()?.not_after_unix))
+        .filter(|end| *end >= now)
+        .min()
 }

@@ -11,6 +11,7 @@ use super::pool::exclusive::ExclusiveConnection;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
 use super::target::Target;
+use super::target::addresses::Address;
 use crate::codec::build;
 use crate::net::stream::Liveness;
 
@@ -105,12 +106,11 @@ impl Attachment {
         }
     }
 
-    /// Returns whether a bind may be sent. It must not be sent on a connection that others use.
     #[must_use]
-    pub fn takes_binds(&self) -> bool {
+    pub fn address(&self) -> &Arc<Address> {
         match self {
-            Self::Own(own, _) => own.is_in_step(),
-            Self::Shared(_) => false,
+            Self::Own(own, _) => own.address(),
+            Self::Shared(channel) => channel.address(),
         }
     }
 

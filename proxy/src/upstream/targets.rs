@@ -10,6 +10,8 @@ use super::discover::endpoints::{Endpoints, TargetError};
 use super::reader::Reader;
 use super::select;
 use super::select::affinity::NameHash;
+use super::target::address_health::{Advice, Situation};
+use super::target::addresses::Address;
 use super::target::mark::{CheckMark, Origin};
 use super::target::session_slots::HeldByClients;
 use super::target::{Target, TargetState};
@@ -180,7 +182,11 @@ impl Targets {
     /// that only helps out.
     #[must_use]
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
-        let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target)) else { return false };
+        let has_first_choice = self.list.iter().any(|target| target.state.is_first_choice());
+        let is_usable = if has_first_choice { TargetState::is_first_choice } else { TargetState::is_up };
+        let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target, is_usable)) else {
+            return false;
+        };
         let has_priorities = match self.policy.strategy {
             Strategy::Priority | Strategy::Affinity => true,
             Strategy::RoundRobin | Strategy::LeastConnections => false,
@@ -188,8 +194,60 @@ impl Targets {
         !self.upstreams.iter().any(|other| {
             other.configured.weight > 0
                 && (own.configured.weight == 0 || has_priorities && other.configured.priority < own.configured.priority)
-                && other.iter().any(|target| target.state.is_up())
+                && other.iter().any(|target| is_usable(&target.state))
         })
+    }
+
+    /// Returns whether a client that is free to move would be better served elsewhere than at this address.
+    #[must_use]
+    pub fn has_better_than(&self, target: &Arc<Target>, address: &Address) -> bool {
+        if !address.is_well() {
+            return self.has_well_server();
+        }
+        let is_better = |other: &Arc<Target>| {
+            other.state.is_first_choice() && other.state.slots.has_room() && self.takes_new_clients(other)
+        };
+        self.list.len() > 1 && !self.takes_new_clients(target) && self.list.iter().any(is_better)
+    }
+
+    /// Returns what a session should do about its connection to `address`.
+    #[must_use]
+    pub fn advice(&self, address: &Address, opened: Tick, now: Tick) -> Advice {
+        if address.is_well() {
+            return Advice::Stay;
+        }
+        let situation =
+            Situation { opened, last_heard: address.last_heard(), is_another_well: self.has_well_server(), now };
+        address.health().advice(situation, &self.policy.health_check)
+    }
+
+    /// Returns whether a session may have a connection that it should leave.
+    #[must_use]
+    pub fn has_connections_to_move(&self) -> bool {
+        let has_some = |target: &Arc<Target>| {
+            let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
+            used.any(|address| !address.is_well() || self.has_better_than(target, &address))
+        };
+        self.list.iter().any(has_some)
+    }
+
+    pub(super) fn has_well_server(&self) -> bool {
+        self.list.iter().any(|target| target.state.is_first_choice() && target.state.addresses.may_be_well())
+    }
+
+    #[must_use]
+    pub fn are_all_down(&self) -> bool {
+        self.list.iter().all(|target| !target.state.is_up())
+    }
+
+    /// Returns when `target` will be refused for its certificate, in seconds since 1970. A pinned one has no end.
+    #[must_use]
+    pub fn certificate_end(&self, target: &Target) -> Option<i64> {
+        let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
+        target
+            .state
+            .certificate_end()
+            .filter(|_| target.tls.is_some() && upstream.configured.tls.pinned_certificate_file.is_none())
     }
 
     /// Returns whether clients that have not logged in are refused at `target`, because they might act as the proxy.

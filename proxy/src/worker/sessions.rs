@@ -33,6 +33,8 @@ pub struct TimeLimits {
     pub upstream_is_nearly_full: bool,
     /// True while nearly as many clients are connected as may be.
     pub clients_are_many: bool,
+    /// True while a session may have a connection to a server that it should leave.
+    pub has_connections_to_move: bool,
     pub draining: bool,
 }
 
@@ -55,6 +57,8 @@ pub enum Command {
     CloseUnfinished,
     /// Answer the extended operations that the directory has not answered in time.
     ExpireExtended,
+    /// Give the upstream connection up if the health of the servers asks for that.
+    FollowServer,
 }
 
 /// The state of a session that decides which time limits apply.
@@ -71,6 +75,8 @@ pub enum Phase {
     Exchanging,
     /// A request is outstanding.
     Working,
+    /// Only searches that never end are outstanding.
+    Listening,
     /// The client does not read its answers.
     Stalled,
     /// The connection is relayed. Nothing tells whether its two sides wait for each other.
@@ -191,10 +197,13 @@ impl SessionTable {
             let phase = session.phase.get();
             let resting = matches!(phase, Phase::Idle | Phase::IdleAttached | Phase::Continuing | Phase::Exchanging);
             let command = if draining {
-                resting.then_some(Command::Drain)
+                (resting || phase == Phase::Listening).then_some(Command::Drain)
             } else if session.rest_due.get().is_some_and(|due| now >= due) {
                 Some(Command::CloseUnfinished)
-            } else if phase != Phase::Working && !idle_timeout.is_zero() && idle >= idle_timeout {
+            } else if !matches!(phase, Phase::Working | Phase::Listening)
+                && !idle_timeout.is_zero()
+                && idle >= idle_timeout
+            {
                 Some(Command::CloseIdle)
             } else if resting && !max_age.is_zero() && now.since(session.opened) >= max_age {
                 Some(Command::CloseAged)
@@ -209,7 +218,8 @@ impl SessionTable {
             } else {
                 None
             };
-            if let Some(command) = command {
+            let may_move = limits.has_connections_to_move && session.has_own_connection.get();
+            if let Some(command) = command.or(session.command.get()).or(may_move.then_some(Command::FollowServer)) {
                 session.tell(command);
             }
             true
@@ -219,7 +229,9 @@ impl SessionTable {
     /// Makes every idle session give its upstream connection back, if it can do without.
     pub fn return_idle(&self) {
         for session in self.sessions.borrow().iter().filter_map(Weak::upgrade) {
-            if session.phase.get() == Phase::IdleAttached && session.command.get().is_none() {
+            if session.phase.get() == Phase::IdleAttached
+                && session.command.get().is_none_or(|it| it == Command::FollowServer)
+            {
                 session.tell(Command::Detach);
             }
         }
@@ -243,6 +255,7 @@ mod tests {
         upstream_is_waited_for: false,
         upstream_is_nearly_full: false,
         clients_are_many: false,
+        has_connections_to_move: false,
         draining: false,
     };
 

@@ -107,6 +107,7 @@ impl Settings {
             upstream_is_waited_for: self.targets.iter().any(|target| target.state.is_waited_for()),
             upstream_is_nearly_full: self.targets.iter().any(|target| target.state.is_nearly_full()),
             clients_are_many: clients >= self.max_clients - self.max_clients / 5,
+            has_connections_to_move: self.targets.has_connections_to_move(),
             draining,
         }
     }

@@ -24,10 +24,38 @@ pub enum UpstreamReason {
     OwnIdentity,
     /// The upstream leads back to this proxy: the health check arrived as a client's request.
     PointsAtItself,
+    /// The server is used only while no other is well: it answers for its entries with a referral or an error, or not at
+    /// all.
+    DatabaseUnavailable,
+    /// The server is used only while no other is well: it is a replica that does not have all entries yet.
+    EntriesMissing,
+    /// The server is used only while no other is well: it answers no binds, or refuses passwords that were right.
+    LoginsFail,
     /// The server accepts connections but does not answer like a working directory. Unknown reasons of later versions
     /// are read as this one.
     #[serde(other)]
     Unavailable,
+}
+
+impl UpstreamReason {
+    /// Returns true for the states of a server that is reached.
+    #[must_use]
+    pub fn is_up(self) -> bool {
+        match self {
+            Self::Healthy
+            | Self::HeldByClients
+            | Self::DatabaseUnavailable
+            | Self::EntriesMissing
+            | Self::LoginsFail => true,
+            Self::DNSFailed
+            | Self::ConnectFailed
+            | Self::ConnectTimeout
+            | Self::TLSVerifyFailed
+            | Self::OwnIdentity
+            | Self::PointsAtItself
+            | Self::Unavailable => false,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::{ports, wait};
 
 use crate::expression::{Expression, Matcher};
 use crate::operator_metrics;
@@ -41,14 +41,17 @@ impl Exported {
         all
     }
 
-    /// Asks the real proxy. Every series exists from the start, so nobody has to log in, and the
-    /// directories need not be there.
+    /// Asks the real proxy. Every series exists from the start, so nobody has to log in, and the directories need not be
+    /// there. Only the end of an upstream's certificate takes a handshake.
     fn by_the_proxy() -> Self {
-        let nobody = || Endpoint::tcp(ports::free_address());
-        let proxy = Configuration::default().upstream("dc1", &nobody(), "").upstream("dc2", &nobody(), "").start();
-        let (status, text) = proxy.get("/metrics").expect("the admin port answers");
-        assert_eq!(status, 200, "{text}");
-        Self::of_text(&text)
+        let nobody = Configuration::default().upstream("dc1", &Endpoint::tcp(ports::free_address()), "");
+        let secured = nobody.start();
+        let proxy = nobody.upstream("dc2", &secured.ldaps(), "").start();
+        Self::of_text(&wait::until("the first health check", wait::PATIENCE, || {
+            let (status, text) = proxy.get("/metrics").expect("the admin port answers");
+            assert_eq!(status, 200, "{text}");
+            text.contains("bindproxy_upstream_certificate").then_some(text)
+        }))
     }
 
     fn of_text(text: &str) -> Self {

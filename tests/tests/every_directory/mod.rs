@@ -89,6 +89,6 @@ fn the_mark_passes_through() {
         assert!(!frames[0].values(ATTRIBUTE).is_empty(), "{frames:?}");
         frames.iter().map(|frame| frame.after_message_id().to_vec()).collect()
     };
-    let marked = answer(&CheckMark::of_process(7).root_search(1, ATTRIBUTE));
+    let marked = answer(&CheckMark::of_process(7).root_search(1, &[ATTRIBUTE]));
     assert_eq!(marked, answer(&build::base_search(2, "", &[ATTRIBUTE], 5)));
 }

@@ -85,7 +85,7 @@ pub(crate) fn answers() -> String {
         }
     }
     say("derived key".to_owned(), hex(&*keys(true).derived("a purpose")[0]));
-    say("mark of checks".to_owned(), hex(&CheckMark::of_cluster("mail/corp", &KEY, None).root_search(1, "")));
+    say("mark of checks".to_owned(), hex(&CheckMark::of_cluster("mail/corp", &KEY, None).root_search(1, &[""])));
     let ids = KeyIds { current: KeyId(1), previous: None };
     let owners = Owners::new(NodeId(1), [2, 3, 1 << 40, u64::MAX].map(NodeId), ids, false);
     for name in (0..24).map(|number| format!("uid=user{number},dc=example")) {

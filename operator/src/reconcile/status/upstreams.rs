@@ -88,8 +88,7 @@ fn explains(before: &UpstreamStatus, failing: usize, silent: usize) -> bool {
 /// Returns the reason why a pod does not use a server, or not for all clients.
 fn cause(word: &UpstreamHealth) -> Option<UpstreamReason> {
     match (word.up, word.reason) {
-        (true, UpstreamReason::HeldByClients) => Some(word.reason),
-        (true, _) => None,
+        (true, reason) => (reason.is_up() && reason != UpstreamReason::Healthy).then_some(reason),
         // The report contradicts itself. The pod does not use the server, so it counts as unavailable.
         (false, UpstreamReason::Healthy) => Some(UpstreamReason::Unavailable),
         (false, reason) => Some(reason),
@@ -99,8 +98,11 @@ fn cause(word: &UpstreamHealth) -> Option<UpstreamReason> {
 /// Chooses one reason for all pods: the previous one if a pod still reports it, otherwise the most frequent one. Among
 /// equally frequent reasons, the one that a user can best fix wins.
 fn shared(failing: &[UpstreamReason], before: Option<UpstreamReason>) -> UpstreamReason {
-    const BY_REMEDY: [UpstreamReason; 8] = [
+    const BY_REMEDY: [UpstreamReason; 11] = [
         UpstreamReason::HeldByClients,
+        UpstreamReason::LoginsFail,
+        UpstreamReason::DatabaseUnavailable,
+        UpstreamReason::EntriesMissing,
         UpstreamReason::Unavailable,
         UpstreamReason::ConnectTimeout,
         UpstreamReason::ConnectFailed,

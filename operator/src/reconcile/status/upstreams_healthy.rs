@@ -38,6 +38,12 @@ pub enum Reason {
     OwnIdentity,
     /// The host leads back to the pods, so nothing is sent there.
     PointsAtItself,
+    /// The server answers for its entries with a referral or an error, or not at all.
+    DatabaseUnavailable,
+    /// The server is a replica that does not have all entries yet.
+    EntriesMissing,
+    /// The server answers no binds, or refuses passwords that were right.
+    LoginsFail,
     /// No pod has the directory server in its configuration yet.
     NotAsked,
     NoPods,
@@ -56,6 +62,9 @@ named!(Reason {
     HeldByClients,
     OwnIdentity,
     PointsAtItself,
+    DatabaseUnavailable,
+    EntriesMissing,
+    LoginsFail,
     NotAsked,
     NoPods,
     NotAnswered
@@ -74,7 +83,7 @@ pub fn judge(situation: &Situation<'_>, entries: &[UpstreamStatus]) -> Judgement
         };
     };
     let is_shared = failing.iter().all(|entry| entry.reason == first.reason);
-    let is_down = |entry: &UpstreamStatus| entry.healthy_pods == 0 && entry.reason != UpstreamReason::HeldByClients;
+    let is_down = |entry: &UpstreamStatus| entry.healthy_pods == 0 && !entry.reason.is_up();
     let all_down = entries.iter().all(is_down);
     let extent = if all_down { Reason::AllDown } else { Reason::Degraded };
     let reason = if is_shared { of_cause(first.reason).unwrap_or(extent) } else { extent };
@@ -98,6 +107,9 @@ fn of_cause(cause: UpstreamReason) -> Option<Reason> {
         UpstreamReason::HeldByClients => Some(Reason::HeldByClients),
         UpstreamReason::OwnIdentity => Some(Reason::OwnIdentity),
         UpstreamReason::PointsAtItself => Some(Reason::PointsAtItself),
+        UpstreamReason::DatabaseUnavailable => Some(Reason::DatabaseUnavailable),
+        UpstreamReason::EntriesMissing => Some(Reason::EntriesMissing),
+        UpstreamReason::LoginsFail => Some(Reason::LoginsFail),
         UpstreamReason::Healthy | UpstreamReason::Unavailable => None,
     }
 }
@@ -135,12 +147,11 @@ fn part(situation: &Situation<'_>, entry: &UpstreamStatus, before: &str) -> Stri
         );
     }
     let words = words(situation, name);
-    let said =
-        words.iter().filter(|word| !word.up && word.reason == *reason).filter_map(|word| word.message.as_deref());
-    let texts: Vec<String> = said
-        .map(in_terms_of_spec)
-        .map(|text| format!("{name} ({healthy_pods} of {total_pods} pods reach it): {}", clipped(&text, QUOTATION)))
-        .collect();
+    let extent =
+        format!("{healthy_pods} of {total_pods} pods {}", if reason.is_up() { "find it well" } else { "reach it" });
+    let said = words.iter().filter(|word| word.reason == *reason).filter_map(|word| word.message.as_deref());
+    let texts: Vec<String> =
+        said.map(in_terms_of_spec).map(|text| format!("{name} ({extent}): {}", clipped(&text, QUOTATION))).collect();
     let same = texts.iter().find(|text| before.contains(text.as_str()));
-    same.or(texts.first()).cloned().unwrap_or_else(|| format!("{name} ({healthy_pods} of {total_pods} pods reach it)"))
+    same.or(texts.first()).cloned().unwrap_or_else(|| format!("{name} ({extent})"))
 }

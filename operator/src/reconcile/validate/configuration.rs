@@ -165,7 +165,7 @@ fn search_rule(from: &crd::SearchRule) -> Result<config::SearchRule, TryFromIntE
 }
 
 fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, TryFromIntError> {
-    let Listener { name, port: _, tls, require_tls, proxy_protocol, relay, cache_mode } = from;
+    let Listener { name, port: _, tls, require_tls, proxy_protocol, relay, cache_mode, when_down } = from;
     Ok(config::Listener {
         name: name.clone(),
         address: Some(all_addresses(port.container)?),
@@ -182,6 +182,7 @@ fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, Tr
         },
         relay: relay.clone(),
         cache_mode: *cache_mode,
+        when_down: *when_down,
     })
 }
 

@@ -8,7 +8,7 @@ use crate::problem::Report;
 use crate::tree::{element, quoted};
 use crate::{
     ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, Upstream,
-    UpstreamTlsMode,
+    UpstreamTlsMode, WhenDown,
 };
 
 /// Checks `listeners` and `serverTLS`, and that `admin.address` is not that of a listener.
@@ -38,6 +38,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             );
         }
         application(report, &path, listener);
+        when_down(report, &path, listener, config);
         clear_text(report, &path, listener, &config.upstreams);
         if let Some(proxy_protocol) = &listener.proxy_protocol {
             trust(report, &format!("{path}.proxyProtocol"), listener, proxy_protocol);
@@ -122,6 +123,20 @@ fn application(report: &mut Report, path: &str, listener: &Listener) {
         ),
         (None, true) => require_tls(report, path, listener),
         (_, false) => {}
+    }
+}
+
+fn when_down(report: &mut Report, path: &str, listener: &Listener, config: &Config) {
+    let field = format!("{path}.whenDown");
+    if listener.relay.is_some() && listener.when_down.is_some() {
+        report.problem(field, &[&format!("{path}.relay")], "a relay has no directory servers", "remove it");
+    } else if listener.when_down == Some(WhenDown::Refuse) && !config.upstream_policy.health_check.enabled {
+        report.problem(
+            field,
+            &["upstreamPolicy.healthCheck"],
+            "only a health check can open the listener again",
+            "write `upstreamPolicy.healthCheck.enabled: true`, or remove whenDown",
+        );
     }
 }
 

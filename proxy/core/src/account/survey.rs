@@ -317,7 +317,7 @@ fn below(bases: &[String], filter: &Filter, attributes: &[&str], size_limit: u32
 }
 
 /// Returns the default naming context, or else all.
-fn suffixes(root: &Entry) -> Vec<String> {
+pub fn suffixes(root: &Entry) -> Vec<String> {
     root.text("defaultNamingContext").map_or_else(|| naming_contexts(root).collect(), |dn| vec![dn.to_owned()])
 }
 

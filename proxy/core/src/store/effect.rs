@@ -52,8 +52,8 @@ pub enum StoreEffect {
     },
     /// The record of an account has a new event.
     Recorded(AccountFact),
-    /// What was known under one folding of a name is now known under the other one too.
-    Copied(Box<Fact>),
+    /// A fact that no answer has brought: a copy under the other folding of a name, or the end of a failure.
+    Derived(Box<Fact>),
     /// The last good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
     /// An upstream rejected known good passwords of several names at once. From now on its failures are remembered for
@@ -103,8 +103,8 @@ impl StoreEffect {
                 }
             }
             Self::Recorded(fact) if fact.event.kind == EventKind::FailuresForgotten => Delivery::Reliable,
-            Self::Copied(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Reliable,
-            Self::Learned { .. } | Self::Recorded(_) | Self::Copied(_) => Delivery::BestEffort,
+            Self::Derived(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Reliable,
+            Self::Learned { .. } | Self::Recorded(_) | Self::Derived(_) => Delivery::BestEffort,
             Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => {
                 Delivery::LocalOnly
             }
@@ -122,7 +122,7 @@ impl StoreEffect {
             Self::Learned { .. }
             | Self::NotRecorded { .. }
             | Self::Recorded(_)
-            | Self::Copied(_)
+            | Self::Derived(_)
             | Self::UpstreamDistrusted { .. }
             | Self::UpstreamTrusted { .. }
             | Self::Succeeded { replicate: false, .. }

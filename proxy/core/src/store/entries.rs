@@ -242,6 +242,12 @@ impl Entries {
         (now < entry.kept_until(max_ttl)).then(|| entry.fact())
     }
 
+    /// Returns the failures of a name that answer binds.
+    pub(super) fn live_facts(&self, name: &NameKey, now: Tick) -> Vec<FailureFact> {
+        let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));
+        entries.filter(|entry| entry.expires > now).map(Entry::fact).collect()
+    }
+
     /// Returns how many attempts of the name failed within `window`.
     pub(super) fn attempts_within(&self, name: &NameKey, window: Option<Duration>, ttls: &Ttls, now: Tick) -> u32 {
         let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));

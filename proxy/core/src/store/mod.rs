@@ -5,6 +5,7 @@
 
 mod accounts;
 mod cache;
+mod doubtful;
 mod effect;
 mod entries;
 mod eviction;
@@ -32,9 +33,11 @@ mod tree;
 mod trust;
 mod ttl;
 mod twins;
+mod unknown_changes;
 pub mod verdict;
 
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS, Stats, StorePolicy};
+pub use doubtful::{DoubtfulFailure, DoubtfulFailures};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use fact::{Fact, FailureFact, NameFacts, Origin, Stamp, Success};
@@ -51,4 +54,5 @@ pub use settle::{Outcome, Settled};
 pub use source::Source;
 pub use tree::Tree;
 pub use ttl::{EventTime, Servers};
+pub use unknown_changes::{UnknownChange, UnknownChanges};
 pub use verdict::{PolicyError, Verdict};

@@ -2,6 +2,7 @@
 
 use super::cache::BindCache;
 use super::effect::{PurgeCause, StoreEffect};
+use super::fact::{Fact, FailureFact, Stamp};
 use super::key::{NameKey, NameKeys};
 use super::record::{AccountEvent, AccountFact, EventKind, RecordKey};
 use super::ttl::EventTime;
@@ -62,6 +63,14 @@ impl<W> BindCache<W> {
                 Flushed { removed, effects: vec![effect] }
             }
         }
+    }
+
+    /// Ends one failure at all members. It keeps its level, and the other failures of its name stay.
+    pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {
+        // Later than the failure, and earlier than the next attempt.
+        let stamp = Stamp::from_bits(failure.stamp.bits().saturating_add(1));
+        let ended = Fact::Failure(FailureFact { stamp, expires: now, password_version: None, ..failure });
+        self.merge(&ended, now).changed.then(|| StoreEffect::Derived(Box::new(ended)))
     }
 
     fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {

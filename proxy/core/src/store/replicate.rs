@@ -91,7 +91,7 @@ impl<W> BindCache<W> {
                 Some(Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }))
             }
             StoreEffect::Recorded(fact) => Some(Fact::Account(fact)),
-            StoreEffect::Copied(ref fact) => Some(Fact::clone(fact)),
+            StoreEffect::Derived(ref fact) => Some(Fact::clone(fact)),
             StoreEffect::Purged { name: None, .. } => Some(Fact::FlushedAll(self.flushed_all())),
             ref other => other.name_to_replicate().and_then(|name| self.name_facts(&name)).map(Fact::Name),
         }

@@ -75,7 +75,7 @@ impl<W> BindCache<W> {
     }
 
     fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
-        self.merge(&fact, now).changed.then(|| StoreEffect::Copied(Box::new(fact)))
+        self.merge(&fact, now).changed.then(|| StoreEffect::Derived(Box::new(fact)))
     }
 }
 

@@ -325,8 +325,9 @@ impl AdminApi for Api {
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
         let sprayed = self.shared.gate.sprays.with(|tables| tables.sprayed(self.shared.clock.now()).count());
         self.shared.metrics.spraying.passwords.set(i64::try_from(sprayed.unwrap_or(0)).unwrap_or(i64::MAX));
-        for upstream in self.settings.load().targets.upstreams() {
-            upstreams::set_gauges(&self.shared, upstream);
+        let targets = &self.settings.load().targets;
+        for upstream in targets.upstreams() {
+            upstreams::set_gauges(&self.shared, targets, upstream);
         }
     }
 }

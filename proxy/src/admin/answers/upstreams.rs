@@ -3,6 +3,7 @@
 use bindproxy_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
 
 use crate::admin::api::{EndpointReport, UpstreamReport};
+use crate::metrics::labels::SickReason;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
@@ -55,7 +56,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
         name: upstream.configured.name.clone(),
-        up: matches!(reason, UpstreamReason::Healthy | UpstreamReason::HeldByClients),
+        up: reason.is_up(),
         reason,
         message,
         accounts: accesses.min_by_key(|access| (access.is_readable(), access.message.is_none())),
@@ -66,7 +67,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
     }
 }
 
-pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
+pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoints) {
     let (mut up, mut down) = (0, 0);
     for target in upstream.iter() {
         if target.state.is_up() { up += 1 } else { down += 1 }
@@ -77,5 +78,18 @@ pub(super) fn set_gauges(shared: &Shared, upstream: &Endpoints) {
     metrics.endpoints_down.set(down);
     metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.slots.is_exhausted())));
     metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.is_sharing())));
+    for (label, reason) in [
+        (SickReason::DatabaseUnavailable, UpstreamReason::DatabaseUnavailable),
+        (SickReason::EntriesMissing, UpstreamReason::EntriesMissing),
+        (SickReason::LoginsFail, UpstreamReason::LoginsFail),
+    ] {
+        let mut sicknesses = upstream.iter().flat_map(|target| target.state.addresses.listed()).filter_map(|address| {
+            let health = address.health();
+            health.sickness().filter(|_| !health.is_down())
+        });
+        metrics.sick(label).set(i64::from(sicknesses.any(|sickness| sickness.reason() == reason)));
+    }
+    let end = upstream.iter().filter_map(|target| targets.certificate_end(target)).min();
+    metrics.certificate_not_after(&upstream.configured.name, end);
     metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.cache.distrusts(&target.name))));
 }

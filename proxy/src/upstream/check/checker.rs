@@ -1,44 +1,167 @@
 //! Runs the periodic health checks of all upstreams.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
+
+use super::bases::Inspection;
 use super::diagnosis::diagnose;
 use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
+use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
+use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::target::Target;
-use crate::upstream::target::permits::Permits;
+use crate::upstream::target::addresses::Address;
+use crate::upstream::target::sickness::{ReaderView, View};
 use crate::upstream::targets::Targets;
 
 /// With health checks off, the rootDSE is still read now and then, because `requestPasswordPolicy: Auto` and
 /// `tellClientAddress: Auto` depend on the controls that the server supports.
 const SUPPORT_INTERVAL: Duration = Duration::from_secs(30);
+/// The name of a domain may have dozens of addresses. Beyond these, only those with connections are checked.
+const MAX_ADDRESSES: usize = 4;
+const CERTIFICATE_WARNING_SECONDS: i64 = 7 * 86_400;
+
+/// One round of checks.
+#[derive(Clone)]
+pub struct Round {
+    pub dialer: Arc<Dialer>,
+    pub targets: Arc<Targets>,
+    pub policy: HealthCheck,
+    /// The connections of the reading account from the round before.
+    pub kept: Arc<Mutex<Vec<UpstreamConnection>>>,
+}
 
 /// Checks the upstreams that `current` returns until the task is aborted.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
+    let kept = Arc::<Mutex<Vec<UpstreamConnection>>>::default();
     loop {
         let targets = current();
-        let health_check = targets.policy.health_check.clone();
-        let wanted = health_check.enabled
+        let policy = targets.policy.health_check.clone();
+        let wanted = policy.enabled
             || targets.request_password_policy == RequestPasswordPolicy::Auto
             || targets.policy.tell_client_address == TellClientAddress::Auto;
+        let interval = if policy.enabled { policy.interval_seconds.duration() } else { SUPPORT_INTERVAL };
+        // Where one server lacks the reading account, a login of long ago at another is no proof against it.
+        let may_keep = views(targets.iter()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
+        let is_checked = |it: &UpstreamConnection| it.idle_for(dialer.clock.now()) < 2 * interval;
+        kept.lock().retain(|connection| may_keep && targets.is_current(&connection.target) && is_checked(connection));
+        let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: kept.clone() };
         // Clients never try an upstream that leads back, so only a check can notice that it no longer does.
         for target in targets.iter().filter(|target| wanted || target.state.leads_back()) {
-            tokio::spawn(check(dialer.clone(), targets.clone(), target.clone(), health_check.clone()));
+            tokio::spawn(round.clone().check(target.clone()));
         }
-        let interval = if health_check.enabled { health_check.interval_seconds.duration() } else { SUPPORT_INTERVAL };
         tokio::time::sleep(interval).await;
     }
 }
 
-/// Checks one server, and records the result by the thresholds of `health_check`.
-pub async fn check(dialer: Arc<Dialer>, targets: Arc<Targets>, target: Arc<Target>, health_check: HealthCheck) {
-    // Checks have permits of their own: a full connection pool does not mean that the server is down.
-    let Some(permit) = Permits::new(1).try_take() else { return };
-    let limit = targets.policy.connect_timeout_seconds.duration();
-    let checked = check::read_root(&dialer, &target, permit, &targets.check_mark, limit).await;
-    if health_check.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
-        target.record_check(checked.map(drop).map_err(|error| diagnose(&target, &error)), &health_check);
+impl Round {
+    /// Checks one server, which works if one of its addresses does.
+    pub async fn check(self, target: Arc<Target>) {
+        let record = |checked: Result<(), CheckError>| {
+            if self.policy.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
+                target.record_check(checked.map_err(|error| diagnose(&target, &error)), &self.policy);
+            }
+        };
+        let mut addresses = match self.dialer.addresses(&target, self.limit()).await {
+            Ok(addresses) => addresses,
+            Err(error) => return record(Err(error.into())),
+        };
+        addresses.truncate(MAX_ADDRESSES);
+        let listed = addresses.len();
+        for address in target.state.addresses.all() {
+            if address.has_connections() && !addresses.iter().any(|other| Arc::ptr_eq(other, &address)) {
+                addresses.push(address);
+            }
+        }
+        let (round, server) = (&self, &target);
+        let check = |(place, address)| async move { (place, round.check_address(server, address).await) };
+        let mut checks: FuturesUnordered<_> = addresses.into_iter().enumerate().map(check).collect();
+        let mut errors = Some(Vec::new());
+        while let Some((place, checked)) = checks.next().await {
+            match (checked, &mut errors) {
+                (_, _) if place >= listed => {}
+                (Ok(()), errors) => errors.take().into_iter().for_each(|_| record(Ok(()))),
+                (Err(error), Some(errors)) => errors.push((place, error)),
+                (Err(_), None) => {}
+            }
+        }
+        if let Some(mut errors) = errors {
+            errors.sort_by_key(|(place, _)| *place);
+            record(Err(CheckError::most_telling(errors.into_iter().map(|(_, error)| error).collect(), self.limit())));
+        }
+        self.warn_of_certificate(&target);
     }
+
+    async fn check_address(&self, target: &Arc<Target>, address: Arc<Address>) -> Result<(), CheckError> {
+        let (clock, limit) = (self.dialer.clock, self.limit());
+        let began = clock.now();
+        let read = check::read_root_at(&self.dialer, target, address.clone(), &self.targets.check_mark, limit).await;
+        if !self.policy.enabled {
+            check::say_goodbye(&mut read?.0).await;
+            return Ok(());
+        }
+        let (connection, root) = read.inspect_err(|error| error.note(target, &address, &self.policy, clock.now()))?;
+        let mut kept = self.take_kept(target, address.socket);
+        let inspection = Inspection { root: root.as_ref(), reader: self.targets.reader.as_deref(), limit };
+        let view = inspection.view(connection, &mut kept).await;
+        self.kept.lock().extend(kept);
+        target.update(&address, |health| {
+            health.saw(view, began);
+            health.worked();
+        });
+        self.compare(target);
+        Ok(())
+    }
+
+    fn take_kept(&self, target: &Arc<Target>, socket: Option<SocketAddr>) -> Option<UpstreamConnection> {
+        let is_it = |kept: &mut UpstreamConnection| Arc::ptr_eq(&kept.target, target) && kept.address.socket == socket;
+        self.kept.lock().extract_if(.., is_it).last()
+    }
+
+    /// Judges every address anew, because each is judged beside the others. `checked` may not be in use yet.
+    fn compare(&self, checked: &Arc<Target>) {
+        let regular = &self.targets.policy.health_check;
+        let servers = || self.targets.iter().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
+        let views = views(servers());
+        for target in servers() {
+            let policy = if Arc::ptr_eq(target, checked) { &self.policy } else { regular };
+            for address in target.state.addresses.all() {
+                let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
+                let others: Vec<&View> = others.map(|(_, view)| view).collect();
+                target.update(&address, |health| health.diagnose(&others, policy));
+            }
+        }
+    }
+
+    fn warn_of_certificate(&self, target: &Target) {
+        let (clock, Some(end)) = (self.dialer.clock, self.targets.certificate_end(target)) else { return };
+        let left = end.saturating_sub_unsigned(clock.since_1970().as_secs());
+        if (0..CERTIFICATE_WARNING_SECONDS).contains(&left) && target.state.certificate_log.is_due(clock.now()) {
+            tracing::warn!(
+                upstream = %target.upstream,
+                endpoint = %target.endpoint,
+                "the certificate of the directory server expires at {}; renew it there",
+                rfc3339(end)
+            );
+        }
+    }
+
+    fn limit(&self) -> Duration {
+        self.targets.policy.connect_timeout_seconds.duration()
+    }
+}
+
+/// Returns what the addresses show that answer at this moment.
+fn views<'a>(servers: impl Iterator<Item = &'a Arc<Target>>) -> Vec<(Arc<Address>, View)> {
+    let view = |address: Arc<Address>| {
+        let view = address.health().view().cloned();
+        Some((address, view?))
+    };
+    servers.flat_map(|target| target.state.addresses.listed()).filter_map(view).collect()
 }

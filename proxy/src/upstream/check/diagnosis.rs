@@ -130,7 +130,7 @@ fn starts_with_tls(target: &Target) -> bool {
 
 /// Suggests LDAPS: a server that waits for a TLS handshake does not answer a request in clear text.
 fn perhaps_ldaps(target: &Target) -> Option<String> {
-    let port = port(target)?;
+    let port = target.endpoint.port()?;
     let known = TLS_PORTS.contains(&port);
     Some(if known { THIS_IS_LDAPS.to_owned() } else { format!("if port {port} is for TLS, write tls.mode: LDAPS") })
 }
@@ -138,7 +138,7 @@ fn perhaps_ldaps(target: &Target) -> Option<String> {
 /// Suggests the right port if the server may not speak TLS on this one. A domain controller of Active Directory listens
 /// on its TLS port before it has a certificate.
 fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
-    let unusual_port = port(target).filter(|port| starts_with_tls(target) && !TLS_PORTS.contains(port));
+    let unusual_port = target.endpoint.port().filter(|port| starts_with_tls(target) && !TLS_PORTS.contains(port));
     let clear_text = |port| format!("write port: 636, or keep port {port} and write tls.mode: StartTLS");
     match (fault, unusual_port) {
         (TlsFault::Silent, _) if !starts_with_tls(target) => perhaps_ldaps(target),
@@ -150,19 +150,9 @@ fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
     }
 }
 
-fn port(target: &Target) -> Option<u16> {
-    match &target.endpoint {
-        TargetAddress::Address(_, port) | TargetAddress::Name(_, port) | TargetAddress::Listed { port, .. } => {
-            Some(*port)
-        }
-        TargetAddress::Socket(_) => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::io;
-    use std::sync::atomic::AtomicBool;
     use std::time::Duration;
 
     use super::*;
@@ -170,6 +160,7 @@ mod tests {
     use crate::metrics::Metrics;
     use crate::upstream::select::affinity::UpstreamHash;
     use crate::upstream::target::TargetState;
+    use crate::upstream::target::own_identity::OwnIdentityProofs;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {
         let target = Target {
@@ -179,8 +170,7 @@ mod tests {
             tls: None,
             upstream: "dc1".into(),
             has_own_identity: false,
-            own_identity_checked: AtomicBool::new(false),
-            hides_login: AtomicBool::new(false),
+            own_identity: OwnIdentityProofs::default(),
             metrics: Metrics::new(&[], &["dc1".to_owned()]).upstream("dc1"),
             state: TargetState::new(&UpstreamPolicy::default()),
         };

@@ -1,5 +1,7 @@
 //! One health check: a marked read of the rootDSE, which shows whether the server works and which controls it supports.
+//! The periodic one ([`checker`]) also reads the [`bases`].
 
+mod bases;
 pub(crate) mod checker;
 pub(crate) mod diagnosis;
 pub(crate) mod refresh;
@@ -7,20 +9,26 @@ pub(crate) mod refresh;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 
-use super::connection::connect::{ConnectError, Dialer};
+use super::connection::connect::{ConnectError, Dialer, Handshake};
 use super::connection::implicit_login::{self, OwnIdentityError};
-use super::connection::{ExchangeError, UpstreamConnection};
+use super::connection::{ExchangeError, UpstreamConnection, race};
 use super::target::Target;
+use super::target::address_health::{AddressHealth, Failure};
+use super::target::addresses::Address;
 use super::target::mark::CheckMark;
 use super::target::permits::Permit;
 use super::targets::Targets;
 use crate::codec::search::Entry;
 use crate::codec::{build, code, oid};
+use crate::config::HealthCheck;
 use crate::metrics::ConnectFailure;
+use crate::tls::TlsFault;
 
 const MESSAGE_ID: u32 = 1;
+const ROOT_ATTRIBUTES: &[&str] = &["supportedControl", "namingContexts", "defaultNamingContext", "isSynchronized"];
 
 #[derive(Debug, Error)]
 pub enum CheckError {
@@ -48,6 +56,40 @@ impl CheckError {
             Self::Exchange(_) | Self::Unavailable(_) | Self::LeadsBack => ConnectFailure::Other,
         }
     }
+
+    /// Returns the error of the address that got furthest.
+    fn most_telling(errors: Vec<Self>, limit: Duration) -> Self {
+        let is_unreached = |error: &Self| matches!(error, Self::Connect(error) if error.is_unreached());
+        errors.into_iter().min_by_key(is_unreached).unwrap_or(Self::Connect(ConnectError::Timeout(limit)))
+    }
+
+    /// Returns `None` if the directory is not to blame.
+    fn failure(&self) -> Option<Failure> {
+        Some(match self {
+            Self::Connect(ConnectError::NoDescriptor { .. }) => return None,
+            Self::Connect(ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent))
+            | Self::Exchange(ExchangeError::Timeout(_)) => Failure::Timeout,
+            Self::Connect(ConnectError::Tls(TlsFault::Closed)) => Failure::Other,
+            Self::Connect(ConnectError::Tls(_)) => Failure::Tls,
+            Self::Connect(_) | Self::Exchange(_) | Self::Unavailable(_) | Self::OwnIdentity(_) | Self::LeadsBack => {
+                Failure::Other
+            }
+        })
+    }
+
+    /// Counts the error against its address, and logs it if only that address is lost by it.
+    fn note(&self, target: &Target, address: &Address, policy: &HealthCheck, now: Tick) {
+        let Some(failure) = self.failure() else { return };
+        let has_gone = target.update(address, |health| {
+            let was_in_use = health.has_worked() && !health.is_down();
+            health.failed(failure, policy, now);
+            was_in_use && health.is_down()
+        });
+        if has_gone && target.state.addresses.may_be_well() {
+            let (upstream, address) = (&*target.upstream, address.socket.map(tracing::field::display));
+            tracing::warn!(upstream, address, error = self.to_string(), "one address of the upstream is down");
+        }
+    }
 }
 
 /// The rootDSE of a working server.
@@ -62,19 +104,42 @@ pub enum RootDse {
     Hidden,
 }
 
+impl RootDse {
+    fn of(root: Option<&Entry>) -> Self {
+        let Some(root) = root else { return Self::Hidden };
+        // Access rules may hide only the attribute.
+        let is_hidden = root.values("supportedControl").is_empty();
+        let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
+        Self::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
+    }
+}
+
 /// Reads the rootDSE of `target`. `limit` applies to the connection and again to the answer.
 pub async fn read_root(
     dialer: &Dialer,
     target: &Arc<Target>,
-    permit: Permit,
     mark: &CheckMark,
     limit: Duration,
 ) -> Result<RootDse, CheckError> {
-    let mut connection = dialer.connect(target, permit, limit).await?;
-    let read = ask(&mut connection, mark, limit).await?;
-    implicit_login::shed(&mut connection, limit).await?;
+    let attempt = |address| read_root_at(dialer, target, address, mark, limit);
+    let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
+    let (mut connection, root) = found.map_err(|errors| CheckError::most_telling(errors, limit))?;
     say_goodbye(&mut connection).await;
-    Ok(read)
+    Ok(RootDse::of(root.as_ref()))
+}
+
+async fn read_root_at(
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    address: Arc<Address>,
+    mark: &CheckMark,
+    limit: Duration,
+) -> Result<(UpstreamConnection, Option<Entry>), CheckError> {
+    let deadline = dialer.clock.now().after(limit);
+    let mut connection = dialer.connect_at(target, address, Handshake::Full, deadline, limit).await?;
+    let root = ask(&mut connection, mark, limit).await?;
+    implicit_login::shed(&mut connection, limit).await?;
+    Ok((connection, root))
 }
 
 /// Opens a connection for a client. A failure returns `permit`.
@@ -93,40 +158,48 @@ pub async fn connect_for_client(
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
     let left = || dialer.clock.now().until(deadline);
-    let mut connection = dialer.connect(target, permit, limit).await?;
-    let is_new_address = (targets.policy.health_check.enabled || target.has_own_identity)
-        && !target.state.has_answered_from(connection.transport.peer_address());
-    let needs_proof = is_new_address || has_doubt || target.state.is_in_doubt();
-    if needs_proof {
-        ask(&mut connection, &targets.check_mark, left()).await?;
-    }
-    implicit_login::shed(&mut connection, left()).await?;
-    if needs_proof {
-        target.record_health(Ok(()), &targets.policy.health_check);
-    }
-    Ok(connection)
+    let policy = &targets.policy.health_check;
+    let open = async |address: &Arc<Address>| {
+        let mut connection = dialer.connect_at(target, address.clone(), Handshake::Resumed, deadline, limit).await?;
+        let is_new_address =
+            (policy.enabled || target.has_own_identity) && !target.state.has_answered_from(address.socket);
+        let needs_proof = is_new_address || has_doubt || target.state.is_in_doubt() || address.is_in_doubt();
+        if needs_proof {
+            ask(&mut connection, &targets.check_mark, left()).await?;
+        }
+        implicit_login::shed(&mut connection, left()).await?;
+        if needs_proof {
+            target.update(address, AddressHealth::worked);
+            target.record_health(Ok(()), policy);
+        }
+        Ok(connection)
+    };
+    let attempt = async |address: Arc<Address>| {
+        open(&address).await.inspect_err(|error: &CheckError| error.note(target, &address, policy, dialer.clock.now()))
+    };
+    let opened = race::first_success(dialer.addresses(target, limit).await?, left(), &attempt).await;
+    Ok(opened.map_err(|errors| CheckError::most_telling(errors, limit))?.admitted(permit))
 }
 
-/// Reads the rootDSE, and notes what it tells about the server. No other request may be outstanding on `connection`.
-async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Duration) -> Result<RootDse, CheckError> {
-    let request = mark.root_search(MESSAGE_ID, "supportedControl");
+/// Returns the rootDSE unless it is hidden, and notes what it tells about the server. No other request may be outstanding
+/// on `connection`.
+async fn ask(
+    connection: &mut UpstreamConnection,
+    mark: &CheckMark,
+    limit: Duration,
+) -> Result<Option<Entry>, CheckError> {
+    let request = mark.root_search(MESSAGE_ID, ROOT_ATTRIBUTES);
     let mut root = None;
     let keep_first = |entry: &[u8]| {
         root.get_or_insert_with(|| Entry::parse(entry).unwrap_or_default());
     };
-    let result = connection.search(&request, MESSAGE_ID, limit, keep_first).await?;
-    let read = match (root, result) {
-        (Some(root), _) => {
-            // Access rules may hide only the attribute.
-            let is_hidden = root.values("supportedControl").is_empty();
-            let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
-            RootDse::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
-        }
-        (None, Some(code::LOOP_DETECT)) => return Err(CheckError::LeadsBack),
-        (None, Some(found)) if found != code::UNAVAILABLE && found != code::BUSY => RootDse::Hidden,
-        (None, found) => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
-    };
-    let (password_policy, active_directory) = match read {
+    match connection.search(&request, MESSAGE_ID, limit, keep_first).await? {
+        _ if root.is_some() => {}
+        Some(code::LOOP_DETECT) => return Err(CheckError::LeadsBack),
+        Some(found) if found != code::UNAVAILABLE && found != code::BUSY => {}
+        found => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
+    }
+    let (password_policy, active_directory) = match RootDse::of(root.as_ref()) {
         RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
         // The safe guesses. Without the control, a user who must change the password would get cached answers.
         RootDse::Hidden => (true, true),
@@ -135,8 +208,8 @@ async fn ask(connection: &mut UpstreamConnection, mark: &CheckMark, limit: Durat
     state.set_supports_password_policy(password_policy);
     state.set_may_be_active_directory(active_directory);
     // Last, because from then on a client's connection no longer asks for itself.
-    state.note_answer_from(connection.transport.peer_address());
-    Ok(read)
+    state.note_answer_from(connection.address.socket);
+    Ok(root)
 }
 
 async fn say_goodbye(connection: &mut UpstreamConnection) {

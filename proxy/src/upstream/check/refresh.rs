@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use super::checker;
+use super::checker::Round;
 use crate::config::HealthCheck;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
@@ -51,11 +51,12 @@ pub async fn again(dialer: Arc<Dialer>, targets: Arc<Targets>, before: Arc<Endpo
 async fn check(dialer: &Arc<Dialer>, targets: &Arc<Targets>, before: &Endpoints, after: &Endpoints) {
     let regular = &targets.policy.health_check;
     let decisive = HealthCheck { enabled: true, failure_threshold: 1, ..regular.clone() };
+    let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy: decisive, kept: Arc::default() };
     let mut checks = JoinSet::new();
     for target in after.iter() {
         // Without regular checks, a server that was listed before it had started would stay down.
         if !before.contains(target) || (!regular.enabled && !target.state.is_up()) {
-            checks.spawn(checker::check(dialer.clone(), targets.clone(), target.clone(), decisive.clone()));
+            checks.spawn(round.clone().check(target.clone()));
         }
     }
     checks.join_all().await;

@@ -5,18 +5,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use thiserror::Error;
 use tokio::net::{TcpSocket, TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 
-use super::{ExchangeError, UpstreamConnection};
+use super::{ExchangeError, UpstreamConnection, race};
 use crate::clock::Clock;
 use crate::codec::{build, code, oid, result};
 use crate::metrics::ConnectFailure;
 use crate::net::descriptors;
 use crate::net::resolve::{ResolveError, Resolver};
 use crate::net::stream::Transport;
-use crate::tls::TlsFault;
+use crate::tls::{self, TlsFault};
+use crate::upstream::target::addresses::Address;
 use crate::upstream::target::permits::Permit;
 use crate::upstream::target::{Target, TargetAddress, TargetTls};
 
@@ -59,6 +61,12 @@ impl ConnectError {
         }
     }
 
+    /// Returns true if nothing was reached. The error of another address then tells more.
+    #[must_use]
+    pub fn is_unreached(&self) -> bool {
+        matches!(self, Self::Refused { .. } | Self::Timeout(_))
+    }
+
     /// Returns the label for the metric of failed connections.
     #[must_use]
     pub fn kind(&self) -> ConnectFailure {
@@ -70,6 +78,13 @@ impl ConnectError {
             Self::Tls(_) | Self::StartTlsRefused { .. } | Self::StartTls(_) => ConnectFailure::Tls,
         }
     }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Handshake {
+    /// If there is a session to resume.
+    Resumed,
+    Full,
 }
 
 pub struct Dialer {
@@ -91,19 +106,75 @@ impl Dialer {
         limit: Duration,
     ) -> Result<UpstreamConnection, ConnectError> {
         let deadline = self.clock.now().after(limit);
-        let transport = self.open(&target.endpoint, None, limit).await?;
+        let left = || self.clock.now().until(deadline);
+        let addresses = self.addresses(target, limit).await?;
+        let attempt = |address| self.connect_at(target, address, Handshake::Resumed, deadline, limit);
+        let errors = match race::first_success(addresses, left(), attempt).await {
+            Ok(connection) => return Ok(connection.admitted(permit)),
+            Err(errors) => errors,
+        };
+        Err(errors.into_iter().min_by_key(ConnectError::is_unreached).unwrap_or(ConnectError::Timeout(limit)))
+    }
+
+    /// Returns the addresses of `target`, the best first.
+    pub async fn addresses(&self, target: &Target, limit: Duration) -> Result<Vec<Arc<Address>>, ConnectError> {
+        let found: Vec<_> = match target.endpoint.port() {
+            Some(port) => {
+                let found = self.resolve(&target.endpoint, limit).await?;
+                found.into_iter().map(|address| Some(SocketAddr::new(address, port))).collect()
+            }
+            None => vec![None],
+        };
+        Ok(target.state.addresses.in_order(&found))
+    }
+
+    /// Opens a connection to one address of `target` before `deadline`. `limit` is for the error's text.
+    pub async fn connect_at(
+        &self,
+        target: &Arc<Target>,
+        address: Arc<Address>,
+        handshake: Handshake,
+        deadline: Tick,
+        limit: Duration,
+    ) -> Result<UpstreamConnection, ConnectError> {
+        let left = || self.clock.now().until(deadline);
+        let only = address.socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
+        let transport = self.open(only.as_ref().unwrap_or(&target.endpoint), None, left()).await;
+        let transport = transport.map_err(|error| match error {
+            ConnectError::Timeout(_) => ConnectError::Timeout(limit),
+            other => other,
+        })?;
         if let Transport::Tcp(stream) = &transport {
             // Not in `prepare`: the option also ends connections to a server that stops reading for so long, which only
             // a directory never does. It cannot fail on a TCP socket.
             let _ = socket2::SockRef::from(stream).set_tcp_user_timeout(Some(TCP_USER_TIMEOUT));
         }
-        let mut connection = UpstreamConnection::new(transport, target.clone(), permit, self.clock);
-        if let Some(tls) = &target.tls {
-            let starting = start_tls(&mut connection, tls, limit);
-            let started = tokio::time::timeout(self.clock.now().until(deadline), starting).await;
-            started.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent)))?;
+        let mut connection = UpstreamConnection::new(transport, target.clone(), address, self.clock);
+        let Some(tls) = &target.tls else { return Ok(connection) };
+        let now = i64::try_from(self.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+        let may_resume = handshake == Handshake::Resumed && may_resume(&connection.address, now);
+        let full = (!may_resume).then(|| TargetTls { config: tls::without_resumption(&tls.config), ..tls.clone() });
+        let started =
+            tokio::time::timeout(left(), start_tls(&mut connection, full.as_ref().unwrap_or(tls), limit)).await;
+        started.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent)))?;
+        if let Transport::ClientTls(stream) = &connection.transport
+            && let Some(chain) = tls::verified_chain(stream.get_ref().1)
+        {
+            *connection.address.certificate_end.lock() = tls::end_of_chain(chain, now);
         }
         Ok(connection)
+    }
+
+    /// Has a timeout of its own, so that a silent DNS server is not mistaken for a dead directory.
+    async fn resolve(&self, endpoint: &TargetAddress, limit: Duration) -> Result<Vec<IpAddr>, ResolveError> {
+        match endpoint {
+            TargetAddress::Socket(_) => Ok(Vec::new()),
+            TargetAddress::Address(address, _) => Ok(vec![*address]),
+            TargetAddress::Listed { addresses, .. } => Ok(addresses.clone()),
+            TargetAddress::Name(host, _) => tokio::time::timeout(limit, self.resolver.addresses(host))
+                .await
+                .unwrap_or_else(|_| Err(ResolveError::Timeout { host: host.clone(), limit })),
+        }
     }
 
     /// Opens a stream to `endpoint` within `limit`, trying all addresses of its host. It comes from `source`, or from an
@@ -116,15 +187,7 @@ impl Dialer {
     ) -> Result<Transport, ConnectError> {
         let clock = &self.clock;
         let deadline = clock.now().after(limit);
-        // Resolved with a timeout of its own, so that a silent DNS server is not mistaken for a dead directory.
-        let addresses = match endpoint {
-            TargetAddress::Socket(_) => Vec::new(),
-            TargetAddress::Address(address, _) => vec![*address],
-            TargetAddress::Listed { addresses, .. } => addresses.clone(),
-            TargetAddress::Name(host, _) => tokio::time::timeout(limit, self.resolver.addresses(host))
-                .await
-                .unwrap_or_else(|_| Err(ResolveError::Timeout { host: host.clone(), limit }))?,
-        };
+        let addresses = self.resolve(endpoint, limit).await?;
         let opening = async {
             Ok(match endpoint {
                 TargetAddress::Socket(path) => {
@@ -139,6 +202,11 @@ impl Dialer {
         let opened = tokio::time::timeout(clock.now().until(deadline), opening).await;
         opened.unwrap_or(Err(ConnectError::Timeout(limit)))
     }
+}
+
+/// A resumed session shows no certificate, so it would hide one that has expired or is no longer trusted.
+fn may_resume(address: &Address, now: i64) -> bool {
+    !address.health().is_in_doubt() && address.certificate_end.lock().is_none_or(|end| now < end)
 }
 
 /// Tries the addresses in turn. Each gets its share of the remaining time, so that one unreachable address cannot use

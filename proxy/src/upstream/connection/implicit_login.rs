@@ -53,7 +53,7 @@ pub const UNPROVEN: &str = "the directory does not answer \"Who am I?\", so a cl
                             with the rights of the proxy's own certificate or socket";
 pub const UNPROVEN_REMEDY: &str = "let the client log in, or write insecureAllowAnonymous: true at the upstream";
 
-/// Ends the login that came with a new connection. The first connection to a target proves that this worked, and so does
+/// Ends the login that came with a new connection. The first connection to an address proves that this worked, and so does
 /// each further one until the directory has told whom it sees.
 ///
 /// # Errors
@@ -65,14 +65,12 @@ pub async fn shed(connection: &mut UpstreamConnection, limit: Duration) -> Resul
     }
     // If the directory refuses anonymous binds, the connection can still serve binds.
     connection.become_anonymous(limit).await?;
-    let is_checked = target.is_own_identity_checked();
-    if !is_checked || target.hides_login() {
-        target.set_hides_login(!shows_no_login(connection, limit).await?);
-    }
-    if !is_checked {
+    let proved = target.own_identity.at(connection.address.socket);
+    let hides_login = proved != Some(false) && !shows_no_login(connection, limit).await?;
+    if proved.is_none() {
         prove_password_check(connection, limit).await?;
-        target.set_own_identity_checked();
     }
+    target.own_identity.note(connection.address.socket, hides_login);
     Ok(())
 }
 

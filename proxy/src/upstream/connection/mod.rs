@@ -3,6 +3,7 @@
 pub(crate) mod bound_as;
 pub(crate) mod connect;
 pub(crate) mod implicit_login;
+pub(crate) mod race;
 
 use std::future::poll_fn;
 use std::io;
@@ -17,6 +18,7 @@ use tokio::io::AsyncWriteExt;
 
 use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
+use super::target::addresses::Address;
 use super::target::permits::Permit;
 use super::target::session_slots::SessionSlot;
 use crate::clock::Clock;
@@ -63,6 +65,8 @@ pub enum ExchangeError {
 pub struct UpstreamConnection {
     pub(super) transport: Transport,
     pub(super) target: Arc<Target>,
+    pub(super) address: Arc<Address>,
+    pub(super) opened: Tick,
     /// Octets that were received but not passed on yet: at most the start of a message.
     pub(super) unread: Vec<u8>,
     /// The right to keep the connection for longer than a bind takes.
@@ -80,20 +84,22 @@ pub struct UpstreamConnection {
     pub(super) is_surplus: bool,
     /// True if the connection serves one client and is then closed.
     pub(super) is_dedicated: bool,
-    _permit: Permit,
+    /// `None` for the connection of a check, which counts nowhere.
+    permit: Option<Permit>,
 }
 
 impl UpstreamConnection {
-    /// Wraps a new connection that is lent at once. It is anonymous (RFC 4513 section 4), unless the directory logs in
-    /// the proxy by the connection itself.
+    /// Wraps a new connection. It is anonymous (RFC 4513 section 4), unless the directory logs in the proxy by the
+    /// connection itself.
     #[must_use]
-    pub fn new(transport: Transport, target: Arc<Target>, permit: Permit, clock: Clock) -> Self {
-        target.metrics.busy.inc();
+    pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
             loops_found: target.state.loops_found(),
             transport,
             target,
+            address,
+            opened: clock.now(),
             unread: Vec::new(),
             controller: None,
             slot: None,
@@ -104,14 +110,31 @@ impl UpstreamConnection {
             state: PoolState::Busy,
             is_surplus: false,
             is_dedicated: false,
-            _permit: permit,
+            permit: None,
+        }
+    }
+
+    /// Makes a new connection one of those that serve clients.
+    #[must_use]
+    pub(super) fn admitted(mut self, permit: Permit) -> Self {
+        self.target.state.addresses.prefer(&self.address);
+        self.target.metrics.busy.inc();
+        self.address.count_in();
+        self.permit = Some(permit);
+        self
+    }
+
+    fn note_answer(&mut self) {
+        self.last_answer = self.clock.now();
+        if self.permit.is_some() {
+            self.address.note_heard(self.last_answer);
         }
     }
 
     /// Returns whether another session may use the connection.
     #[must_use]
     pub fn is_reusable(&self) -> bool {
-        self.server_state == ServerState::None && self.is_in_step()
+        self.server_state == ServerState::None && self.is_in_step() && !self.has_bad_address()
     }
 
     /// Returns whether the identity is known, the next answer will be that to the next request, and the connection does
@@ -122,6 +145,16 @@ impl UpstreamConnection {
             && self.bound_as != BoundAs::Unknown
             && self.unread.is_empty()
             && self.loops_found == self.target.state.loops_found()
+    }
+
+    /// Returns whether a new connection to the same server would lead to a better address.
+    pub(super) fn has_better_address(&self) -> bool {
+        !self.address.is_well() && self.target.state.addresses.may_be_well()
+    }
+
+    /// Returns whether the connection must not be lent, because of what is known about its address.
+    pub(super) fn has_bad_address(&self) -> bool {
+        self.has_better_address() || (!self.address.is_well() && self.address.health().is_untrusted())
     }
 
     /// Returns whether the directory runs the next operation as anonymous.
@@ -164,11 +197,16 @@ impl UpstreamConnection {
         now.since(self.last_answer)
     }
 
+    /// Returns whether another connection to the same address has broken since this one last answered.
+    pub(super) fn has_seen_loss(&self) -> bool {
+        self.address.has_loss_since(self.last_answer)
+    }
+
     /// Reads into `buffer`. `Ready(Ok(0))` is the end of the stream.
     pub(super) fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let received = self.transport.poll_receive(cx, buffer);
-        if received.is_ready() {
-            self.last_answer = self.clock.now();
+        if matches!(received, Poll::Ready(Ok(1..))) {
+            self.note_answer();
         }
         received
     }
@@ -307,7 +345,7 @@ impl UpstreamConnection {
                 let (message, peek) = self.next_message().await?;
                 if answers(&peek) {
                     self.target.state.count_answer();
-                    self.last_answer = self.clock.now();
+                    self.note_answer();
                     return Ok(((message, peek), strays));
                 }
                 // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
@@ -326,6 +364,9 @@ impl UpstreamConnection {
 
 impl Drop for UpstreamConnection {
     fn drop(&mut self) {
-        self.target.metrics.connections(self.state).dec();
+        if self.permit.is_some() {
+            self.target.metrics.connections(self.state).dec();
+            self.address.count_out();
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! The servers of one configured upstream: the one that it names, or those that DNS lists for it.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -14,6 +13,7 @@ use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode}
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::{NameHash, UpstreamHash};
+use crate::upstream::target::own_identity::OwnIdentityProofs;
 use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
 
 /// The server name of an upstream cannot appear in a certificate.
@@ -114,8 +114,7 @@ impl Endpoints {
             upstream: self.configured.name.as_str().into(),
             hash: UpstreamHash::of(name),
             has_own_identity: self.configured.has_own_identity(),
-            own_identity_checked: AtomicBool::new(false),
-            hides_login: AtomicBool::new(false),
+            own_identity: OwnIdentityProofs::default(),
             endpoint,
             tls: self.tls_to(host)?,
             metrics: self.metrics.clone(),
@@ -164,10 +163,10 @@ impl Endpoints {
         if up.is_empty() { self.iter().take(1).collect() } else { up }
     }
 
-    /// Returns whether `target` is up, and no server of this upstream with a better priority is.
+    /// Returns whether `target` is usable, and no server of this upstream with a better priority is.
     #[must_use]
-    pub fn prefers(&self, target: &Arc<Target>) -> bool {
-        let up = || self.members.iter().filter(|(member, _)| member.state.is_up());
+    pub fn prefers(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
+        let up = || self.members.iter().filter(|(member, _)| is_usable(&member.state));
         let own = up().find(|(member, _)| Arc::ptr_eq(member, target));
         own.is_some_and(|(_, own)| up().all(|(_, other)| own.tier() <= other.tier()))
     }

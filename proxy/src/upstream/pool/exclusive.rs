@@ -12,6 +12,7 @@ use crate::net::stream::Transport;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::target::Target;
+use crate::upstream::target::addresses::Address;
 use crate::upstream::target::session_slots::SlotKind;
 
 /// An upstream connection in the hands of one session.
@@ -37,6 +38,11 @@ impl ExclusiveConnection {
     #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         &self.connection.target
+    }
+
+    #[must_use]
+    pub fn address(&self) -> &Arc<Address> {
+        &self.connection.address
     }
 
     /// Returns whether nothing of this session is left on the connection.

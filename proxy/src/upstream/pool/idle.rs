@@ -11,6 +11,7 @@ use super::{Need, Pool};
 use crate::net::stream::Liveness;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::target::Target;
+use crate::upstream::target::address_health::AddressHealth;
 use crate::upstream::target::permits::{Grant, Handover};
 
 /// How long a connection that sharing has made unnecessary waits for the next login.
@@ -56,8 +57,10 @@ impl Pool {
             return;
         }
         let now = self.now();
-        if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE {
-            // The server has just answered on it.
+        // An answer on an old connection says little about new ones, so it counts only where no check or server is better.
+        let counts = || !targets.policy.health_check.enabled || !targets.has_well_server();
+        if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE && counts() {
+            connection.target.update(&connection.address, AddressHealth::worked);
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
         // Dropped last, so that the session that gets the slot also finds the connection.
@@ -93,7 +96,6 @@ impl Pool {
     pub fn sweep(&self) {
         let now = self.now();
         let targets = self.targets();
-        targets.iter().for_each(|target| target.state.bind_timeouts.sweep(now));
         let configured = targets.policy.idle_timeout_seconds.duration();
         let mut closing = Vec::new();
         for idle in self.idle.borrow_mut().values_mut() {

@@ -78,7 +78,9 @@ impl Pool {
     async fn answers(&self, connection: &mut UpstreamConnection, left: Duration, silent: &mut Vec<Duration>) -> bool {
         let idle = connection.idle_for(self.now());
         if idle < PROBE_AFTER_IDLE {
-            return true;
+            // A failure here says nothing about how long a connection may rest.
+            let limit = LONGEST_PROBE.min(left / 2);
+            return !connection.has_seen_loss() || (connection.probe(limit).await.is_ok() && connection.is_in_step());
         }
         let began = self.now();
         match connection.probe(LONGEST_PROBE.min(left / 2)).await {

@@ -20,7 +20,7 @@ use super::check::diagnosis::silence;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
 use super::select::affinity::NameHash;
-use super::target::bind_timeouts::PASSED_OVER;
+use super::target::address_health::{Advice, Failure as AddressFailure};
 use super::target::session_slots::{HeldByClients, SlotKind};
 use super::target::{Target, TargetState};
 use super::targets::Targets;
@@ -157,15 +157,28 @@ impl Pool {
         if bind.is_simple() { Need::SimpleBind(self.targets().affinity_of(bind.name())) } else { Need::OpaqueBind }
     }
 
-    /// Returns whether the strategy lets a session send a bind on the connection that it has.
+    /// Returns whether the strategy and the health of the servers let a session send a bind on the connection that it has.
     #[must_use]
-    pub fn is_right_server(&self, attached: &Target, need: Need) -> bool {
-        let Some(name) = need.name() else { return self.targets().has_server_of(attached) };
+    pub fn is_right_server(&self, own: &ExclusiveConnection, need: Need) -> bool {
+        let (targets, attached) = (self.targets.borrow(), own.target());
+        let Some(name) = need.name() else { return targets.has_server_of(attached) && !self.has_better_than(own) };
         // A reload may replace the target of the same server, but not its state.
-        match self.targets().upstream_of(name) {
-            Some(target) => Arc::ptr_eq(&target.state, &attached.state),
-            None => self.targets().has_server_of(attached),
+        match targets.upstream_of(name) {
+            Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
+            None => targets.has_server_of(attached),
         }
+    }
+
+    /// Returns whether a session that is free to move should give this connection up.
+    #[must_use]
+    pub fn has_better_than(&self, own: &ExclusiveConnection) -> bool {
+        self.targets.borrow().has_better_than(own.target(), own.address())
+    }
+
+    /// Returns what any session should do about this connection.
+    #[must_use]
+    pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
+        self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
     }
 
     /// Lends an idle or a new connection, within `connectTimeoutSeconds` in total.
@@ -262,16 +275,14 @@ impl Pool {
     /// Counts a bind that timed out against its server. It counts towards an outage only if the server has answered
     /// nothing meanwhile: one slow login, such as one that waits for a second factor, is none. `answers` is
     /// [`TargetState::answers`] before the bind.
-    pub fn record_timeout(&self, target: &Target, answers: u64, limit: Duration) {
-        let targets = self.targets();
-        let health_check = &targets.policy.health_check;
+    pub fn record_timeout(&self, own: &ExclusiveConnection, answers: u64, limit: Duration) {
+        let (targets, target, now) = (self.targets(), own.target(), self.now());
+        let policy = &targets.policy.health_check;
         if target.state.answers() == answers {
-            target.record_health(Err(Some(silence(limit))), health_check);
+            target.record_health(Err(Some(silence(limit))), policy);
+            target.update(own.address(), |health| health.failed(AddressFailure::Timeout, policy, now));
         }
-        if target.state.bind_timeouts.record(health_check.failure_threshold, self.now()) && target.state.is_up() {
-            let seconds = PASSED_OVER.as_secs();
-            tracing::warn!(upstream = %target.name, "binds get no answer; other servers are preferred for {seconds} s");
-        }
+        target.update(own.address(), |health| health.bind_timed_out(policy, now));
     }
 }
 

@@ -11,10 +11,14 @@ use bindproxy_core::time::Tick;
 
 use super::refusal::Refusal;
 
+/// Stands between the name of a server and one of its addresses. No name has it.
+pub(super) const ADDRESS_SEPARATOR: char = ' ';
 /// An administrator, or the replication, may remove the cause of a refusal at any time.
 const UNCOUNTED_RETRY: Duration = Duration::from_secs(5);
 /// Logins leave their turns only for this long after a success, and after one of them has waited in vain.
 const PROVEN_FOR: Duration = Duration::from_secs(1);
+/// See [`Attempts::may_lack_account`].
+const FILLED_RETRY: Duration = Duration::from_secs(60);
 
 /// Each group gets one attempt, so no standby can end the reads at the preferred server, nor the other way round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,6 +92,19 @@ impl Attempts {
         self.retries[group as usize] += 1;
     }
 
+    /// For a server that refuses a missing account like a wrong password. Returns true if it has refused the password itself.
+    /// That ends when another server still accepts it a minute later, because this one may have been filled.
+    pub(super) fn may_lack_account(&mut self, server: &str) -> bool {
+        let Some(&(Answer::MayHaveCounted(refusal, group), at)) = self.last.get(server) else { return false };
+        let is_right =
+            |(answer, then): &(Answer, Tick)| matches!(answer, Answer::Accepted) && then.since(at) >= FILLED_RETRY;
+        if self.last.values().any(is_right) {
+            self.last.insert(server.into(), (Answer::Ended(refusal), at));
+            self.retries[group as usize] += 1;
+        }
+        true
+    }
+
     /// Returns what follows the password in the attempt that members agree on.
     ///
     /// The first attempt is the bare password, as in all releases. No later one is, because a client that shares the account
@@ -127,6 +144,7 @@ impl Attempts {
 
     /// Forgets the servers that are gone, unless their failure may still count at the others.
     pub(super) fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {
+        let is_kept = |server: &str| server.split(ADDRESS_SEPARATOR).next().is_some_and(&is_kept);
         self.last.retain(|server, (answer, _)| is_kept(server) || matches!(answer, Answer::MayHaveCounted(..)));
     }
 
@@ -178,6 +196,18 @@ mod tests {
         let permits = [4_999, 5_000].map(|at| attempts.permit("b", Others, Tick(at)));
         assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
         assert_eq!(attempts.accepted(&"b".into(), Tick(5_001)), Some(wrong()));
+    }
+
+    #[test]
+    fn a_server_that_may_be_empty_is_asked_again_only_while_the_password_is_right_elsewhere() {
+        let mut attempts = Attempts::default();
+        attempts.refused(&"b".into(), wrong(), Some(Others), Tick(0));
+        let permits = [59_999, 60_000].map(|at| {
+            attempts.accepted(&"a".into(), Tick(at));
+            assert_eq!(["a", "b", "c"].map(|server| attempts.may_lack_account(server)), [false, true, false]);
+            attempts.permit("b", Others, Tick(900_000))
+        });
+        assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
     }
 
     #[test]

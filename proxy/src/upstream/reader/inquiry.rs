@@ -8,7 +8,7 @@ use bindproxy_core::account::visible_entry::{self, VisibleEntry};
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
 use bindproxy_core::time::Tick;
 
-use super::{Answer, OTHER, ReadError, Reader};
+use super::{Answer, ReadError, Reader};
 use crate::codec::code;
 use crate::codec::dn::Dn;
 use crate::codec::search::{Entry, Search};
@@ -152,7 +152,7 @@ impl Inquiry<'_> {
     pub(super) async fn entries(&mut self, search: Search) -> Result<Vec<Entry>, ReadError> {
         let Answer { code, entries } = self.search(search).await?;
         match code {
-            code::BUSY | code::UNAVAILABLE | OTHER if entries.is_empty() => Err(ReadError::Failed(code)),
+            code::BUSY | code::UNAVAILABLE | code::OTHER if entries.is_empty() => Err(ReadError::Failed(code)),
             _ => Ok(entries),
         }
     }

@@ -11,11 +11,11 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
-use super::attempts::{Attempts, Group, Permit};
+use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, Permit};
 use super::coordinator::{Refused, Report};
 use super::refusal::Refusal;
 use super::surveys::Survey;
-use super::{MESSAGE_ID, OTHER, ReadError, Reader};
+use super::{MESSAGE_ID, ReadError, Reader};
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::code;
@@ -23,6 +23,7 @@ use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::bound_as::ReaderId;
+use crate::upstream::target::TargetAddress;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.
@@ -73,7 +74,49 @@ impl Login {
     }
 }
 
+/// What the login of the reading account shows about a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckLogin {
+    Accepted,
+    /// This server has refused it, and may not have it.
+    NoAccount,
+    /// With a result code that says nothing about the password.
+    Failed(u32),
+    Unknown,
+}
+
+/// Returns the name under which the answers of a server are kept. Those of its other addresses may differ.
+fn answerer(connection: &UpstreamConnection) -> Arc<str> {
+    match (&connection.target.endpoint, connection.address.socket) {
+        (TargetAddress::Name(..) | TargetAddress::Listed { .. }, Some(socket)) => {
+            format!("{}{ADDRESS_SEPARATOR}{}", connection.target.name, socket.ip()).into()
+        }
+        (_, _) => connection.target.name.clone(),
+    }
+}
+
 impl Reader {
+    pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
+        // The first survey waits for the other members, which may know that the password is wrong.
+        let Some(login) = self.login.as_ref().filter(|_| !self.surveys.lock().is_empty()) else {
+            return CheckLogin::Unknown;
+        };
+        let hides_missing = matches!(self.kind_of_any_server(), Some(Kind::DirectoryServer389 | Kind::FreeIpa));
+        match self.log_in(connection, self.deadline(limit)).await {
+            Ok(()) => CheckLogin::Accepted,
+            Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => CheckLogin::NoAccount,
+            Err(ReadError::CredentialsRefused(_))
+                if hides_missing && login.attempts.lock().may_lack_account(&answerer(connection)) =>
+            {
+                CheckLogin::NoAccount
+            }
+            Err(ReadError::CredentialsRefused(Refusal { code, .. }) | ReadError::Failed(code)) => {
+                CheckLogin::Failed(code)
+            }
+            Err(_) => CheckLogin::Unknown,
+        }
+    }
+
     pub(super) async fn log_in(&self, connection: &mut UpstreamConnection, deadline: Tick) -> Result<(), ReadError> {
         let Some(login) = &self.login else {
             let anonymous = connection.is_anonymous() || connection.become_anonymous(self.left(deadline)).await?;
@@ -82,8 +125,7 @@ impl Reader {
         if connection.is_reader(login.id) {
             return Ok(());
         }
-        let server = connection.target.name.clone();
-        let group = self.group_of(&server);
+        let (server, group) = (answerer(connection), self.group_of(&connection.target.name));
         let (_turn, report) = self.take_turn(login, &server, group, deadline).await?.unzip();
         self.send_login(connection, login, group, report.flatten(), deadline).await
     }
@@ -153,7 +195,7 @@ impl Reader {
         // OpenLDAP tells a lock or an expiry only in this control.
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
         let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
-        let (server, refusal) = (connection.target.name.clone(), Refusal::of(result, verdict.as_ref()));
+        let (server, refusal) = (answerer(connection), Refusal::of(result, verdict.as_ref()));
         match result {
             code::SUCCESS => {
                 if login.attempts.lock().accepted(&server, login.clock.now()).is_some() {
@@ -163,12 +205,14 @@ impl Reader {
                 return if refusal.is_until_changed() { Err(ReadError::MustChange) } else { Ok(()) };
             }
             // These say nothing about the password.
-            code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | OTHER => return Err(ReadError::Failed(result)),
+            code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | code::OTHER => {
+                return Err(ReadError::Failed(result));
+            }
             _ => {}
         }
         // Before anything is awaited, so that no other session tries the password meanwhile.
         if login.refused(&server, refusal, refusal.may_count().then_some(group)).is_none() {
-            tracing::warn!(upstream = %server, code = result, "the directory refuses the reading account");
+            tracing::warn!(upstream = %connection.target.name, code = result, "the directory refuses the reading account");
         }
         if !refusal.may_count() {
             return Err(ReadError::CredentialsRefused(refusal));
@@ -185,7 +229,7 @@ impl Reader {
             None => self.ask_members(login, &server, group, deadline).await.ok().flatten(),
         };
         if let Some(report) = report {
-            report(server, result);
+            report(connection.target.name.clone(), result);
         }
         lacks_account?;
         Err(ReadError::CredentialsRefused(refusal))

@@ -28,6 +28,7 @@ use tokio::sync::Semaphore;
 use self::coordinator::Coordinator;
 pub use self::error::ReadError;
 use self::inquiry::Inquiry;
+pub use self::login::CheckLogin;
 use self::login::Login;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
@@ -43,7 +44,6 @@ use crate::metrics::{AccountRead, AccountReads, Metrics};
 const MESSAGE_ID: u32 = 0x7FFF_FFB5;
 /// The most entries of one answer that are kept.
 const MAX_ENTRIES: usize = 200;
-const OTHER: u32 = 80;
 /// Samba counts a time limit from the last full second, so it would end a search with the limit 1 at the next one.
 const MIN_TIME_LIMIT_SECONDS: u32 = 2;
 /// Longer than the usual interval of a scrape.
@@ -109,6 +109,12 @@ impl Reader {
             too_many_logins_at: Mutex::default(),
             surveying: Semaphore::new(1),
         }))
+    }
+
+    /// Returns `directory.baseDNs`.
+    #[must_use]
+    pub fn configured_bases(&self) -> &[String] {
+        &self.configured.base_dns
     }
 
     /// Sets who is asked before a password of the reading account is tried that may be wrong.

@@ -82,6 +82,10 @@ impl Refusal {
         matches!(self.reason, Reason::Untold | Reason::NameOrPassword)
     }
 
+    pub(super) fn is_of_missing_account(self) -> bool {
+        self.reason == Reason::NoSuchAccount
+    }
+
     pub(super) fn of_missing_account(self) -> Self {
         Self { reason: Reason::NoSuchAccount, ..self }
     }

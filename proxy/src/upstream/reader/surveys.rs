@@ -9,7 +9,7 @@ use bindproxy_status::{Access, READER};
 
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
-use super::{OTHER, ReadError, Reader, access};
+use super::{ReadError, Reader, access};
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::upstream::connection::UpstreamConnection;
@@ -140,7 +140,7 @@ impl Reader {
         let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
         let answer = self.search(connection, Search::of_entry("", survey::ROOT), deadline).await?;
         let root = answer.entries.first().ok_or(match answer.code {
-            code @ (code::BUSY | code::UNAVAILABLE | OTHER) => ReadError::Failed(code),
+            code @ (code::BUSY | code::UNAVAILABLE | code::OTHER) => ReadError::Failed(code),
             _ => ReadError::UnknownDirectory,
         })?;
         let unknown = if survey::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };

@@ -20,6 +20,7 @@ use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::target::Target;
+use crate::upstream::target::addresses::Address;
 
 pub struct Channel {
     membership: Membership,
@@ -53,6 +54,11 @@ impl Channel {
     #[must_use]
     pub fn target(&self) -> &Arc<Target> {
         &self.connection.target
+    }
+
+    #[must_use]
+    pub fn address(&self) -> &Arc<Address> {
+        &self.connection.address
     }
 
     #[must_use]

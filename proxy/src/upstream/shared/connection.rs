@@ -19,6 +19,7 @@ use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
 use crate::upstream::target::Target;
+use crate::upstream::target::addresses::Address;
 use crate::upstream::target::session_slots::SessionSlot;
 
 /// After this many octets of answers, the sessions get their turn.
@@ -54,6 +55,8 @@ pub enum PagingPlace {
 pub struct SharedConnection {
     pub bound: Serial,
     pub target: Arc<Target>,
+    pub address: Arc<Address>,
+    pub opened: Tick,
     pub role: Cell<Role>,
     /// False if the server should get no more requests from the group.
     pub is_wanted: Cell<bool>,
@@ -93,6 +96,8 @@ impl SharedConnection {
         Rc::new(Self {
             bound,
             target: connection.target.clone(),
+            address: connection.address.clone(),
+            opened: connection.opened,
             role: Cell::new(Role::Serving),
             is_wanted: Cell::new(true),
             paging: RefCell::new(PagingPlace::Free),

@@ -53,10 +53,10 @@ impl CheckMark {
         format!("{PREFIX}{mark:016x}")
     }
 
-    /// Builds a marked search of the rootDSE for `attribute`.
+    /// Builds a marked search of the rootDSE.
     #[must_use]
-    pub fn root_search(&self, message_id: u32, attribute: &str) -> Vec<u8> {
-        build::base_search(message_id, "", &[attribute, &self.current], TIME_LIMIT_SECONDS)
+    pub fn root_search(&self, message_id: u32, attributes: &[&str]) -> Vec<u8> {
+        build::base_search(message_id, "", &[attributes, &[&self.current]].concat(), TIME_LIMIT_SECONDS)
     }
 
     /// Returns the sender of `search` if it is a health check. Reads the last octets only, because every search of
@@ -88,10 +88,10 @@ mod tests {
         let (old, new) = ([1; 32], [2; 32]);
         let before = CheckMark::of_cluster("mail/corp", &old, None);
         let after = CheckMark::of_cluster("mail/corp", &new, Some(&old));
-        let check = before.root_search(7, "supportedControl");
+        let check = before.root_search(7, &["supportedControl"]);
         assert_eq!(origin(&before, &check), Some(Origin::Own));
         assert_eq!(origin(&after, &check), Some(Origin::Own));
-        assert_eq!(origin(&before, &after.root_search(1, "supportedControl")), Some(Origin::Other));
+        assert_eq!(origin(&before, &after.root_search(1, &["supportedControl"])), Some(Origin::Other));
         for other in [CheckMark::of_cluster("mail/edge", &old, None), CheckMark::of_process(3)] {
             assert_eq!(origin(&other, &check), Some(Origin::Other));
         }

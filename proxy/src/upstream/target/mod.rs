@@ -1,13 +1,17 @@
 //! One directory server as all workers see it: its address, its TLS settings and its state.
 
-pub(crate) mod bind_timeouts;
+pub(crate) mod address_health;
+pub(crate) mod addresses;
 pub(crate) mod candidates;
 pub(crate) mod fault;
 pub(crate) mod health;
 pub(crate) mod idle_limit;
 pub mod mark;
+pub(crate) mod own_identity;
 pub(crate) mod permits;
 pub(crate) mod session_slots;
+pub(crate) mod sickness;
+mod watch;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -21,13 +25,15 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
-use self::bind_timeouts::BindTimeouts;
+use self::addresses::Addresses;
 use self::candidates::Candidates;
 use self::fault::Fault;
 use self::health::{Finding, Health, Transition};
 use self::idle_limit::IdleLimit;
+use self::own_identity::OwnIdentityProofs;
 use self::permits::Permits;
 use self::session_slots::{HeldByClients, SessionSlots};
+use self::sickness::Sickness;
 use super::select::affinity::UpstreamHash;
 use crate::config::{HealthCheck, UpstreamPolicy};
 use crate::log_throttle::LogThrottle;
@@ -49,11 +55,7 @@ pub struct Target {
     /// Set if connections carry the proxy's own identity (a client certificate, or the peer credentials of a unix
     /// socket), which SASL EXTERNAL would lend to any client.
     pub has_own_identity: bool,
-    /// Set once [`super::connection::implicit_login::shed`] has proved that clients do not inherit that identity. Reset when the
-    /// target goes down.
-    pub own_identity_checked: AtomicBool,
-    /// Set while the directory does not tell whether an anonymous bind ends that identity.
-    pub hides_login: AtomicBool,
+    pub own_identity: OwnIdentityProofs,
     pub metrics: UpstreamMetrics,
     /// The part that survives a reload.
     pub state: Arc<TargetState>,
@@ -79,6 +81,15 @@ impl TargetAddress {
     pub fn of_host(host: &str, port: u16) -> Self {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         bare.parse().map_or_else(|_| Self::Name(host.to_owned(), port), |address| Self::Address(address, port))
+    }
+
+    /// Returns `None` for a unix socket.
+    #[must_use]
+    pub fn port(&self) -> Option<u16> {
+        match self {
+            Self::Address(_, port) | Self::Name(_, port) | Self::Listed { port, .. } => Some(*port),
+            Self::Socket(_) => None,
+        }
     }
 }
 
@@ -114,7 +125,10 @@ pub struct TargetState {
     pub(super) sharing_logins: AtomicU32,
     pub(super) sharing_log: LogThrottle,
     pub(super) refusal_log: LogThrottle,
-    pub bind_timeouts: BindTimeouts,
+    pub(super) certificate_log: LogThrottle,
+    pub addresses: Addresses,
+    sickness: Mutex<Option<Sickness>>,
+    is_sick: AtomicBool,
     /// Sessions that wait for a connection.
     pub(super) waiting: AtomicU32,
     health: Mutex<Health>,
@@ -148,7 +162,10 @@ impl TargetState {
             sharing_logins: AtomicU32::new(0),
             sharing_log: LogThrottle::every(Duration::from_secs(3_600)),
             refusal_log: LogThrottle::every(Duration::from_secs(60)),
-            bind_timeouts: BindTimeouts::default(),
+            certificate_log: LogThrottle::every(Duration::from_secs(86_400)),
+            addresses: Addresses::default(),
+            sickness: Mutex::new(None),
+            is_sick: AtomicBool::new(false),
             waiting: AtomicU32::new(0),
             health: Mutex::new(Health::default()),
             up: AtomicBool::new(true),
@@ -207,10 +224,22 @@ impl TargetState {
         self.sharing_logins.load(Ordering::Relaxed) > 0
     }
 
-    /// Returns whether the server is up and answers binds.
+    /// Returns whether the server is up and can log people in.
     #[must_use]
     pub fn is_first_choice(&self) -> bool {
-        self.is_up() && !self.bind_timeouts.is_passed_over()
+        self.is_up() && !self.is_sick.load(Ordering::Relaxed)
+    }
+
+    /// Returns why a server that is up is no first choice.
+    #[must_use]
+    pub fn sickness(&self) -> Option<Sickness> {
+        self.sickness.lock().filter(|_| self.is_up())
+    }
+
+    /// Returns the earliest end of the certificates that the server has shown, in seconds since 1970.
+    #[must_use]
+    pub fn certificate_end(&self) -> Option<i64> {
+        self.addresses.listed().iter().filter_map(|address| *address.certificate_end.lock()).min()
     }
 
     #[must_use]
@@ -309,6 +338,9 @@ impl Target {
     /// Returns the last error, for the status page.
     #[must_use]
     pub fn last_error(&self) -> Option<String> {
+        if let Some(sickness) = self.state.sickness() {
+            return Some(sickness.to_string());
+        }
         match self.exhausted() {
             Some(held) if self.state.is_up() => Some(held.to_string()),
             Some(_) | None => self.state.last_fault.lock().as_ref().map(|fault| fault.detail.clone()),
@@ -323,6 +355,9 @@ impl Target {
         {
             return (fault.reason, Some(fault.open_text.clone()));
         }
+        if let Some(sickness) = self.state.sickness() {
+            return (sickness.reason(), Some(sickness.to_string()));
+        }
         match self.exhausted() {
             Some(held) => (UpstreamReason::HeldByClients, Some(held.to_string())),
             None => (UpstreamReason::Healthy, None),
@@ -333,24 +368,9 @@ impl Target {
         self.state.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
     }
 
-    /// Returns whether clients may use connections that carry the proxy's own identity.
-    #[must_use]
-    pub fn is_own_identity_checked(&self) -> bool {
-        self.own_identity_checked.load(Ordering::Relaxed)
-    }
-
-    /// Records that an anonymous bind ends the proxy's own identity at the directory.
-    pub fn set_own_identity_checked(&self) {
-        self.own_identity_checked.store(true, Ordering::Relaxed);
-    }
-
     #[must_use]
     pub fn hides_login(&self) -> bool {
-        self.hides_login.load(Ordering::Relaxed)
-    }
-
-    pub fn set_hides_login(&self, hides_login: bool) {
-        self.hides_login.store(hides_login, Ordering::Relaxed);
+        self.own_identity.hides_login()
     }
 
     /// Records the result of a connection made for a client. Ignored while the upstream leads back, because a
@@ -391,13 +411,11 @@ impl Target {
         }
         match transition {
             Some(Transition::Up) => {
-                self.state.bind_timeouts.clear();
                 *self.state.last_fault.lock() = None;
                 tracing::info!(upstream = %self.upstream, endpoint = %self.endpoint, "upstream is up again");
             }
             Some(Transition::Down) => {
-                // The directory may come back with another configuration.
-                self.own_identity_checked.store(false, Ordering::Relaxed);
+                self.own_identity.forget();
                 tracing::warn!(upstream = %self.upstream, endpoint = %self.endpoint, error, "upstream is down");
             }
             None => {}

@@ -131,3 +131,31 @@ tests:
     eval_time: 35m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: some}
+
+- name: a replica that stays empty, and one that is filled in time
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_upstream_sick{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc1",reason="entries_missing"}', values: '1+0x20'}
+  - {series: 'bindproxy_upstream_sick{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc2",reason="entries_missing"}', values: '1+0x5 0+0x15'}
+  alert_rule_test:
+  - {alertname: BindProxyUpstreamSick, eval_time: 5m, exp_alerts: []}
+  - alertname: BindProxyUpstreamSick
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1, reason: entries_missing}
+
+- name: a server whose certificate ends after 27 hours, and one that gets a new one in time
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_upstream_certificate_not_after_timestamp_seconds{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc1"}', values: '97200+0x300'}
+  - {series: 'bindproxy_upstream_certificate_not_after_timestamp_seconds{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc2"}', values: '97200+0x30 2592000+0x270'}
+  alert_rule_test:
+  - {alertname: BindProxyUpstreamCertificateExpiring, eval_time: 50m, exp_alerts: []}
+  - alertname: BindProxyUpstreamCertificateExpiring
+    eval_time: 2h
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1}
+  - alertname: BindProxyUpstreamCertificateExpiring
+    eval_time: 4h
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: mail, bindproxy: corp, upstream: dc1}

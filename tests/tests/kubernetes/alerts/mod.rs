@@ -7,12 +7,11 @@ mod proxies;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use bindproxy_tests::kubernetes::cluster::{SYSTEM, repository};
 use bindproxy_tests::kubernetes::kubectl::must;
 use bindproxy_tests::prometheus::{Prometheus, Sample, hasty};
 use bindproxy_tests::wait;
+use serde_json::{Value, json};
 
 /// The longest from a cause to its alert: a health check, a kubelet's sync, two scrapes and an evaluation.
 pub(crate) const SOON: Duration = Duration::from_secs(90);
@@ -22,7 +21,12 @@ const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 12] = [
+const LEFT_OUT: [(&str, &str); 14] = [
+    ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `sick` shows its gauge"),
+    (
+        "BindProxyUpstreamCertificateExpiring",
+        "needs a directory whose certificate ends; the suite `sick` shows its gauge",
+    ),
     ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
     ("BindProxyPanic", "needs a bug"),

@@ -238,10 +238,11 @@ fn a_configuration_that_is_refused() {
 #[test]
 fn directory_servers() {
     use UpstreamReason::{
-        ConnectFailed, ConnectTimeout, DNSFailed, Healthy, HeldByClients, PointsAtItself, TLSVerifyFailed, Unavailable,
+        ConnectFailed, ConnectTimeout, DNSFailed, DatabaseUnavailable, EntriesMissing, Healthy, HeldByClients,
+        LoginsFail, PointsAtItself, TLSVerifyFailed, Unavailable,
     };
     // The reports of each pod about dc1 and dc2, and the status and reason of the condition.
-    let table: [([UpstreamReason; 3], [UpstreamReason; 3], &str); 17] = [
+    let table: [([UpstreamReason; 3], [UpstreamReason; 3], &str); 21] = [
         ([Healthy; 3], [Healthy; 3], "True/Healthy"),
         ([DNSFailed; 3], [Healthy; 3], "False/DNSFailed"),
         ([ConnectFailed; 3], [Healthy; 3], "False/ConnectFailed"),
@@ -262,13 +263,17 @@ fn directory_servers() {
         ([HeldByClients; 3], [HeldByClients; 3], "False/HeldByClients"),
         // Logins still go to dc1.
         ([HeldByClients; 3], [ConnectFailed; 3], "False/Degraded"),
+        ([EntriesMissing; 3], [Healthy; 3], "False/EntriesMissing"),
+        ([DatabaseUnavailable; 3], [DatabaseUnavailable; 3], "False/DatabaseUnavailable"),
+        ([Healthy; 3], [Healthy, LoginsFail, Healthy], "False/LoginsFail"),
+        ([EntriesMissing; 3], [ConnectFailed; 3], "False/Degraded"),
     ];
     for (dc1, dc2, expected) in table {
         let mut case = Case::healthy();
         for (pod, reasons) in dc1.into_iter().zip(dc2).enumerate() {
-            let word = |name: &str, reason| match reason {
+            let word = |name: &str, reason: UpstreamReason| match reason {
                 Healthy => up(name),
-                HeldByClients => UpstreamHealth { reason, ..up(name) },
+                reason if reason.is_up() => UpstreamHealth { reason, ..up(name) },
                 reason => down(name, reason, "it is so"),
             };
             says(&mut case.seen.pods[pod], |says| {

@@ -22,6 +22,8 @@ use crate::limit_log::Limit;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::Pool;
 use crate::upstream::target::Target;
+use crate::upstream::target::address_health::Advice;
+use crate::upstream::target::addresses::Address;
 use crate::upstream::target::session_slots::SessionSlot;
 use crate::upstream::targets::Targets;
 
@@ -143,7 +145,7 @@ impl Group {
     /// Shares a connection whose last bind had the number `bound`.
     pub fn add_connection(self: &Rc<Self>, bound: Serial, connection: UpstreamConnection) -> Rc<SharedConnection> {
         let shared = SharedConnection::new(bound, connection, self.resources.limits.get().in_flight);
-        shared.is_wanted.set(self.wants(&shared.target));
+        shared.is_wanted.set(self.wants(&shared.target, &shared.address));
         let mut connections = self.connections.borrow_mut();
         let place = connections.partition_point(|newer| newer.bound > bound);
         connections.insert(place, shared.clone());
@@ -151,8 +153,11 @@ impl Group {
         shared
     }
 
-    fn wants(&self, server: &Arc<Target>) -> bool {
+    fn wants(&self, server: &Arc<Target>, address: &Address) -> bool {
         let targets = self.resources.pool.targets();
+        if !address.is_well() && targets.has_better_than(server, address) {
+            return false;
+        }
         match self.kind {
             Kind::Anonymous => targets.takes_new_clients(server),
             Kind::LoggedIn => targets.has_server_of(server),
@@ -245,7 +250,7 @@ impl Group {
     pub fn sweep(&self) {
         let pool = &self.resources.pool;
         for shared in self.connections.borrow().iter() {
-            shared.is_wanted.set(self.wants(&shared.target));
+            shared.is_wanted.set(self.wants(&shared.target, &shared.address));
             let max_idle = pool.targets().policy.idle_timeout_seconds.duration();
             if self.kind == Kind::Anonymous && shared.is_serving() && shared.has_rested(pool.now()) {
                 // The pool probes it before its next use.
@@ -254,7 +259,25 @@ impl Group {
             shared.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
         }
         self.free_forgotten_places();
+        self.follow_servers();
+    }
+
+    fn follow_servers(&self) {
+        let (pool, connections) = (&self.resources.pool, self.connections.borrow().clone());
+        let mut has_left = false;
+        for shared in connections {
+            match pool.targets().advice(&shared.address, shared.opened, pool.now()) {
+                Advice::Stay => continue,
+                Advice::Leave if shared.is_serving() => shared.role.set(Role::Retiring),
+                Advice::Leave => {}
+                Advice::CutOff => drop(shared.end()),
+            }
+            has_left = true;
+        }
         self.tidy();
+        if has_left {
+            self.dismiss_stranded();
+        }
     }
 
     async fn run(self: Rc<Self>, shared: Rc<SharedConnection>) {

@@ -1,0 +1,70 @@
+//! The attempts to set a password whose end the proxy has not seen. The directory may carry them out at any moment.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::cache::BindCache;
+use super::effect::StoreEffect;
+use super::fact::FailureFact;
+use super::key::{Credential, NameKey, PasswordDigest};
+use crate::time::Tick;
+
+const FOLLOWED_FOR: Duration = Duration::from_secs(300);
+/// Any client can begin such an attempt and leave.
+const MAX_CHANGES: usize = 1024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnknownChange {
+    name: NameKey,
+    /// `None` if the request has only a hash of it, or leaves the choice to the directory.
+    password: Option<PasswordDigest>,
+}
+
+#[derive(Debug, Default)]
+pub struct UnknownChanges(VecDeque<(UnknownChange, Tick)>);
+
+impl UnknownChange {
+    #[must_use]
+    pub fn to(Credential { name, digest, previous: _, twins: _ }: &Credential) -> Self {
+        Self { name: *name, password: Some(digest.password()) }
+    }
+
+    #[must_use]
+    pub fn of(name: NameKey) -> Self {
+        Self { name, password: None }
+    }
+
+    /// Ends the failures that may be of the new password, if they are at least `age` old.
+    fn withdraw<W>(&self, cache: &BindCache<W>, age: Duration, now: Tick) -> Vec<StoreEffect> {
+        let mut failures = cache.shard(&self.name).entries.live_facts(&self.name, now);
+        failures.retain(|failure| now.since(failure.stamp.at()) >= age && self.may_set(cache, failure));
+        failures.into_iter().filter_map(|failure| cache.withdraw(failure, now)).collect()
+    }
+
+    /// Where the new password is unknown, others get one second chance, and a former one none: more would lock the account.
+    fn may_set<W>(&self, cache: &BindCache<W>, failure: &FailureFact) -> bool {
+        match self.password {
+            Some(password) => failure.digest.password() == password,
+            None => failure.level == 1 && !cache.shard(&self.name).names.was_right(&self.name, &failure.digest),
+        }
+    }
+}
+
+impl UnknownChanges {
+    /// Begins to follow a change, and ends what is remembered against its password.
+    pub fn add<W>(&mut self, cache: &BindCache<W>, change: UnknownChange, now: Tick) -> Vec<StoreEffect> {
+        self.0.retain(|(other, _)| *other != change);
+        if self.0.len() >= MAX_CHANGES {
+            self.0.pop_front();
+        }
+        self.0.push_back((change, now));
+        change.withdraw(cache, Duration::ZERO, now)
+    }
+
+    /// Ends the failures of the new passwords after `firstTTLSeconds`, at whichever member they were learned.
+    pub fn sweep<W>(&mut self, cache: &BindCache<W>, now: Tick) -> Vec<StoreEffect> {
+        self.0.retain(|(_, since)| now.since(*since) < FOLLOWED_FOR);
+        let first_ttl = cache.policy.load().first_ttl;
+        self.0.iter().flat_map(|(change, _)| change.withdraw(cache, first_ttl, now)).collect()
+    }
+}

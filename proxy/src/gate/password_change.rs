@@ -1,0 +1,64 @@
+//! A request that sets a password, from its arrival to its end.
+
+use std::sync::Arc;
+
+use bindproxy_core::store::{LdapVersion, UnknownChange};
+use bindproxy_core::time::Tick;
+
+use super::Gate;
+use crate::codec::code;
+
+/// If it is dropped between [`Self::sent`] and [`Self::answered`], the directory may carry it out all the same: after a
+/// timeout, an abandon, or the loss of either connection.
+pub struct PasswordChange {
+    gate: Arc<Gate>,
+    name: Box<[u8]>,
+    change: UnknownChange,
+    is_under_way: bool,
+}
+
+impl PasswordChange {
+    /// `new` is the password, if the request shows it.
+    #[must_use]
+    pub fn new(gate: &Arc<Gate>, name: &[u8], new: Option<&[u8]>) -> Self {
+        let change = match new {
+            Some(new) => UnknownChange::to(&gate.cache.credential(LdapVersion::V3, name, new)),
+            None => UnknownChange::of(gate.cache.name_key(name)),
+        };
+        Self { gate: Arc::clone(gate), name: name.into(), change, is_under_way: false }
+    }
+
+    pub fn sent(&mut self) {
+        self.is_under_way = true;
+    }
+
+    /// Returns whether failures were forgotten. An unreadable result counts as a success. `now` is a tick of this
+    /// process's clock.
+    #[must_use]
+    pub fn answered(mut self, result: Option<u32>, now: Tick) -> bool {
+        // Another proxy on the way says this when it has lost the answer.
+        self.is_under_way = result == Some(code::UNAVAILABLE);
+        let is_set = result.is_none_or(|result| result == code::SUCCESS);
+        if is_set {
+            self.gate.learned(self.gate.cache.password_set(&self.name, self.gate.time.of(now)));
+        }
+        is_set
+    }
+}
+
+impl Drop for PasswordChange {
+    fn drop(&mut self) {
+        if self.is_under_way {
+            let effects = self.gate.unknown_changes.lock().add(&self.gate.cache, self.change, self.gate.time.now());
+            self.gate.learned(effects);
+        }
+    }
+}
+
+impl Gate {
+    /// Ends the failures of passwords that may have been set. Called every second.
+    pub fn follow_unknown_changes(&self) {
+        let effects = self.unknown_changes.lock().sweep(&self.cache, self.time.now());
+        self.learned(effects);
+    }
+}

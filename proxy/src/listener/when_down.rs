@@ -1,0 +1,60 @@
+//! Keeps the port of a listener with `whenDown: Refuse` closed while all directory servers are down.
+
+use std::time::Duration;
+
+use super::bind_sockets::{self, BindError, BoundSocket};
+use crate::config::{Listener, WhenDown};
+use crate::worker::Worker;
+
+pub(super) const POLL: Duration = Duration::from_millis(250);
+
+/// What it takes to open a listener again.
+pub struct Reopening {
+    index: usize,
+    listener: Listener,
+}
+
+impl Reopening {
+    /// Returns `None` for a listener that stays open.
+    #[must_use]
+    pub fn of(index: usize, listener: &Listener, socket: &BoundSocket) -> Option<Self> {
+        let address = match socket {
+            BoundSocket::Tcp(_, address) => Some(*address),
+            BoundSocket::Unix(..) => None,
+        };
+        let refuses = listener.when_down == Some(WhenDown::Refuse);
+        refuses.then(|| Self { index, listener: Listener { address, ..listener.clone() } })
+    }
+
+    /// Returns a socket that listens once a server is up. The former one must be closed.
+    pub(super) async fn when_up(&self, worker: &Worker) -> BoundSocket {
+        let listener = &self.listener.name;
+        tracing::warn!(%listener, "all directory servers are down, so the listener refuses connections");
+        // Bound at once, so that the system gives the port to no outgoing connection.
+        let mut bound = bind_sockets::bind(self.index, &self.listener).ok();
+        let mut has_told = false;
+        loop {
+            tokio::time::sleep(POLL).await;
+            if are_all_down(worker) {
+                continue;
+            }
+            match self.listen(bound.take()) {
+                Ok(socket) => {
+                    tracing::info!(%listener, "the listener takes connections again");
+                    return socket;
+                }
+                Err(_) if std::mem::replace(&mut has_told, true) => {}
+                Err(error) => tracing::error!(%error, "cannot open a listener again yet"),
+            }
+        }
+    }
+
+    fn listen(&self, bound: Option<BoundSocket>) -> Result<BoundSocket, BindError> {
+        let socket = bound.map_or_else(|| bind_sockets::bind(self.index, &self.listener), Ok)?;
+        bind_sockets::listen(self.index, &socket).map(|()| socket)
+    }
+}
+
+pub(super) fn are_all_down(worker: &Worker) -> bool {
+    worker.with_settings(|settings| settings.targets.are_all_down())
+}

@@ -1,0 +1,156 @@
+//! The part of a health check that shows whether a server can log people in: it reads the entries below which they are.
+
+use std::time::Duration;
+
+use bindproxy_core::account::survey;
+use rand::RngExt as _;
+
+use super::MESSAGE_ID;
+use crate::codec::bind::Bind;
+use crate::codec::dn::Dn;
+use crate::codec::search::Entry;
+use crate::codec::{build, code, oid, result};
+use crate::upstream::connection::{ExchangeError, UpstreamConnection};
+use crate::upstream::reader::{CheckLogin, Reader};
+use crate::upstream::target::sickness::{BaseAnswer, Bases, ReaderView, Sickness, View, is_server_fault};
+
+const MAX_BASES: usize = 4;
+const CONTEXT_CSN: &str = "contextCSN";
+
+pub(super) struct Inspection<'a> {
+    /// `None` if the server hides it.
+    pub(super) root: Option<&'a Entry>,
+    pub(super) reader: Option<&'a Reader>,
+    /// For each request.
+    pub(super) limit: Duration,
+}
+
+impl Inspection<'_> {
+    /// Returns what the server shows on a new `connection`. `kept` is one of the reading account, so that it need not log
+    /// in for every check; afterwards it is the one to keep.
+    pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
+        let (mut connection, bases) = (connection, self.bases());
+        let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
+        let mut view = View { is_unsynchronized, ..View::default() };
+        // A domain controller tells in its rootDSE, and shows a stranger nothing else.
+        let has_bases = !self.root.is_some_and(|root| root.has_value("supportedControl", oid::SD_FLAGS));
+        if has_bases {
+            view.anonymous = self.read_all(&mut connection, &bases).await;
+        }
+        view.of_binds = self.try_suspect(&mut connection, &bases).await;
+        let mut fresh = Some(connection);
+        if let Some(reader) = self.reader.filter(|_| has_bases) {
+            self.view_as(reader, &mut view, &mut fresh, kept).await;
+        }
+        if let Some(mut connection) = fresh {
+            super::say_goodbye(&mut connection).await;
+        }
+        view
+    }
+
+    async fn view_as(
+        &self,
+        reader: &Reader,
+        view: &mut View,
+        fresh: &mut Option<UpstreamConnection>,
+        kept: &mut Option<UpstreamConnection>,
+    ) {
+        if let Some(connection) = kept
+            && connection.probe(self.limit).await.is_err()
+        {
+            *kept = None;
+        }
+        let Some(mut connection) = kept.take().or_else(|| fresh.take_if(|it| it.is_in_step())) else { return };
+        match reader.log_in_for_check(&mut connection, self.limit).await {
+            CheckLogin::Accepted => {
+                view.reader = ReaderView::LoggedIn(self.read_all(&mut connection, &self.bases()).await);
+                *kept = connection.is_in_step().then_some(connection);
+                return;
+            }
+            CheckLogin::NoAccount => view.reader = ReaderView::Missing,
+            CheckLogin::Failed(code) if is_server_fault(code) => view.of_binds = Some(Sickness::BindsFail(code)),
+            CheckLogin::Failed(_) | CheckLogin::Unknown => {}
+        }
+        fresh.get_or_insert(connection);
+    }
+
+    /// Returns the suffixes of the server, or with `directory.baseDNs` those bases and their suffixes.
+    fn bases(&self) -> Vec<String> {
+        let configured = self.reader.map_or(&[][..], Reader::configured_bases);
+        let mut bases = self.root.map(survey::suffixes).unwrap_or_default();
+        // Logs and the configuration have such names.
+        bases.retain(|suffix| !suffix.is_empty() && !suffix.to_ascii_lowercase().starts_with("cn="));
+        bases
+            .retain(|suffix| configured.is_empty() || configured.iter().any(|base| is_within(base.as_bytes(), suffix)));
+        for base in configured {
+            if !bases.iter().any(|suffix| suffix.eq_ignore_ascii_case(base)) {
+                bases.push(base.clone());
+            }
+        }
+        bases.truncate(MAX_BASES);
+        bases
+    }
+
+    async fn read_all(&self, connection: &mut UpstreamConnection, bases: &[String]) -> Bases {
+        let mut answers = Vec::new();
+        for base in bases {
+            if connection.is_in_step() {
+                answers.push((base.to_lowercase(), self.read(connection, base).await));
+            }
+        }
+        answers
+    }
+
+    async fn read(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {
+        let (request, mut found) = (build::base_search(MESSAGE_ID, base, &[CONTEXT_CSN], 0), None);
+        let result = connection.search(&request, MESSAGE_ID, self.limit, |entry| found = Entry::parse(entry)).await;
+        match (found, result) {
+            (Some(entry), _) if entry.values(CONTEXT_CSN).is_empty() => BaseAnswer::Entry,
+            (Some(_), _) => BaseAnswer::Synchronized,
+            (None, Ok(Some(code::NO_SUCH_OBJECT))) => BaseAnswer::Missing,
+            (None, Ok(Some(code::INSUFFICIENT_ACCESS_RIGHTS))) => BaseAnswer::Forbidden,
+            (None, Ok(Some(code))) if is_server_fault(code) => BaseAnswer::Fails(code),
+            (None, Ok(Some(code @ (code::OPERATIONS_ERROR | code::OTHER)))) => BaseAnswer::Errs(code),
+            (None, Err(ExchangeError::Timeout(_))) => BaseAnswer::Unanswered,
+            (None, Ok(_) | Err(_)) => BaseAnswer::Unknown,
+        }
+    }
+
+    /// After a client's bind has ended in a referral, 51, 52 or silence, sends one with an invented name. So the server's
+    /// own answer decides, and no client can make it sick by its choice of names.
+    async fn try_suspect(&self, connection: &mut UpstreamConnection, bases: &[String]) -> Option<Sickness> {
+        let suspect = connection.address.suspect_name.lock().clone().filter(|_| connection.is_in_step())?;
+        let found = match base_of(&suspect, bases) {
+            Some(base) => self.bind_below(connection, &base).await,
+            None => None,
+        };
+        // A server refers every name outside its bases.
+        let found = found.filter(|found| !bases.is_empty() || *found != Sickness::BindsFail(code::REFERRAL));
+        *connection.address.suspect_name.lock() = found.map(|_| suspect);
+        found
+    }
+
+    async fn bind_below(&self, connection: &mut UpstreamConnection, base: &str) -> Option<Sickness> {
+        let password = format!("{:x}", rand::rng().random::<u128>());
+        let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-check,{base}"), password.as_bytes());
+        match connection.bind(&bind, self.limit).await {
+            Ok((answer, peek)) => {
+                result::code_of(&answer, &peek).filter(|code| is_server_fault(*code)).map(Sickness::BindsFail)
+            }
+            Err(ExchangeError::Timeout(_)) => Some(Sickness::BindsUnanswered),
+            Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => None,
+        }
+    }
+}
+
+fn base_of(name: &[u8], bases: &[String]) -> Option<String> {
+    match bases {
+        [] => Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned()),
+        [first, ..] if Dn::parse(name).is_none() => Some(first.clone()),
+        _ => bases.iter().find(|base| is_within(name, base)).cloned(),
+    }
+}
+
+fn is_within(name: &[u8], base: &str) -> bool {
+    Dn::parse(name).zip(Dn::parse(base)).is_some_and(|(name, base)| name.is_within(&base))
+}

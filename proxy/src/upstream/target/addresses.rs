@@ -1,0 +1,221 @@
+//! The addresses of one server. Those of a domain's name are several machines, so each has a health of its own.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+
+use bindproxy_core::time::Tick;
+use parking_lot::{Mutex, MutexGuard};
+
+use super::address_health::AddressHealth;
+use super::sickness::Sickness;
+use crate::codec::bind::{Bind, Method};
+
+/// All workers note what they hear, so they write only when the time has moved by this much.
+const HEARD_STEP_MILLISECONDS: u64 = 100;
+
+/// One address, as all workers see it.
+#[derive(Debug)]
+pub struct Address {
+    /// `None` is a unix socket.
+    pub socket: Option<SocketAddr>,
+    health: Mutex<AddressHealth>,
+    /// Copies of the health, for the path of a login.
+    is_well: AtomicBool,
+    awaits_binds: AtomicBool,
+    /// The connections that serve clients.
+    connections: AtomicU32,
+    last_heard: AtomicU64,
+    /// When a connection last broke under a request. Whatever broke it may have taken the idle ones too.
+    last_loss: AtomicU64,
+    /// The name of a bind that the server could not look up, for the next check.
+    pub suspect_name: Mutex<Option<Box<[u8]>>>,
+    /// The end of the certificates in the last full handshake, in seconds since 1970.
+    pub certificate_end: Mutex<Option<i64>>,
+}
+
+#[derive(Debug, Default)]
+pub struct Addresses(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    /// In the order of the last lookup.
+    listed: Vec<Arc<Address>>,
+    /// No longer listed, but with connections.
+    former: Vec<Arc<Address>>,
+    /// The one at which the last connection was made.
+    preferred: Option<SocketAddr>,
+}
+
+impl Address {
+    fn new(socket: Option<SocketAddr>) -> Arc<Self> {
+        Arc::new(Self {
+            socket,
+            health: Mutex::default(),
+            is_well: AtomicBool::new(true),
+            awaits_binds: AtomicBool::new(false),
+            connections: AtomicU32::new(0),
+            last_heard: AtomicU64::new(0),
+            last_loss: AtomicU64::new(0),
+            suspect_name: Mutex::default(),
+            certificate_end: Mutex::default(),
+        })
+    }
+
+    pub fn health(&self) -> impl std::ops::Deref<Target = AddressHealth> {
+        self.health.lock()
+    }
+
+    /// See [`super::Target::update`], which also keeps the state of the server current.
+    pub(super) fn update<R>(&self, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
+        let mut health: MutexGuard<'_, AddressHealth> = self.health.lock();
+        let result = change(&mut health);
+        self.is_well.store(health.is_well(), Ordering::Relaxed);
+        self.awaits_binds.store(health.awaits_binds(), Ordering::Relaxed);
+        result
+    }
+
+    #[must_use]
+    pub fn is_well(&self) -> bool {
+        self.is_well.load(Ordering::Relaxed)
+    }
+
+    #[must_use]
+    pub fn lacks_entries(&self) -> bool {
+        !self.is_well() && self.health().sickness().is_some_and(Sickness::lacks_entries)
+    }
+
+    pub(super) fn awaits_binds(&self) -> bool {
+        self.awaits_binds.load(Ordering::Relaxed)
+    }
+
+    /// Has the next check try whether the server can look up names such as that of `bind`.
+    pub fn suspect(&self, bind: &Bind) {
+        if bind.method() == Method::Password {
+            self.suspect_name.lock().get_or_insert_with(|| bind.name().into());
+        }
+    }
+
+    #[must_use]
+    pub fn has_connections(&self) -> bool {
+        self.connections.load(Ordering::Relaxed) > 0
+    }
+
+    pub(in crate::upstream) fn count_in(&self) {
+        self.connections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(in crate::upstream) fn count_out(&self) {
+        self.connections.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub fn note_heard(&self, now: Tick) {
+        if now.0 >= self.last_heard.load(Ordering::Relaxed) + HEARD_STEP_MILLISECONDS {
+            self.last_heard.store(now.0, Ordering::Relaxed);
+        }
+    }
+
+    pub fn note_loss(&self, now: Tick) {
+        self.last_loss.store(now.0, Ordering::Relaxed);
+    }
+
+    /// Returns true if it has failed, or if a connection has broken and no client has heard from it since.
+    pub(in crate::upstream) fn is_in_doubt(&self) -> bool {
+        self.has_loss_since(self.last_heard()) || self.health().is_in_doubt()
+    }
+
+    pub(in crate::upstream) fn has_loss_since(&self, time: Tick) -> bool {
+        self.last_loss.load(Ordering::Relaxed) >= time.0.max(1)
+    }
+
+    pub(in crate::upstream) fn last_heard(&self) -> Tick {
+        Tick(self.last_heard.load(Ordering::Relaxed))
+    }
+}
+
+impl Addresses {
+    /// Takes the result of a lookup, and returns its addresses, the best first.
+    pub fn in_order(&self, found: &[Option<SocketAddr>]) -> Vec<Arc<Address>> {
+        let Known { listed, former, preferred } = &mut *self.0.lock();
+        former.append(listed);
+        for socket in found {
+            if listed.iter().all(|address| address.socket != *socket) {
+                let known = former.iter().position(|address| address.socket == *socket);
+                listed.push(known.map_or_else(|| Address::new(*socket), |place| former.swap_remove(place)));
+            }
+        }
+        former.retain(|address| address.has_connections());
+        let mut order = listed.clone();
+        order.sort_by_cached_key(|address| address.health().rank(address.socket == *preferred));
+        order
+    }
+
+    pub fn prefer(&self, address: &Address) {
+        self.0.lock().preferred = address.socket;
+    }
+
+    #[must_use]
+    pub fn listed(&self) -> Vec<Arc<Address>> {
+        self.0.lock().listed.clone()
+    }
+
+    #[must_use]
+    pub fn all(&self) -> Vec<Arc<Address>> {
+        let known = self.0.lock();
+        [&known.listed[..], &known.former].concat()
+    }
+
+    /// Returns false if all addresses are down or sick.
+    #[must_use]
+    pub fn may_be_well(&self) -> bool {
+        let known = self.0.lock();
+        known.listed.is_empty() || known.listed.iter().any(|address| address.is_well())
+    }
+
+    /// Returns a sickness if one address has it, and none is known to be well.
+    pub(super) fn sickness(&self) -> Option<Sickness> {
+        let mut found = None;
+        for address in &self.0.lock().listed {
+            let health = address.health();
+            if health.is_well() && health.has_worked() {
+                return None;
+            }
+            found = found.or(health.sickness().filter(|_| !health.is_down()));
+        }
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::address_health::Failure;
+    use super::*;
+    use crate::config::HealthCheck;
+
+    fn order(addresses: &Addresses, ports: &[u16]) -> Vec<u16> {
+        let found: Vec<_> = ports.iter().map(|port| Some(SocketAddr::from(([127, 0, 0, 1], *port)))).collect();
+        addresses.in_order(&found).iter().map(|address| address.socket.unwrap().port()).collect()
+    }
+
+    #[test]
+    fn the_address_that_worked_last_comes_first_until_it_fails() {
+        let addresses = Addresses::default();
+        assert_eq!(order(&addresses, &[1, 2, 3, 2]), [1, 2, 3]);
+        let listed = addresses.listed();
+        listed[2].update(AddressHealth::worked);
+        assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
+        addresses.prefer(&listed[1]);
+        assert_eq!(order(&addresses, &[3, 1, 2]), [2, 3, 1]);
+        listed[1].update(|health| health.failed(Failure::Timeout, &HealthCheck::default(), Tick(0)));
+        assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
+    }
+
+    #[test]
+    fn an_address_that_is_no_longer_listed_is_kept_for_its_connections() {
+        let addresses = Addresses::default();
+        order(&addresses, &[1, 2]);
+        addresses.listed()[0].count_in();
+        assert_eq!(order(&addresses, &[3]), [3]);
+        assert_eq!(addresses.all().iter().map(|it| it.socket.unwrap().port()).collect::<Vec<_>>(), [3, 1]);
+    }
+}
