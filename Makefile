@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -93,6 +93,20 @@ stories: ## owners, stale devices and guessers at five directories: the promises
 	export BINDPROXY_STORIES_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_STORIES_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)); \
 	$(TIMED) "stories" cargo test --locked --package bindproxy-tests --test stories -- --nocapture --test-threads 6 \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
+
+sick: ## one of two or three real servers gets sick, and all clients must be served again (MINUTES=5, SEED=7 DIRECTORY=openldap)
+	@.ci/need cargo cc
+	@.ci/packages $(ALL_PACKAGES)
+	@cargo build --locked --package bindproxy --bins
+	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
+	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture \
+	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
+
+sick-table: ## the seconds until clients are served again, for each way to fail, beside haproxy
+	@.ci/need cargo cc
+	@.ci/packages $(ALL_PACKAGES) tests/bench/packages.txt
+	@cargo build --locked --package bindproxy --bins
+	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --ignored beside_haproxy
 
 # By way of target/, so that a fault leaves the committed files as they are.
 generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md

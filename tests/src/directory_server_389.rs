@@ -149,6 +149,11 @@ impl DirectoryServer389 {
         });
     }
 
+    /// The process, for freezing it. It is the server's only after [`DirectoryServer389::start_again`].
+    pub fn process(&self) -> &Process {
+        &self.group
+    }
+
     pub fn endpoint(&self) -> Endpoint {
         Endpoint::tcp(self.address)
     }

@@ -120,7 +120,7 @@ impl Slapd {
     /// Adds the entries with which an instance that is not empty starts.
     pub fn fill(&self) {
         let mut add = Command::new("ldapadd");
-        add.args(["-x", "-H", &self.endpoint().url(), "-D", ADMIN, "-w", ADMIN_PASSWORD, "-f"]);
+        add.args(["-x", "-H", &self.endpoint().url(), "-D", ADMIN, "-w", ADMIN_PASSWORD, "-e", "relax", "-f"]);
         process::run(add.arg(self.scratch.join("seed.ldif")));
     }
 
@@ -132,6 +132,43 @@ impl Slapd {
     /// Starts it again after [`Slapd::stop`], on the same ports, with what it knew; its log goes on.
     pub fn start_again(&mut self) {
         self.process = launch(&self.scratch, [self.address, self.secure_address], self.everywhere, self.clock_lead);
+    }
+
+    /// Starts it anew without any entry, as a replica that was rebuilt.
+    pub fn rebuild(&mut self) {
+        self.stop();
+        std::fs::rename(self.scratch.join("db"), self.scratch.join("former-db")).expect("put the database aside");
+        std::fs::create_dir(self.scratch.join("db")).expect("make the database's directory");
+        self.start_again();
+    }
+
+    /// Starts it anew with the database that it had before [`Slapd::rebuild`].
+    pub fn restore(&mut self) {
+        self.stop();
+        std::fs::remove_dir_all(self.scratch.join("db")).expect("remove the database");
+        std::fs::rename(self.scratch.join("former-db"), self.scratch.join("db")).expect("put the database back");
+        self.start_again();
+    }
+
+    /// Starts it anew with other settings, and with the entries that it has.
+    pub fn reconfigure(&mut self, settings: &Settings) {
+        self.restart_with(&configuration(self.scratch.path(), settings));
+    }
+
+    /// Starts it anew as a proxy before a server that is gone. `global` is as in [`Settings`].
+    pub fn lose_link(&mut self, global: &'static str) {
+        let usual = configuration(self.scratch.path(), &Settings { global, ..Settings::default() });
+        let (common, _) = usual.split_once("database mdb").expect("a database");
+        let gone = ports::free_address();
+        self.restart_with(&format!(
+            "{common}moduleload back_ldap\ndatabase ldap\nsuffix {SUFFIX}\nuri ldap://{gone}\n"
+        ));
+    }
+
+    fn restart_with(&mut self, configuration: &str) {
+        self.stop();
+        self.scratch.write(CONFIGURATION, configuration);
+        self.start_again();
     }
 
     pub fn endpoint(&self) -> Endpoint {
@@ -155,11 +192,11 @@ impl Slapd {
         &self.authority
     }
 
-    /// The process, for stopping and continuing it.
     pub fn clock_lead(&self) -> i32 {
         self.clock_lead
     }
 
+    /// The process, for stopping and continuing it.
     pub fn process(&self) -> &Process {
         &self.process
     }

@@ -408,7 +408,7 @@ impl Simulation {
                 | StoreEffect::Succeeded { .. }
                 | StoreEffect::PasswordWasRight { .. }
                 | StoreEffect::Recorded(_)
-                | StoreEffect::Copied(_)
+                | StoreEffect::Derived(_)
                 | StoreEffect::LastGoodEnded { .. } => {}
             }
         }

@@ -1,0 +1,66 @@
+//! One name has several addresses, as that of a domain does, and the first is bad.
+
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::server::{RIGHT, Server};
+use crate::site::{BRISK, Illness, Site};
+
+fn with_site(has_tls: bool, test: impl FnOnce(Site<'_>)) {
+    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    if let Some(site) = Site::new(&mut [first, second], has_tls) {
+        test(site);
+    }
+}
+
+#[test]
+fn the_next_address_serves_the_first_login() {
+    for (has_tls, illness) in [(true, Illness::Frozen), (false, Illness::Frozen), (true, Illness::BadCertificate)] {
+        with_site(has_tls, |mut site| {
+            site.infect(0, illness);
+            let proxy = site.by_name().start();
+            assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), 0, "{illness:?}");
+            assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "corp")]), 1.0);
+        });
+    }
+}
+
+#[test]
+fn only_the_first_connection_waits_for_an_address_that_is_dead() {
+    with_site(true, |mut site| {
+        site.infect(0, Illness::Silent);
+        let policy = "reuseConnections: false, tellClientAddress: Never, healthCheck: {enabled: false}";
+        let proxy =
+            site.by_name().section("upstreamPolicy", policy).section("cache", "requestPasswordPolicy: Never").start();
+        assert_eq!([(); 5].map(|()| login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT)), [0; 5]);
+        assert_eq!([0, 1].map(|number| site.lines[number].connections()), [1, 5]);
+    });
+}
+
+#[test]
+fn an_empty_server_at_one_address_is_passed_over() {
+    with_site(false, |mut site| {
+        site.infect(0, Illness::Empty);
+        let proxy = site.by_name().section("upstreamPolicy", BRISK).start();
+        wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+        proxy.wait_for_gauge("bindproxy_upstream_sick", &[("reason", "entries_missing")], 1.0);
+    });
+}
+
+#[test]
+fn a_client_that_stays_is_cut_off_from_an_address_that_freezes() {
+    with_site(false, |mut site| {
+        site.infect(1, Illness::Refused);
+        let (proxy, dn) = (site.by_name().section("upstreamPolicy", BRISK).start(), Slapd::dn("service"));
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(client.bind(&dn, RIGHT), 0);
+        site.heal(1, Illness::Refused);
+        site.infect(0, Illness::Frozen);
+        client.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("sn"), &[], 0)));
+        let answers: Vec<_> = client.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
+        assert_eq!(answers, [(2, 52), (0, 52)]);
+        assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
+    });
+}

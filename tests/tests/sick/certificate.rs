@@ -1,0 +1,35 @@
+//! The certificate of a server expires while the proxy runs.
+
+use std::time::Duration;
+
+use bindproxy_tests::certificates::Authority;
+use bindproxy_tests::ldap::Security;
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::server::{RIGHT, slapd};
+use crate::site::BRISK;
+
+#[test]
+fn its_end_is_announced_and_no_resumed_session_hides_it() {
+    let (Some(server), scratch, dn) = (slapd(Settings::default()), Scratch::new("end"), Slapd::dn("person-0")) else {
+        return;
+    };
+    let authority = Authority::new(scratch.path());
+    let brief = authority.server_for("brief", &[], Duration::from_secs(10));
+    // Unlike slapd, another bindproxy resumes sessions.
+    let secured = Configuration::in_front_of(&server.endpoint()).certificate(&brief).start();
+    let upstream = secured.ldaps().secured(Security::Ldaps, &authority.ca_file);
+    let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", BRISK).start();
+    assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
+    wait::until_true("the refusal", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 52);
+    assert!(proxy.get("/statusz").unwrap().1.contains("TLSVerifyFailed"));
+    assert_eq!(proxy.log().matches("the certificate of the directory server expires").count(), 1);
+    assert_eq!(
+        proxy.metric("bindproxy_upstream_certificate_not_after_timestamp_seconds", &[("upstream", "directory")]),
+        secured.metric("bindproxy_certificate_not_after_timestamp_seconds", &[("role", "server")])
+    );
+}

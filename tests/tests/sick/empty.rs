@@ -1,0 +1,187 @@
+//! A replica that was rebuilt refuses right passwords. That must not outlast its being empty, nor help an old password.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bindproxy_tests::certificates::Authority;
+use bindproxy_tests::directory_server_389::DirectoryServer389;
+use bindproxy_tests::ports;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use serde_json::Value;
+
+use crate::server::{RIGHT, Server, slapd};
+use crate::site::{BRISK, with_reader};
+
+const MISSING: [(&str, &str); 1] = [("reason", "entries_missing")];
+
+fn empty() -> Option<Slapd> {
+    slapd(Settings { is_empty: true, ..Settings::default() })
+}
+
+fn wait_for_check(server: &Slapd) {
+    let checks = server.logged("SRCH attr=supportedControl");
+    wait::until_true("two checks", PATIENCE, || server.logged("SRCH attr=supportedControl") >= checks + 2);
+}
+
+fn two(first: &Slapd, second: &Slapd) -> Configuration {
+    let both = Configuration::default().upstream("first", &first.endpoint(), "priority: 0");
+    both.upstream("second", &second.endpoint(), "priority: 1")
+}
+
+#[test]
+fn right_passwords_work_once_the_only_server_is_filled() {
+    for reads in [None, Some(""), Some("softLockout")] {
+        let (Some(mut server), scratch) = (slapd(Settings::default()), Scratch::new("empty")) else { return };
+        let configuration = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK);
+        let proxy = match reads {
+            None => configuration.start(),
+            Some("") => with_reader(configuration, &scratch).start(),
+            Some(section) => with_reader(configuration, &scratch).section(section, "").start(),
+        };
+        let (front, [known, unknown, phone]) = (proxy.endpoint(), ["person-0", "person-1", "phone-0"].map(Slapd::dn));
+        assert_eq!((login(&front, &known, RIGHT), login(&front, &phone, "old")), (0, 49));
+        server.rebuild();
+        wait_for_check(&server);
+        assert_eq!([&known, &unknown, &phone].map(|dn| login(&front, dn, RIGHT)), [49; 3]);
+
+        server.fill();
+        let all_log_in = || [&known, &unknown, &phone].iter().all(|dn| login(&front, dn, RIGHT) == 0);
+        wait::until_true("the right passwords to work", Duration::from_secs(8), all_log_in);
+        if reads.is_none() {
+            let asked = server.binds(&phone);
+            assert_eq!((login(&front, &phone, "old"), server.binds(&phone)), (49, asked));
+        }
+    }
+}
+
+#[test]
+fn an_old_password_is_asked_about_once_after_the_server_is_filled() {
+    let Some(server) = empty() else { return };
+    let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK).start();
+    let (front, phone) = (proxy.endpoint(), Slapd::dn("phone-0"));
+    wait_for_check(&server);
+    assert_eq!([(); 3].map(|()| login(&front, &phone, "old")), [49; 3]);
+    server.fill();
+    wait::until_true("the second attempt", PATIENCE, || {
+        login(&front, &phone, "old") == 49 && server.binds(&phone) == 2
+    });
+    for _ in 0..2 {
+        wait_for_check(&server);
+        assert_eq!(login(&front, &phone, "old"), 49);
+    }
+    assert_eq!((server.binds(&phone), server.failures(&phone)), (2, 1));
+}
+
+#[test]
+fn what_an_empty_server_refused_is_withdrawn_at_all_members_when_it_is_passed_over() {
+    let (Some(first), Some(second), scratch) = (empty(), slapd(Settings::default()), Scratch::new("members")) else {
+        return;
+    };
+    let addresses = [(); 2].map(|()| ports::free_address());
+    let authority = Authority::new(scratch.path());
+    let start = |configuration, number| member(configuration, &scratch, &authority, number, addresses);
+    // It has only the second server, so what it refuses it has heard from the other member.
+    let other = start(Configuration::in_front_of(&second.endpoint()), 1);
+    second.process().freeze();
+    let proxy = start(two(&first, &second).section("upstreamPolicy", BRISK), 0);
+    let dn = Slapd::dn("person-0");
+    assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 49);
+    other.wait_for_gauge("bindproxy_cache_entries", &[], 1.0);
+    second.process().thaw();
+
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
+    other.wait_for_gauge("bindproxy_cache_entries", &[], 0.0);
+    assert_eq!([&proxy, &other].map(|member| login(&member.endpoint(), &dn, RIGHT)), [0, 0]);
+    let status: Value = serde_json::from_str(&proxy.get("/statusz").unwrap().1).unwrap();
+    assert_eq!(
+        (&status["upstreams"][0]["reason"], &status["upstreams"][0]["up"]),
+        (&"EntriesMissing".into(), &true.into())
+    );
+
+    first.fill();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 0.0);
+    assert_eq!((login(&proxy.endpoint(), &dn, RIGHT), first.binds(&dn)), (0, 2));
+}
+
+fn member(
+    configuration: Configuration,
+    scratch: &Scratch,
+    authority: &Authority,
+    number: usize,
+    all: [SocketAddr; 2],
+) -> Proxy {
+    let identity = authority.member(&format!("member-{number}"), "sick");
+    let [certificate, key, ca] =
+        [&identity.certificate_file, &identity.key_file, &authority.ca_file].map(|file| file.display());
+    let cluster = format!(
+        "name: sick, address: '{}', nodeName: member-{number}, discovery: {{static: ['{}']}}, \
+         certificateFile: {certificate}, keyFile: {key}, caFile: {ca}",
+        all[number], all[1]
+    );
+    let key_file = scratch.write("key", (1..=32).collect::<Vec<u8>>());
+    configuration.section("cache", &format!("keyFile: {}", key_file.display())).section("cluster", &cluster).start()
+}
+
+#[test]
+fn a_replica_halfway_through_its_first_copy_is_passed_over() {
+    let whole = slapd(Settings { provides_sync: true, ..Settings::default() });
+    let (Some(half), Some(whole)) = (Slapd::start(&Settings::default()), whole) else { return };
+    // The first write gives a provider its contextCSN.
+    let dn = whole.add_user("late", RIGHT);
+    let proxy = two(&half, &whole).section("upstreamPolicy", BRISK).start();
+    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 0);
+    assert!(proxy.log().contains("lacks the contextCSN"), "{}", proxy.log());
+}
+
+#[test]
+fn the_reading_account_shows_that_a_server_is_empty_where_strangers_see_nothing() {
+    let closed = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
+    let (Some(first), Some(second)) = (slapd(Settings { is_empty: true, ..closed() }), slapd(closed())) else { return };
+    let scratch = Scratch::new("closed");
+    let proxy = with_reader(two(&first, &second).section("upstreamPolicy", BRISK), &scratch).start();
+    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+    assert_eq!(proxy.metric("bindproxy_upstream_sick", &MISSING), 1.0);
+}
+
+#[test]
+fn the_reading_account_shows_that_389_ds_has_only_its_base_entry() {
+    let (Some(new), Some(filled)) = (DirectoryServer389::start(), Server::server_389()) else { return };
+    let both = Configuration::default().upstream("new", &new.endpoint(), "priority: 0");
+    let both = both.upstream("filled", &filled.endpoint(), "priority: 1").section("upstreamPolicy", BRISK);
+    let scratch = Scratch::new("new");
+    let proxy = with_reader(both, &scratch).start();
+    wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
+}
+
+#[test]
+fn a_dead_link_is_found_where_only_binds_show_it() {
+    let (Some(mut first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    first.lose_link("require authc");
+    let proxy = two(&first, &second).section("upstreamPolicy", BRISK).start();
+    let dn = Slapd::dn("person-0");
+    assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 52);
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[("reason", "database_unavailable")], 1.0);
+    assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
+
+    first.reconfigure(&Settings::default());
+    wait::until_true("the return", PATIENCE, || login(&proxy.endpoint(), &dn, RIGHT) == 0 && first.binds(&dn) > 1);
+}
+
+#[test]
+fn no_cached_search_outlasts_an_empty_server() {
+    let (Some(server), dn) = (empty(), Slapd::dn("person-0")) else { return };
+    let rules = format!("rules: [{{name: people, base: '{dn}', ttlSeconds: 600, negativeTTLSeconds: 600}}]");
+    let configuration = Configuration::in_front_of(&server.endpoint()).section("searchCache", &rules);
+    let proxy = configuration.section("upstreamPolicy", BRISK).start();
+    let search = request::search(&dn, Scope::Base, &request::present("sn"), &["sn"], 0);
+    let result = || proxy.endpoint().connect().call(&search).last().unwrap().code();
+    wait_for_check(&server);
+    assert_eq!(([result(), result()], server.logged("(sn=*)")), ([32, 32], 1));
+    server.fill();
+    wait::until_true("the entry", PATIENCE, || result() == 0);
+}

@@ -1,0 +1,149 @@
+//! A health check must never make a working site worse.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bindproxy_tests::front::{self, Front, Request, Script};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ber, ports};
+
+use crate::line::{Line, State};
+use crate::server::{RIGHT, slapd};
+use crate::site::{BRISK, with_reader};
+
+fn two(first: &Endpoint, second: &Slapd) -> Configuration {
+    let both = Configuration::default().upstream("first", first, "priority: 0");
+    both.upstream("second", &second.endpoint(), "priority: 1").section("upstreamPolicy", BRISK)
+}
+
+/// Calls `meanwhile` until the server has had enough checks for any verdict.
+fn during_checks(server: &Slapd, mut meanwhile: impl FnMut()) {
+    let checks = || server.logged("SRCH attr=supportedControl");
+    let before = checks();
+    wait::until_true("six checks", PATIENCE, || {
+        meanwhile();
+        checks() >= before + 6
+    });
+}
+
+fn is_sick(proxy: &Proxy) -> bool {
+    proxy.log().contains("other servers are preferred")
+}
+
+fn with_rule(rule: &str) -> Settings {
+    Settings { access: vec![rule.to_owned()], ..Settings::default() }
+}
+
+#[test]
+fn a_directory_may_hide_its_base_entry() {
+    let authc = Settings { global: "require authc", ..Settings::default() };
+    for settings in
+        [with_rule("to * by users read by * none"), with_rule("to * by users read by anonymous auth"), authc]
+    {
+        let (Some(first), Some(second)) = (slapd(settings.clone()), slapd(settings)) else { return };
+        let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("person-0"));
+        during_checks(&first, || {});
+        assert_eq!((login(&proxy.endpoint(), &dn, RIGHT), first.binds(&dn), is_sick(&proxy)), (0, 1, false));
+    }
+}
+
+#[test]
+fn access_rules_may_be_tightened_one_server_at_a_time() {
+    // The rule follows an attribute, so that it changes while the server runs.
+    let rule = with_rule("to filter=(description=closed) by users read by * none\naccess to * by * read");
+    let (Some(first), Some(second)) = (slapd(rule.clone()), slapd(rule)) else { return };
+    let (proxy, dn) = (two(&first.endpoint(), &second).start(), Slapd::dn("service"));
+    let mut pool = proxy.endpoint().connect();
+    assert_eq!(pool.bind(&dn, RIGHT), 0);
+    during_checks(&first, || {});
+    for server in [&first, &second] {
+        server.modify(SUFFIX, &[(Change::Add, "description", &[b"closed"])]);
+        during_checks(server, || {
+            assert_eq!((pool.values(&dn, "sn").len(), login(&proxy.endpoint(), &dn, RIGHT)), (1, 0));
+        });
+    }
+    assert_eq!(proxy.metric("bindproxy_upstream_sick", &[]), 0.0);
+}
+
+/// Holds the searches for `jpegPhoto` back.
+#[derive(Default)]
+struct SlowSearch(AtomicBool);
+
+impl Script for SlowSearch {
+    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
+        if request.asks_for("jpegPhoto") {
+            wait::until_true("the end of the search", 2 * PATIENCE, || self.0.load(Ordering::Relaxed));
+        }
+        Ok(server.pass(request)?.octets())
+    }
+}
+
+#[test]
+fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
+    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let script = Arc::new(SlowSearch::default());
+    let front = Front::before(first.endpoint(), script.clone());
+    let (proxy, dn) = (two(&front.endpoint(), &second).start(), Slapd::dn("service"));
+    let mut slow = proxy.endpoint().connect();
+    assert_eq!(slow.bind(&dn, RIGHT), 0);
+    slow.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("sn"), &["jpegPhoto"], 0)));
+    during_checks(&second, || {});
+    script.0.store(true, Ordering::Relaxed);
+    assert_eq!((slow.frame().is_final(), slow.frame().code()), (false, 0));
+}
+
+#[test]
+fn a_login_outlasts_the_only_server_taking_no_new_connections() {
+    let (Some(server), Some(clock)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let line = Line::start(ports::free_address(), server.endpoint().socket_address());
+    let [proxy, _ticking] = [line.endpoint(), clock.endpoint()]
+        .map(|server| Configuration::in_front_of(&server).section("upstreamPolicy", BRISK).start());
+    let (mut pool, dn) = (proxy.endpoint().connect(), Slapd::dn("service"));
+    assert_eq!(pool.bind(&dn, RIGHT), 0);
+    line.set(State::Full);
+    during_checks(&clock, || {});
+    assert_eq!((proxy.metric("bindproxy_upstream_up", &[]), pool.who_am_i()), (0.0, format!("dn:{dn}")));
+}
+
+#[test]
+fn no_client_makes_a_server_sick_by_its_choice_of_names() {
+    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let front = Front::before(first.endpoint(), Arc::new(RefersAbroad));
+    let (proxy, mut number) = (two(&front.endpoint(), &second).start(), 0);
+    during_checks(&first, || {
+        number += 1;
+        for name in [format!("uid=x{number},ou=abroad,{SUFFIX}"), format!("uid=x{number},ou=abroad,o=other")] {
+            assert_eq!(login(&proxy.endpoint(), &name, "any"), 10);
+        }
+    });
+    assert!(!is_sick(&proxy), "{}", proxy.log());
+}
+
+/// slapd itself refers no bind.
+struct RefersAbroad;
+
+impl Script for RefersAbroad {
+    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
+        if request.login().is_some_and(|(name, _)| name.contains("ou=abroad")) {
+            let result = ber::constructed(0x61, &[&ber::integer(0x0A, 10), &ber::octets(""), &ber::octets("")]);
+            return Ok(request::message(request.message_id(), &result));
+        }
+        Ok(server.pass(request)?.octets())
+    }
+}
+
+#[test]
+fn the_reading_account_does_not_log_in_for_each_check() {
+    let (Some(server), scratch) = (slapd(Settings::default()), Scratch::new("reader")) else { return };
+    let _proxy =
+        with_reader(Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK), &scratch).start();
+    during_checks(&server, || {});
+    assert_eq!(server.binds(&Slapd::dn("reader")), 2, "for the survey, and for all checks");
+}

@@ -1,0 +1,92 @@
+//! Clients that stay connected follow the servers, and do not hold up a stop.
+
+use bindproxy_tests::ber;
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::request::{self, Scope};
+use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::line::State;
+use crate::server::{RIGHT, Server, slapd};
+use crate::site::{BRISK, Site};
+
+fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
+    client
+        .frames_to_end()
+        .iter()
+        .filter(|frame| frame.is_final())
+        .map(|frame| (frame.message_id(), frame.code()))
+        .collect()
+}
+
+#[test]
+fn a_pool_is_cut_off_from_a_frozen_server_although_there_is_no_other() {
+    for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
+        let (Some(server), dn) = (slapd(Settings::default()), Slapd::dn("service")) else { return };
+        let policy = format!("{BRISK}, sharing: {{{sharing}}}");
+        let proxy = Configuration::in_front_of(&server.endpoint())
+            .section("upstreamPolicy", &policy)
+            .argument("--workers=2")
+            .start();
+        let mut pool = [(); 8].map(|()| proxy.endpoint().connect());
+        assert!(pool.iter_mut().all(|client| client.bind(&dn, RIGHT) == 0));
+        let [waiting, idle, ..] = &mut pool;
+        if sharing != "mode: Off" {
+            proxy.wait_for_metric("bindproxy_shared_sessions", &[], 8.0);
+        }
+        server.process().freeze();
+        waiting.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("sn"), &[], 0)));
+        assert_eq!(codes_to_end(waiting), [(2, 52), (0, 52)], "{sharing}");
+        assert_eq!(codes_to_end(idle), [(0, 52)], "{sharing}");
+    }
+}
+
+#[test]
+fn a_reset_of_all_connections_costs_one_login() {
+    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let mut servers = [first, second];
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let (proxy, dn) = (site.by_upstreams().argument("--workers=1").start(), Slapd::dn("person-0"));
+    let mut clients = [(); 6].map(|()| proxy.endpoint().connect());
+    assert!(clients.iter_mut().all(|client| client.bind(&dn, RIGHT) == 0));
+    site.lines[0].set(State::Reset);
+    let results = clients.each_mut().map(|client| client.bind(&dn, RIGHT));
+    assert_eq!(results[1..], [0; 5]);
+}
+
+#[test]
+fn clients_that_stay_return_to_the_better_priority() {
+    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let mut servers = [first, second].map(Server::Slapd);
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let Server::Slapd(first) = &site.servers[0] else { return };
+    site.lines[0].set(State::Refused);
+    let (proxy, dn) = (site.by_upstreams().section("upstreamPolicy", BRISK).start(), Slapd::dn("person-0"));
+    let [mut rebinding, mut anonymous, mut logged_in] = [(); 3].map(|()| proxy.endpoint().connect());
+    let list = request::search(PEOPLE, Scope::Subtree, &request::present("title"), &[], 0);
+    assert_eq!([rebinding.bind(&dn, RIGHT), anonymous.ask(&list).code(), logged_in.bind(&dn, RIGHT)], [0; 3]);
+
+    site.lines[0].set(State::Open);
+    wait::until_true("both to be back", PATIENCE, || {
+        assert_eq!([rebinding.bind(&dn, RIGHT), anonymous.ask(&list).code()], [0; 2]);
+        first.binds(&dn) > 0 && first.logged("(title=*)") > 0
+    });
+    assert_eq!(logged_in.who_am_i(), format!("dn:{dn}"), "a login that works is not ended");
+}
+
+#[test]
+fn a_search_that_never_ends_is_ended_at_a_stop() {
+    const SYNC_REQUEST: &str = "1.3.6.1.4.1.4203.1.9.1.1";
+    let Some(server) = slapd(Settings { provides_sync: true, ..Settings::default() }) else { return };
+    server.add_user("first-change", RIGHT);
+    let mut proxy = Configuration::in_front_of(&server.endpoint()).section("drain", "timeoutSeconds: 120").start();
+    let mut consumer = proxy.endpoint().connect();
+    let persist = request::control(SYNC_REQUEST, true, Some(&ber::sequence(&[&ber::integer(0x0A, 3)])));
+    let search = request::search(PEOPLE, Scope::Base, &request::present("objectClass"), &[], 0);
+    consumer.send(&request::message_with(1, &search, &[persist]));
+    assert!(!consumer.frame().is_final());
+    proxy.terminate();
+    assert_eq!(codes_to_end(&mut consumer), [(0, 52)]);
+    assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+}

@@ -1,0 +1,17 @@
+//! While one server is well, every client is served again within 30 s, however the others fail.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
+
+mod addresses;
+mod certificate;
+mod clients;
+mod empty;
+mod harmless;
+mod leaving;
+mod line;
+mod password_change;
+mod seeded;
+mod server;
+mod site;
+mod table;
+mod when_down;

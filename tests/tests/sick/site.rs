@@ -1,0 +1,147 @@
+//! Several servers behind their lines, of which one at a time gets sick.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::ldap::{Endpoint, Security};
+use bindproxy_tests::ports;
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Slapd;
+
+use crate::clients::Clients;
+use crate::line::{Line, State};
+use crate::server::{RIGHT, Server};
+
+pub(crate) const PROMISE: Duration = Duration::from_secs(30);
+/// For so long all clients must be served afterwards.
+const CALM: Duration = Duration::from_secs(5);
+/// Checks in a fifth of the time, for the tests that are not about the promise of 30 s.
+pub(crate) const BRISK: &str = "healthCheck: {intervalSeconds: 1}";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Illness {
+    Refused,
+    Reset,
+    Silent,
+    Frozen,
+    Slow,
+    Empty,
+    /// See [`Server::lose_database`].
+    NoDatabase,
+    Restarting,
+    BadCertificate,
+}
+
+pub(crate) const ILLNESSES: [Illness; 9] = {
+    use Illness::{BadCertificate, Empty, Frozen, NoDatabase, Refused, Reset, Restarting, Silent, Slow};
+    [Refused, Reset, Silent, Frozen, Slow, Empty, NoDatabase, Restarting, BadCertificate]
+};
+
+pub(crate) struct Site<'a> {
+    pub(crate) servers: &'a mut [Server],
+    /// All have the same port.
+    pub(crate) lines: Vec<Line>,
+    /// The authorities of all servers. `None` without TLS.
+    ca_file: Option<PathBuf>,
+    /// Has a certificate of another authority.
+    stranger: SocketAddr,
+    pub(crate) scratch: Scratch,
+}
+
+impl<'a> Site<'a> {
+    pub(crate) fn new(servers: &'a mut [Server], has_tls: bool) -> Option<Self> {
+        let (scratch, port) = (Scratch::new("sick"), ports::free());
+        let line = |server: &Server| {
+            let endpoint = if has_tls { server.ldaps() } else { server.endpoint() };
+            Line::start((ports::free_loopback(&[port]), port).into(), endpoint.socket_address())
+        };
+        let authority = |server: &Server| std::fs::read_to_string(server.ldaps().ca_file.unwrap()).unwrap();
+        let ca_file = has_tls.then(|| scratch.write("ca.crt", servers.iter().map(authority).collect::<String>()));
+        let stranger = Slapd::shared()?.ldaps().socket_address();
+        Some(Self { lines: servers.iter().map(line).collect(), servers, ca_file, stranger, scratch })
+    }
+
+    pub(crate) fn server_name(&self) -> String {
+        self.servers[0].ldaps().server_name
+    }
+
+    /// Returns a configuration with an upstream for each server, the first being the best.
+    pub(crate) fn by_upstreams(&self) -> Configuration {
+        self.lines.iter().enumerate().fold(Configuration::default(), |all, (number, line)| {
+            let endpoint = match &self.ca_file {
+                Some(file) => {
+                    Endpoint { server_name: self.server_name(), ..line.endpoint().secured(Security::Ldaps, file) }
+                }
+                None => line.endpoint(),
+            };
+            all.upstream(&format!("ldap{number}"), &endpoint, &format!("priority: {number}"))
+        })
+    }
+
+    /// Returns a configuration with one upstream, whose name has the addresses of all servers.
+    pub(crate) fn by_name(&self) -> Configuration {
+        let hosts: String = self.lines.iter().map(|line| format!("{} corp.test\n", line.address.ip())).collect();
+        let security = match &self.ca_file {
+            Some(file) => {
+                format!("tls: {{mode: LDAPS, serverName: {}, caFile: {}}}", self.server_name(), file.display())
+            }
+            None => "insecureAllowCleartext: true".to_owned(),
+        };
+        let fields = format!("name: corp, host: corp.test, port: {}, {security}", self.lines[0].address.port());
+        Configuration::default().hosts(&self.scratch.write("hosts", hosts)).written_upstream(&fields)
+    }
+
+    pub(crate) fn infect(&mut self, number: usize, illness: Illness) {
+        let (server, line) = (&mut self.servers[number], &self.lines[number]);
+        match illness {
+            Illness::Refused => line.set(State::Refused),
+            Illness::Reset => line.set(State::Reset),
+            Illness::Silent => line.set(State::Silent),
+            Illness::Slow => line.set(State::Slow),
+            Illness::BadCertificate => line.set(State::Diverted(self.stranger)),
+            Illness::Frozen => server.process().freeze(),
+            Illness::Empty => server.empty(),
+            Illness::NoDatabase => server.lose_database(),
+            Illness::Restarting => {
+                server.stop();
+                sleep(Duration::from_secs(2));
+                server.start_again();
+            }
+        }
+    }
+
+    pub(crate) fn heal(&mut self, number: usize, illness: Illness) {
+        let (server, line) = (&mut self.servers[number], &self.lines[number]);
+        match illness {
+            Illness::Frozen => server.process().thaw(),
+            Illness::Empty => {
+                // An import takes the database out of use.
+                line.set(State::Refused);
+                server.restore();
+            }
+            Illness::NoDatabase => server.find_database(),
+            _ => {}
+        }
+        line.set(State::Open);
+    }
+
+    /// Makes a server sick, and returns the time until all clients were served again.
+    pub(crate) fn suffer(&mut self, number: usize, illness: Illness, clients: &Clients) -> Result<Duration, String> {
+        let since = clients.now();
+        self.infect(number, illness);
+        sleep((since + PROMISE + CALM).saturating_sub(clients.now()));
+        let served = clients.served_again(since, since + PROMISE);
+        self.heal(number, illness);
+        served
+    }
+}
+
+/// Adds the reading account.
+pub(crate) fn with_reader(configuration: Configuration, scratch: &Scratch) -> Configuration {
+    let file = scratch.write("reader-password", RIGHT);
+    configuration
+        .section("directory", &format!("bindDN: \"{}\", passwordFile: {}", Slapd::dn("reader"), file.display()))
+}

@@ -1,0 +1,47 @@
+//! `whenDown`: a client with several addresses goes on to the next only if the connection fails.
+
+use std::process::Command;
+
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ports, process};
+
+use crate::server::{RIGHT, slapd};
+use crate::site::BRISK;
+
+#[test]
+fn a_listener_that_refuses_sends_libldap_on_and_opens_again_by_itself() {
+    let (Some(mut server), Some(other)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let (address, scratch, dn) = (ports::free_address(), Scratch::new("when-down"), Slapd::dn("person-0"));
+    let refusing = [Endpoint::tcp(address), Endpoint::unix(&scratch.join("socket"))];
+    let mut proxy = Configuration::in_front_of(&server.endpoint())
+        .listener(&format!("name: refusing, address: '{address}', whenDown: Refuse"))
+        .listener(&format!("name: socket, socket: {}, whenDown: Refuse", scratch.join("socket").display()))
+        .section("upstreamPolicy", BRISK)
+        .start();
+    let who_am_i = |first: &Endpoint| {
+        let addresses = format!("{} {}", first.url(), other.endpoint().url());
+        process::outcome(Command::new("ldapwhoami").args(["-x", "-H", &addresses, "-D", &dn, "-w", RIGHT])).0.code()
+    };
+    for round in 1..=2 {
+        let mut connected = refusing[0].connect();
+        assert_eq!(connected.who_am_i(), "");
+        server.stop();
+        wait::until_true("both to be closed", PATIENCE, || refusing.iter().all(|it| it.try_connect().is_err()));
+        assert_eq!([who_am_i(&refusing[0]), who_am_i(&proxy.endpoint())], [Some(0), Some(52)]);
+        assert_eq!((other.binds(&dn), connected.bind(&dn, RIGHT)), (round, 52));
+        assert_eq!(proxy.get("/readyz").unwrap().0, 200);
+
+        server.start_again();
+        wait::until_true("both to be open", PATIENCE, || refusing.iter().all(|it| it.try_connect().is_ok()));
+        assert_eq!(refusing.each_ref().map(|front| login(front, &dn, RIGHT)), [0, 0]);
+    }
+    server.stop();
+    wait::until_true("the listener to be closed", PATIENCE, || refusing[0].try_connect().is_err());
+    proxy.terminate();
+    assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+}
