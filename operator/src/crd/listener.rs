@@ -20,7 +20,7 @@ use super::{CaRef, ObjectName};
     validation = Rule::new("has(self.relay) || self.tls != 'TLS'")
         .message("only a listener with relay has tls TLS: write tls: LDAPS, or name one of relays as relay"),
     validation = Rule::new("self.proxyProtocol.mode == 'Disabled' || (has(self.proxyProtocol.trustedCIDRs) && self.proxyProtocol.trustedCIDRs.size() > 0)")
-        .message("proxyProtocol.mode V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header")
+        .message("proxyProtocol.mode V1 or V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Listener {
@@ -111,7 +111,7 @@ impl From<ListenerTls> for config::ListenerTls {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ProxyProtocol {
-    /// Disabled, or V2: every connection must begin with a PROXY header of version 2.
+    /// Disabled, or V1 or V2: every connection must begin with a PROXY header of that version.
     #[serde(default)]
     pub mode: ProxyProtocolMode,
     /// Networks of the load balancers, as in 10.0.0.0/8. Connections from other addresses are closed.
@@ -129,6 +129,7 @@ pub struct ProxyProtocol {
 pub enum ProxyProtocolMode {
     #[default]
     Disabled,
+    V1,
     V2,
 }
 

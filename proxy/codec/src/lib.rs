@@ -99,6 +99,8 @@ pub mod oid {
     pub const SD_FLAGS: &[u8] = b"1.2.840.113556.1.4.801";
     /// Tells the server on whose behalf a client acts (draft-wahl-ldap-session).
     pub const SESSION_TRACKING: &[u8] = b"1.3.6.1.4.1.21008.108.63.1";
+    /// LDAP_SERVER_FAST_BIND_OID ([MS-ADTS] 3.1.1.3.4.2.1), which a connection that has had a login is refused.
+    pub const FAST_BIND: &[u8] = b"1.2.840.113556.1.4.1781";
     /// RFC 2696.
     pub const PAGED_RESULTS: &[u8] = b"1.2.840.113556.1.4.319";
 

@@ -80,7 +80,7 @@ pub enum ListenerTls {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ProxyProtocol {
-    /// The version of the header: `V2`.
+    /// The version of the header: `V1` or `V2`.
     pub mode: ProxyProtocolMode,
     /// Networks of the load balancers, as in `10.0.0.0/8`. Connections from other addresses are closed.
     #[serde(rename = "trustedCIDRs")]
@@ -90,6 +90,8 @@ pub struct ProxyProtocol {
 /// The version of the PROXY protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ProxyProtocolMode {
+    /// The line of text of version 1, which nginx sends.
+    V1,
     /// The binary header of version 2.
     V2,
 }

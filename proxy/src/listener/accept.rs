@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bindproxy_core::time::Tick;
 use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::time::MissedTickBehavior;
@@ -18,11 +19,9 @@ use super::admission::{Admission, AdmissionLimits};
 use super::bind_sockets::{BACKLOG, BoundSocket};
 use super::handshake::{self, Accepted, AcceptedSocket};
 use super::when_down::{self, Reopening};
-use crate::codec::{build, code};
 use crate::config::ListenerTls;
-use crate::limit_log::Limit;
-use crate::metrics::CloseReason;
 use crate::net::descriptors;
+use crate::refusal::{Client, Closing, End};
 use crate::session::listener::ListenerContext;
 use crate::worker::{Job, Message, Shared, Worker};
 
@@ -152,12 +151,14 @@ async fn fault(worker: &Worker, listener: &ListenerContext, error: &io::Error) {
 fn place(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerContext>, admission: &Admission) {
     listener.metrics.accepted.inc();
     let Some(admitted) = admission.admit(worker.with_settings(AdmissionLimits::of)) else {
-        if worker.with_settings(|settings| settings.max_clients < settings.config.limits.max_connections) {
+        let closing = if worker.with_settings(|settings| settings.max_clients < settings.config.limits.max_connections)
+        {
             descriptors::tell_exhausted(worker.now());
+            Closing::Descriptors
         } else {
-            Limit::Connections.log(worker.now());
-        }
-        turn_away(socket, listener);
+            Closing::Connections
+        };
+        turn_away(socket, listener, &closing.into(), worker.now());
         return;
     };
     worker.shared.retirement.count(worker.with_settings(|settings| settings.config.limits.retire_after_sessions));
@@ -177,12 +178,12 @@ fn place(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerCon
 
 /// Tells a client that there are too many connections. The client of a relay does not speak LDAP, and an LDAPS client
 /// would need a handshake first, so these two get no message.
-fn turn_away(socket: AcceptedSocket, listener: &ListenerContext) {
-    listener.metrics.closed(CloseReason::Limit);
+fn turn_away(socket: AcceptedSocket, listener: &ListenerContext, end: &End, now: Tick) {
+    end.record(&listener.metrics, Client { source: socket.source(), listener: &listener.name, now });
     if listener.relay.is_some() || listener.tls == ListenerTls::LDAPS {
         return;
     }
-    let notice = build::notice_of_disconnection(code::BUSY, "too many connections");
+    let notice = end.notice().unwrap_or_default();
     // Best effort. The socket's send buffer is empty, so the write does not block.
     let _ = match socket {
         AcceptedSocket::Tcp(mut stream, _) => io::Write::write(&mut stream, &notice),

@@ -7,18 +7,22 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
+use bindproxy_core::store::Source;
 use tokio::net::{TcpStream, UnixStream};
 
 use super::admission::{AdmissionLimits, Admitted};
-use crate::config::ListenerTls;
-use crate::limit_log::Limit;
-use crate::metrics::CloseReason;
+use crate::config::{ListenerTls, ProxyProtocolMode};
 use crate::net::proxy_protocol::{self, Ends};
 use crate::net::stream::Transport;
+use crate::refusal::{Client, Closing, End};
 use crate::session::Session;
-use crate::session::listener::{ListenerContext, too_late};
+use crate::session::listener::ListenerContext;
 use crate::worker::Worker;
+
+/// A probe that only connects has left within this time, and is not logged.
+const PROBE_LEAVES: Duration = Duration::from_millis(250);
 
 /// An accepted connection on its way to the worker that will serve it.
 pub struct Accepted {
@@ -39,6 +43,27 @@ struct Guest {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,
     admitted: Admitted,
+    /// The peer, until a PROXY header has named the client.
+    source: Source,
+}
+
+impl Guest {
+    fn end(&self, end: &End) {
+        end.record(
+            &self.listener.metrics,
+            Client { source: self.source, listener: &self.listener.name, now: self.worker.now() },
+        );
+    }
+}
+
+impl AcceptedSocket {
+    #[must_use]
+    pub fn source(&self) -> Source {
+        match self {
+            Self::Tcp(_, address) | Self::Unix(_, Some(address)) => Source::from(*address),
+            Self::Unix(_, None) => Source::local(),
+        }
+    }
 }
 
 impl Drop for Guest {
@@ -47,7 +72,7 @@ impl Drop for Guest {
         self.worker.load.fetch_sub(1, Ordering::Relaxed);
         if std::thread::panicking() {
             self.worker.shared.metrics.panic();
-            self.listener.metrics.closed(CloseReason::Panic);
+            self.end(&End::Panic);
         }
     }
 }
@@ -63,7 +88,7 @@ struct Greeted {
 pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
     let Accepted { socket, listener, admitted } = accepted;
     listener.metrics.active.inc();
-    let mut guest = Guest { worker: worker.clone(), listener, admitted };
+    let mut guest = Guest { worker: worker.clone(), listener, admitted, source: socket.source() };
     // The runtime catches a panic in this task, so only this connection ends.
     tokio::task::spawn_local(async move {
         match greet(&mut guest, socket).await {
@@ -78,45 +103,48 @@ pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
                 }
                 Some(relay) => {
                     tokio::task::spawn_local(async move {
-                        let reason = relay.serve(&guest.worker, transport, announced).await;
-                        guest.listener.metrics.closed(reason);
+                        guest.end(&relay.serve(&guest.worker, transport, announced).await);
                     });
                 }
             },
-            Err(reason) => guest.listener.metrics.closed(reason),
+            Err(end) => guest.end(&end),
         }
     });
 }
 
-async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, CloseReason> {
+async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, End> {
     let (stream, peer) = match socket {
         AcceptedSocket::Unix(stream, address) => {
-            let stream = UnixStream::from_std(stream).map_err(|_| CloseReason::Client)?;
+            let stream = UnixStream::from_std(stream).map_err(|_| End::Client)?;
             let limits = guest.worker.with_settings(AdmissionLimits::of);
             if address.is_some_and(|address| !guest.admitted.attribute(address, limits)) {
-                Limit::ConnectionsPerClient.log(guest.worker.now());
-                return Err(CloseReason::Limit);
+                return Err(Closing::ConnectionsPerClient.into());
             }
             return Ok(Greeted { transport: Transport::Unix(stream), address, announced: None });
         }
-        AcceptedSocket::Tcp(stream, peer) => (TcpStream::from_std(stream).map_err(|_| CloseReason::Client)?, peer),
+        AcceptedSocket::Tcp(stream, peer) => (TcpStream::from_std(stream).map_err(|_| End::Client)?, peer),
     };
     let limit = guest.worker.with_settings(|settings| settings.config.limits.handshake_timeout_seconds.duration());
     let began = guest.worker.now();
     let announced = match &guest.listener.proxy_protocol {
         None => None,
-        Some(trusted) => {
+        Some((mode, trusted)) => {
             if !trusted.iter().any(|network| network.contains(peer)) {
-                return Err(CloseReason::UntrustedProxyHeader);
+                let first = tokio::time::timeout(PROBE_LEAVES.min(limit), stream.peek(&mut [0])).await;
+                return Err(if let Ok(Ok(0) | Err(_)) = first {
+                    End::LeftUntrusted
+                } else {
+                    Closing::UntrustedAddress.into()
+                });
             }
-            tokio::time::timeout(limit, take_proxy_header(&stream)).await.map_err(|_| too_late(&guest.worker))??
+            tokio::time::timeout(limit, take_proxy_header(&stream, *mode)).await.map_err(|_| Closing::Handshake)??
         }
     };
     let address = announced.map_or(peer, |ends| ends.client.ip());
+    guest.source = Source::from(address);
     let limits = guest.worker.with_settings(AdmissionLimits::of);
     if !guest.admitted.attribute(address, limits) {
-        Limit::ConnectionsPerClient.log(guest.worker.now());
-        return Err(CloseReason::Limit);
+        return Err(Closing::ConnectionsPerClient.into());
     }
     let transport = match guest.listener.tls {
         ListenerTls::Disabled | ListenerTls::StartTLS => Transport::Tcp(stream),
@@ -129,28 +157,26 @@ async fn greet(guest: &mut Guest, socket: AcceptedSocket) -> Result<Greeted, Clo
 }
 
 /// Reads exactly the header from the stream, because a TLS handshake may follow.
-async fn take_proxy_header(stream: &TcpStream) -> Result<Option<Ends>, CloseReason> {
+async fn take_proxy_header(stream: &TcpStream, mode: ProxyProtocolMode) -> Result<Option<Ends>, End> {
     let mut peeked = vec![0_u8; proxy_protocol::MAX_HEADER_OCTETS];
     let mut known = 0;
     loop {
-        let received = peek_more(stream, &mut peeked, known).await.map_err(|_| CloseReason::Client)?;
+        let received = peek_more(stream, &mut peeked, known).await.map_err(|_| End::Client)?;
         if received == 0 {
-            return Err(CloseReason::Client);
+            return Err(End::Client);
         }
         known = received;
-        let header = proxy_protocol::parse(&peeked[..received]).map_err(|error| {
-            tracing::debug!(%error, "invalid PROXY header");
-            CloseReason::ProtocolError
-        })?;
+        let header = proxy_protocol::parse(mode, &peeked[..received]);
+        let header = header.map_err(|error| End::Explained(Closing::ProxyHeader, error.to_string()))?;
         if let Some(header) = header {
             let mut taken = 0;
             while taken < header.octets {
-                stream.readable().await.map_err(|_| CloseReason::Client)?;
+                stream.readable().await.map_err(|_| End::Client)?;
                 match stream.try_read(&mut peeked[..header.octets - taken]) {
-                    Ok(0) => return Err(CloseReason::Client),
+                    Ok(0) => return Err(End::Client),
                     Ok(read) => taken += read,
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                    Err(_) => return Err(CloseReason::Client),
+                    Err(_) => return Err(End::Client),
                 }
             }
             return Ok(header.ends);
@@ -167,7 +193,7 @@ async fn peek_more(stream: &TcpStream, buffer: &mut [u8], known: usize) -> io::R
         }
         // Polls for the rest of a header that arrives in pieces, because no event reports "more than before". In
         // practice a header is one packet.
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
@@ -196,7 +222,7 @@ mod tests {
             worker.load.fetch_add(1, Ordering::Relaxed);
             listener.metrics.active.inc();
             let admitted = admission.admit(limits).unwrap();
-            let guest = Guest { worker: worker.clone(), listener: listener.clone(), admitted };
+            let guest = Guest { worker: worker.clone(), listener: listener.clone(), admitted, source: Source::local() };
             let connection = tokio::task::spawn_local(async move {
                 let _guest = guest;
                 panic!("on purpose: this is what the test is about");

@@ -1,8 +1,10 @@
-//! Reads and writes the header of the PROXY protocol, version 2 (HAProxy's specification, section 2.2). Pure.
+//! Reads both headers of the PROXY protocol (HAProxy's specification, section 2), and writes that of version 2. Pure.
 
 use std::net::{IpAddr, SocketAddr};
 
 use thiserror::Error;
+
+use crate::config::ProxyProtocolMode;
 
 /// Size of the fixed part: signature, version and command, family, length.
 const FIXED_OCTETS: usize = 16;
@@ -10,6 +12,8 @@ const FIXED_OCTETS: usize = 16;
 /// and real load balancers add TLVs of a few hundred octets.
 pub const MAX_HEADER_OCTETS: usize = 4_096;
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
+const TEXT_SIGNATURE: &[u8] = b"PROXY ";
+const MAX_TEXT_OCTETS: usize = 107;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProxyHeader {
@@ -38,8 +42,10 @@ impl Ends {
 
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum ProxyHeaderError {
-    #[error("no PROXY protocol v2 signature")]
+    #[error("it sent no header")]
     NoSignature,
+    #[error("it sent the header of mode {0:?}")]
+    OtherVersion(ProxyProtocolMode),
     /// The header is longer than [`MAX_HEADER_OCTETS`].
     #[error("the header is too long: {0} octets")]
     TooLong(usize),
@@ -52,11 +58,49 @@ const LOCAL: u8 = 0x20;
 
 /// Parses the header at the start of `octets`. Returns `Ok(None)` if it is incomplete, and an error as soon as the
 /// octets cannot be the start of a header.
-pub fn parse(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
-    let known = octets.len().min(SIGNATURE.len());
-    if octets[..known] != SIGNATURE[..known] {
-        return Err(ProxyHeaderError::NoSignature);
+pub fn parse(mode: ProxyProtocolMode, octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
+    match version_of(octets) {
+        _ if octets.is_empty() => Ok(None),
+        None => Err(ProxyHeaderError::NoSignature),
+        Some(other) if other != mode => Err(ProxyHeaderError::OtherVersion(other)),
+        Some(ProxyProtocolMode::V1) => parse_text(octets),
+        Some(ProxyProtocolMode::V2) => parse_binary(octets),
     }
+}
+
+/// Returns the version of the header that `octets` may be the start of.
+#[must_use]
+pub fn version_of(octets: &[u8]) -> Option<ProxyProtocolMode> {
+    let agrees = |signature: &[u8]| signature.iter().zip(octets).all(|(expected, found)| expected == found);
+    if agrees(SIGNATURE) {
+        Some(ProxyProtocolMode::V2)
+    } else {
+        agrees(TEXT_SIGNATURE).then_some(ProxyProtocolMode::V1)
+    }
+}
+
+fn parse_text(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
+    let Some(end) = octets.iter().take(MAX_TEXT_OCTETS).position(|octet| *octet == b'\n') else {
+        return if octets.len() < MAX_TEXT_OCTETS { Ok(None) } else { Err(ProxyHeaderError::TooLong(octets.len())) };
+    };
+    // The library's errors quote the input, which a stranger has chosen.
+    let malformed = || ProxyHeaderError::Malformed("the line is no header of version 1".to_owned());
+    let line = octets.get(..=end).filter(|line| line.ends_with(b"\r\n")).ok_or_else(malformed)?;
+    let ends = match ppp::v1::Header::try_from(line).map_err(|_| malformed())?.addresses {
+        ppp::v1::Addresses::Tcp4(it) => Some(Ends::new(
+            (it.source_address, it.source_port).into(),
+            (it.destination_address, it.destination_port).into(),
+        )),
+        ppp::v1::Addresses::Tcp6(it) => Some(Ends::new(
+            (it.source_address, it.source_port).into(),
+            (it.destination_address, it.destination_port).into(),
+        )),
+        ppp::v1::Addresses::Unknown => None,
+    };
+    Ok(Some(ProxyHeader { octets: line.len(), ends }))
+}
+
+fn parse_binary(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
     let Some(fixed) = octets.get(..FIXED_OCTETS) else { return Ok(None) };
     let total = FIXED_OCTETS + usize::from(u16::from_be_bytes([fixed[14], fixed[15]]));
     if total > MAX_HEADER_OCTETS {
@@ -118,6 +162,28 @@ pub fn header(ends: Option<Ends>) -> Vec<u8> {
 mod tests {
     use super::*;
 
+    fn parse(octets: &[u8]) -> Result<Option<ProxyHeader>, ProxyHeaderError> {
+        super::parse(ProxyProtocolMode::V2, octets)
+    }
+
+    #[test]
+    fn a_line_of_version_1_is_read_up_to_its_end() {
+        let parse = |octets: &[u8]| super::parse(ProxyProtocolMode::V1, octets);
+        let line = b"PROXY TCP4 192.0.2.7 10.0.0.1 12345 389\r\n";
+        (0..line.len()).for_each(|end| assert_eq!(parse(&line[..end]), Ok(None), "{end}"));
+        assert_eq!(parse(&[line, &b"\x30\xFF"[..]].concat()), Ok(Some(ProxyHeader { octets: 41, ends: Some(ends()) })));
+        assert_eq!(
+            parse(b"PROXY TCP6 ::ffff:192.0.2.7 ::ffff:10.0.0.1 12345 389\r\n").unwrap().unwrap().ends,
+            Some(ends())
+        );
+        assert_eq!(parse(b"PROXY UNKNOWN\r\n"), Ok(Some(ProxyHeader { octets: 15, ends: None })));
+        for wrong in
+            [&b"PROXY TCP4 a b 1 2\r\n"[..], b"PROXY UNKNOWN\n", b"PROXY \r\xFF\r\n", &b"PROXY ".repeat(18), &example()]
+        {
+            assert!(parse(wrong).is_err(), "{wrong:?}");
+        }
+    }
+
     fn ends() -> Ends {
         Ends { client: "192.0.2.7:12345".parse().unwrap(), server: "10.0.0.1:389".parse().unwrap() }
     }
@@ -159,7 +225,7 @@ mod tests {
     #[test]
     fn anything_else_is_refused() {
         assert_eq!(parse(&[0x30, 12]), Err(ProxyHeaderError::NoSignature));
-        assert_eq!(parse(b"PROXY TCP4"), Err(ProxyHeaderError::NoSignature));
+        assert_eq!(parse(b"PROXY TCP4"), Err(ProxyHeaderError::OtherVersion(ProxyProtocolMode::V1)));
         let mut long = SIGNATURE.to_vec();
         long.extend([0x21, 0x11, 0xFF, 0xFF]);
         assert_eq!(parse(&long), Err(ProxyHeaderError::TooLong(16 + 65_535)));

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use super::Relay;
 use super::dial::{Choice, Connection};
-use crate::limit_log::Limit;
-use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::net::proxy_protocol::Ends;
 use crate::net::stream::Transport;
+use crate::refusal::{Closing, End};
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, Phase, SessionHandle};
 
@@ -20,9 +19,9 @@ use crate::worker::sessions::{Command, Phase, SessionHandle};
 const HALF_CLOSED: Duration = Duration::from_secs(60);
 
 /// The end of a connection between a client and a target.
-enum End {
+enum Outcome {
     /// Both sides have finished, or the connection was idle for too long.
-    Regular(CloseReason),
+    Regular(End),
     /// The process stops.
     Cut,
     ClientBroke(io::Error),
@@ -30,9 +29,9 @@ enum End {
 }
 
 impl Relay {
-    /// Serves a client until its connection ends, and returns the reason. `announced` holds the addresses of a PROXY
+    /// Serves a client until its connection ends, and returns how. `announced` holds the addresses of a PROXY
     /// header.
-    pub async fn serve(&self, worker: &Worker, mut client: Transport, announced: Option<Ends>) -> CloseReason {
+    pub async fn serve(&self, worker: &Worker, mut client: Transport, announced: Option<Ends>) -> End {
         let handle = worker.sessions.enter(worker.now());
         handle.work();
         let dialer = &worker.shared.dialer;
@@ -40,7 +39,7 @@ impl Relay {
         loop {
             // The future of connecting is large and short-lived. Boxed, it takes no memory from an idle connection.
             let Some(Connection { stream: mut target, _counted }) = Box::pin(choice.connect(dialer)).await else {
-                return CloseReason::UpstreamLost;
+                return Closing::NoRelayTarget.into();
             };
             let mut carrying = Carrying {
                 relay: self,
@@ -51,24 +50,22 @@ impl Relay {
             };
             handle.limit_idle(carrying.idle_limit);
             match poll_fn(|cx| carrying.poll(cx, &mut client, &mut target)).await {
-                End::Regular(reason) => return reason,
-                End::Cut => {
+                Outcome::Regular(end) => return end,
+                Outcome::Cut => {
                     client.reset();
                     target.reset();
-                    return CloseReason::Drain;
+                    return End::Drain;
                 }
-                End::ClientBroke(error) => {
+                Outcome::ClientBroke(error) => {
                     target.reset();
-                    // rustls reports TLS errors of the peer as invalid data.
-                    let is_tls = error.kind() == io::ErrorKind::InvalidData;
-                    return if is_tls { CloseReason::TlsError } else { CloseReason::Client };
+                    return End::of_read(&error);
                 }
                 // The target accepted the connection and ended before it served it, for example in a restart. The
                 // client has noticed nothing yet.
-                End::TargetBroke if !carrying.exchange.has_begun() => {}
-                End::TargetBroke => {
+                Outcome::TargetBroke if !carrying.exchange.has_begun() => {}
+                Outcome::TargetBroke => {
                     client.reset();
-                    return CloseReason::UpstreamLost;
+                    return Closing::RelayTargetLost.into();
                 }
             }
         }
@@ -85,13 +82,10 @@ struct Carrying<'a> {
 }
 
 impl Carrying<'_> {
-    fn poll(&mut self, cx: &mut Context<'_>, client: &mut Transport, target: &mut Transport) -> Poll<End> {
+    fn poll(&mut self, cx: &mut Context<'_>, client: &mut Transport, target: &mut Transport) -> Poll<Outcome> {
         match self.handle.take_command() {
-            Some(Command::CloseIdle) => {
-                Limit::RelayIdle.log(self.worker.now());
-                return Poll::Ready(End::Regular(CloseReason::Idle));
-            }
-            Some(Command::Close) => return Poll::Ready(End::Cut),
+            Some(Command::CloseIdle) => return Poll::Ready(Outcome::Regular(Closing::RelayIdle.into())),
+            Some(Command::Close) => return Poll::Ready(Outcome::Cut),
             // The others concern LDAP, or wait for a moment between two requests, which a relay cannot see.
             Some(
                 Command::Drain
@@ -106,8 +100,8 @@ impl Carrying<'_> {
         }
         let carried = match self.exchange.carry(cx, client, target, &mut self.worker.scratch.borrow_mut().read) {
             Ok(carried) => carried,
-            Err(Broken::Client(error)) => return Poll::Ready(End::ClientBroke(error)),
-            Err(Broken::Server) => return Poll::Ready(End::TargetBroke),
+            Err(Broken::Client(error)) => return Poll::Ready(Outcome::ClientBroke(error)),
+            Err(Broken::Server) => return Poll::Ready(Outcome::TargetBroke),
         };
         if carried.any {
             self.relay.metrics.received.inc_by(carried.from_client as u64);
@@ -115,7 +109,7 @@ impl Carrying<'_> {
             self.handle.touch(self.worker.now());
         }
         match (self.exchange.client_has_finished(), self.exchange.server_has_finished()) {
-            (true, true) => return Poll::Ready(End::Regular(CloseReason::Client)),
+            (true, true) => return Poll::Ready(Outcome::Regular(End::Client)),
             (true, false) | (false, true) if self.idle_limit.is_zero() => self.handle.limit_idle(HALF_CLOSED),
             (true, false) | (false, true | false) => {}
         }

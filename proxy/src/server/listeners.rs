@@ -84,7 +84,8 @@ fn listener_context(shared: &Shared, listener: &Listener, relays: &Relays) -> Ar
     let trusted = listener.proxy_protocol.as_ref().map(|proxy_protocol| {
         // The networks were validated when the file was loaded. An invalid one would be left out, so it trusts no
         // client.
-        proxy_protocol.trusted_cidrs.iter().filter_map(|network| network.parse::<Cidr>().ok()).collect()
+        let networks = proxy_protocol.trusted_cidrs.iter().filter_map(|network| network.parse::<Cidr>().ok());
+        (proxy_protocol.mode, networks.collect())
     });
     Arc::new(ListenerContext {
         name: listener.name.as_str().into(),

@@ -8,8 +8,8 @@ use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTag;
 
 use super::Session;
-use super::forward_bind::Unanswered;
 use crate::codec::bind::Bind;
+use crate::refusal::ErrorAnswer;
 use crate::upstream::reader::{ReadError, Reader};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
@@ -26,7 +26,7 @@ impl Session {
     ///
     /// # Errors
     /// There is no connection to a directory.
-    pub(super) async fn read_account(&mut self, bind: &Bind, is_needed: bool) -> Result<Read, Unanswered> {
+    pub(super) async fn read_account(&mut self, bind: &Bind, is_needed: bool) -> Result<Read, ErrorAnswer> {
         let worker = self.worker.clone();
         let (reader, timeout, written) = worker.with_settings(|settings| {
             let written = settings.config.lockout_policy.as_ref().map(Lockout::from);
@@ -70,7 +70,7 @@ impl Session {
         bind: &Bind,
         reader: &Reader,
         limit: Duration,
-    ) -> Result<(Arc<str>, Result<AccountState, ReadError>), Unanswered> {
+    ) -> Result<(Arc<str>, Result<AccountState, ReadError>), ErrorAnswer> {
         let (worker, is_dedicated) = (self.worker.clone(), self.dedicated.is_some());
         let attached = self.attach_for_bind(bind).await?;
         let server = attached.target().name.clone();

@@ -10,8 +10,9 @@ use super::sharing::{Class, is_harmless, is_listing};
 use super::state::Login;
 use super::{Flow, Session};
 use crate::codec::frame::Peek;
-use crate::codec::{build, code};
-use crate::metrics::{CloseReason, Operation, OwnReason, RequestResult, UpstreamResult};
+use crate::codec::{extended, oid};
+use crate::metrics::{Operation, OwnReason, RequestResult, UpstreamResult};
+use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ServerState;
 use crate::upstream::pool::{CheckoutError, Need};
@@ -19,9 +20,7 @@ use crate::upstream::shared::membership::Membership;
 use crate::upstream::target::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
 
-const LOST: &str = "the connection to the directory was lost";
-const LOGIN_LOST: Flow =
-    Flow::Dismiss(CloseReason::UpstreamLost, code::UNAVAILABLE, "the connection to the directory was lost; bind again");
+const LOGIN_LOST: Flow = Flow::Dismiss(End::Closed(Closing::LoginLost));
 
 impl Session {
     /// Prepares the attached connection for a request. Returns false if that takes [`Self::attach_for`].
@@ -81,7 +80,7 @@ impl Session {
                 CheckoutError::Unavailable
             }
         };
-        self.refuse_request(request, code_of(&error), &error.to_string());
+        self.refuse_request(request, error);
         Flow::Continue
     }
 
@@ -100,33 +99,32 @@ impl Session {
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
             Class::Shared | Class::Own(_) => {}
         }
+        let extended = extended::parse_request(&self.client.unread[..request.total], request);
+        let need = if extended.is_ok_and(|it| it.oid == oid::FAST_BIND) { Need::Unused } else { Need::Anonymous };
         Ok(Attachment::Own(
-            worker.pool.checkout(Need::Anonymous, last.as_deref()).await?,
+            worker.pool.checkout(need, last.as_deref()).await?,
             Some(worker.groups.anonymous_membership()),
         ))
     }
 
     /// Finds a connection for a logged-in session among those of its group.
     async fn attach_in_group(&mut self, request: &Peek, class: Class) -> Flow {
-        const NEEDS_OWN: &str = "the request needs a connection of its own; bind again";
         let Some(Attachment::Shared(channel)) = &mut self.attached else { return LOGIN_LOST };
         let metrics = &self.worker.shared.metrics.sharing;
         if !channel.has_paging_place() {
             self.paging = Paging::default();
         }
-        let (code, text, flow) = match class {
-            _ if !channel.has_connection() => (code::UNAVAILABLE, LOST, LOGIN_LOST),
+        let (refusal, flow) = match class {
+            _ if !channel.has_connection() => (Refusal::ConnectionLost, LOGIN_LOST),
             Class::Shared => return Flow::Continue,
             Class::Paged if !self.paging.allows(&self.client.unread[..request.total], request) => {
-                (code::UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old", Flow::Continue)
+                (Refusal::OldCookie, Flow::Continue)
             }
             Class::Paged => {
                 if channel.take_paging_place().await || !channel.has_connection() {
                     return Flow::Continue;
                 }
-                let text =
-                    "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections";
-                (code::BUSY, text, Flow::Continue)
+                (Refusal::NoPagingPlace, Flow::Continue)
             }
             Class::Own(reason) => {
                 if let Some(own) = channel.claim().await {
@@ -135,14 +133,13 @@ impl Session {
                     return Flow::Continue;
                 }
                 // Programs do not read the text, but they do bind again after a disconnection.
-                (code::BUSY, NEEDS_OWN, Flow::Dismiss(CloseReason::UpstreamLost, code::BUSY, NEEDS_OWN))
+                (Refusal::NeedsOwnConnection, Flow::Dismiss(Closing::NeedsOwnConnection.into()))
             }
         };
-        if code == code::BUSY {
+        if matches!(refusal, Refusal::NoPagingPlace | Refusal::NeedsOwnConnection) {
             metrics.refused.inc();
-            tracing::info!(source = %self.source, "a client cannot share: {text}");
         }
-        self.refuse_request(request, code, text);
+        self.refuse_request(request, refusal);
         flow
     }
 
@@ -210,11 +207,10 @@ impl Session {
     fn refuse_unattached(&mut self, request: &Peek, held: HeldByClients) -> Flow {
         self.worker.shared.metrics.pool_queue().timeouts.inc();
         let is_over = self.worker.with_settings(|settings| settings.targets.has_room_again(&held));
-        self.refuse_request(request, code::BUSY, &CheckoutError::from(held).to_string());
+        self.refuse_request(request, CheckoutError::from(held));
         if is_over {
             // The proxy cannot restore the login without the password, so the client must bind again.
-            let text = "connections to the directory are available again; bind again";
-            return Flow::Dismiss(CloseReason::UpstreamLost, code::UNAVAILABLE, text);
+            return Flow::Dismiss(Closing::RoomAgain.into());
         }
         Flow::Continue
     }
@@ -238,12 +234,11 @@ impl Session {
     /// bound must end unless its group has another connection: the proxy cannot restore a login without the password.
     /// So must an anonymous one between two pages, because 389 DS takes an unknown cookie for a search without paging.
     pub(super) fn lose_upstream(&mut self, detail: &str) -> Flow {
-        const TOO_SLOW: &str = "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
         let was_paging = std::mem::take(&mut self.paging).is_open();
         self.last_server = None;
         if let Some(attached) = self.attached.take() {
             let is_cut_off = matches!(&attached, Attachment::Shared(channel) if channel.is_cut_off());
-            let (code, text) = if is_cut_off { (code::BUSY, TOO_SLOW) } else { (code::UNAVAILABLE, LOST) };
+            let refusal = if is_cut_off { Refusal::Backlog } else { Refusal::ConnectionLost };
             tracing::debug!(upstream = %attached.target().name, detail, "upstream connection lost");
             if !is_cut_off && !self.operations.is_empty() {
                 attached.address().note_loss(self.worker.now());
@@ -252,20 +247,17 @@ impl Session {
                 let kind = Operation::from_tag(operation.request);
                 attached.target().metrics.request(kind, UpstreamResult::ConnectionLost);
                 self.worker.shared.metrics.request(kind, RequestResult::Error);
-                let answer = build::fault_response(operation.message_id, operation.request, code, text);
+                let answer = self.error_for(operation.message_id, operation.request, refusal);
                 // If a message was being streamed, it is incomplete, so the client could not read an answer after it.
                 if !attached.is_mid_message() {
-                    self.client.queue().extend_from_slice(&answer.unwrap_or_default());
+                    self.client.queue().extend_from_slice(&answer);
                 }
             }
-            if is_cut_off {
-                tracing::info!(source = %self.source, "a client cannot share: {text}");
-            }
-            if attached.is_mid_message() {
-                return Flow::End(CloseReason::UpstreamLost);
-            }
-            if is_cut_off {
-                return Flow::Dismiss(CloseReason::UpstreamLost, code, text);
+            match (is_cut_off, attached.is_mid_message()) {
+                (true, true) => return Flow::End(Closing::Backlog.into()),
+                (true, false) => return Flow::Dismiss(Closing::Backlog.into()),
+                (false, true) => return Flow::End(End::Explained(Closing::AnswerCutShort, detail.to_owned())),
+                (false, false) => {}
             }
             if let Attachment::Shared(mut channel) = attached
                 && channel.has_connection()
@@ -279,18 +271,19 @@ impl Session {
     }
 
     /// Answers the client's next request with the reason for the missing connection, and removes it.
-    fn refuse_request(&mut self, request: &Peek, code: u32, text: &str) {
-        let answer = build::fault_response(request.message_id, request.op, code, text);
-        self.answer_between_messages(&answer.unwrap_or_default());
+    fn refuse_request(&mut self, request: &Peek, error: impl Into<ErrorAnswer>) {
+        self.answer_between_messages(&self.error_for(request.message_id, request.op, error));
         self.worker.shared.metrics.request(Operation::from_tag(request.op), RequestResult::Error);
         self.client.unread = self.client.unread.get(request.total..).unwrap_or_default().to_vec();
     }
 }
 
-/// Returns the result code for a client that gets no connection.
-pub(super) fn code_of(error: &CheckoutError) -> u32 {
-    match error {
-        CheckoutError::Busy | CheckoutError::Held(_) => code::BUSY,
-        CheckoutError::Unavailable => code::UNAVAILABLE,
+impl From<CheckoutError> for ErrorAnswer {
+    fn from(error: CheckoutError) -> Self {
+        match error {
+            CheckoutError::Busy => Refusal::AllInUse.into(),
+            CheckoutError::Held(_) => Refusal::HeldByClients.telling(error.to_string()),
+            CheckoutError::Unavailable => Refusal::NoServer.into(),
+        }
     }
 }

@@ -9,13 +9,14 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::Verdict;
 use rand::RngExt;
 
-use super::bind_plan::{BindPlan, Refusal};
-use super::forward_bind::{Answer, Unanswered};
+use super::bind_plan::BindPlan;
+use super::forward_bind::Answer;
 use super::state::Login;
 use super::{Flow, Session};
 use crate::codec::bind::Bind;
-use crate::codec::{build, code};
+use crate::codec::op;
 use crate::metrics::{BindDecision, BindResult};
+use crate::refusal::{ErrorAnswer, Refusal};
 
 impl Session {
     pub(super) async fn exchange_bind(&mut self, bind: Bind, plan: BindPlan) -> Flow {
@@ -26,7 +27,7 @@ impl Session {
             BindPlan::Decide(attempt, step) => self.decide(&bind, attempt, step).await,
             BindPlan::Forward => match Box::pin(self.ask_directory(&bind)).await {
                 Ok(answer) => Box::pin(self.pass_answer(&bind, answer)).await,
-                Err(Unanswered { code, text }) => self.answer_unavailable(&bind, code, &text),
+                Err(error) => self.answer_unavailable(&bind, error),
             },
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(&bind, layer).await,
             BindPlan::Refuse(refusal) => self.refuse(&bind, refusal),
@@ -36,7 +37,7 @@ impl Session {
     }
 
     /// Sends the bind, and gives the session the login that follows from the answer.
-    pub(super) async fn ask_directory(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
+    pub(super) async fn ask_directory(&mut self, bind: &Bind) -> Result<Answer, ErrorAnswer> {
         self.note_bind_for_searches();
         let answer = self.send_bind(bind).await?;
         self.login = Login::after(bind, answer.verdict.as_ref());
@@ -76,24 +77,19 @@ impl Session {
         self.record_suppressed(key, bind.name(), password, decision, self.worker.now());
     }
 
-    pub(super) fn answer_unavailable(&mut self, bind: &Bind, code: u32, text: &str) {
-        self.become_anonymous();
-        self.client.queue().extend_from_slice(&build::bind_response(bind.message_id(), code, text));
+    pub(super) fn answer_unavailable(&mut self, bind: &Bind, error: impl Into<ErrorAnswer>) {
+        self.answer_with_error(bind, error);
         self.count_bind(BindDecision::Unavailable, BindResult::Error);
     }
 
     fn refuse(&mut self, bind: &Bind, refusal: Refusal) {
-        self.become_anonymous();
-        let (code, text) = match refusal {
-            Refusal::Unauthenticated => {
-                (code::UNWILLING_TO_PERFORM, "unauthenticated bind (name without password) is not allowed")
-            }
-            Refusal::External => (
-                code::AUTH_METHOD_NOT_SUPPORTED,
-                "SASL EXTERNAL is not possible through this proxy: it would log the client in as the proxy",
-            ),
-        };
-        self.client.queue().extend_from_slice(&build::bind_response(bind.message_id(), code, text));
+        self.answer_with_error(bind, refusal);
         self.count_bind(BindDecision::LocalRefusal, BindResult::Other);
+    }
+
+    fn answer_with_error(&mut self, bind: &Bind, error: impl Into<ErrorAnswer>) {
+        self.become_anonymous();
+        let answer = self.error_for(bind.message_id(), op::BIND_REQUEST, error);
+        self.client.queue().extend_from_slice(&answer);
     }
 }

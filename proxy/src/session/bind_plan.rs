@@ -14,6 +14,7 @@ use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::config::CacheMode;
 use crate::gate::{Attempt, Presented, Step};
 use crate::metrics::{BindDecision, BindResult};
+use crate::refusal::Refusal;
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
@@ -36,15 +37,6 @@ pub enum Layer {
     Never,
     /// The client's next octet shows whether there is one.
     Possible,
-}
-
-/// The kinds of binds that the proxy refuses itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// A name without a password, which the configuration forbids.
-    Unauthenticated,
-    /// SASL EXTERNAL, which would give the proxy's own identity to the client.
-    External,
 }
 
 impl std::fmt::Debug for BindPlan {

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use bindproxy_core::time::Tick;
 
-use super::close::reason_of;
 use super::{Flow, Session};
-use crate::metrics::CloseReason;
 use crate::net::carry::{Broken, Exchange};
 use crate::net::stream::Liveness;
+use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::target::address_health::Advice;
@@ -19,6 +18,7 @@ use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.
 const QUIET: Duration = Duration::from_secs(1);
+const LOST: End = End::Closed(Closing::LoginLost);
 
 impl Session {
     /// Carries octets in both directions until one side finishes or a command ends the session.
@@ -31,24 +31,18 @@ impl Session {
         loop {
             let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
                 Ok(command) => command,
-                Err(reason) => return Flow::End(reason),
+                Err(end) => return Flow::End(end),
             };
             let quiet = self.handle.quiet_for(self.worker.now()) >= QUIET;
             // No notice of disconnection is sent, because it would have to be wrapped in the security layer.
             match command {
-                Command::CloseIdle => {
-                    self.log_limit(command);
-                    return Flow::End(CloseReason::Idle);
-                }
-                Command::CloseAged if quiet => {
-                    self.log_limit(command);
-                    return Flow::End(CloseReason::MaxAge);
-                }
-                Command::Drain if quiet => return Flow::End(CloseReason::Drain),
-                Command::Close => return Flow::End(CloseReason::Drain),
+                Command::CloseIdle => return Flow::End(Closing::Idle.into()),
+                Command::CloseAged if quiet => return Flow::End(Closing::Age.into()),
+                Command::Drain if quiet => return Flow::End(End::Drain),
+                Command::Close => return Flow::End(End::Drain),
                 Command::FollowServer => match self.advice() {
-                    Advice::CutOff => return Flow::End(CloseReason::UpstreamLost),
-                    Advice::Leave if quiet => return Flow::End(CloseReason::UpstreamLost),
+                    Advice::CutOff => return Flow::End(Closing::ServerOutOfUse.into()),
+                    Advice::Leave if quiet => return Flow::End(Closing::ServerOutOfUse.into()),
                     Advice::Leave | Advice::Stay => {}
                 },
                 Command::CloseAged | Command::Drain => {}
@@ -63,34 +57,34 @@ impl Session {
         cx: &mut Context<'_>,
         exchange: &mut Exchange,
         announced: &mut Tick,
-    ) -> Poll<Result<Command, CloseReason>> {
+    ) -> Poll<Result<Command, End>> {
         if let Some(command) = self.handle.take_command() {
             return Poll::Ready(Ok(command));
         }
         self.announce_sealed(announced);
-        let Some(attached) = &mut self.attached else { return Poll::Ready(Err(CloseReason::UpstreamLost)) };
+        let Some(attached) = &mut self.attached else { return Poll::Ready(Err(LOST)) };
         // Messages from before the security layer may still wait for the sockets.
-        let client_is_ready = self.client.poll_flush(cx).map_err(|_| CloseReason::Client)?.is_ready();
-        let directory_is_ready = attached.poll_flush(cx).map_err(|_| CloseReason::UpstreamLost)?.is_ready();
+        let client_is_ready = self.client.poll_flush(cx).map_err(|_| End::Client)?.is_ready();
+        let directory_is_ready = attached.poll_flush(cx).map_err(|_| LOST)?.is_ready();
         if client_is_ready && directory_is_ready {
             let buffer = &mut self.worker.scratch.borrow_mut().read;
-            let Some(own) = attached.own() else { return Poll::Ready(Err(CloseReason::UpstreamLost)) };
+            let Some(own) = attached.own() else { return Poll::Ready(Err(LOST)) };
             if own.transport().liveness() == Liveness::Readable {
                 own.address().note_heard(self.worker.now());
             }
             let carried = exchange.carry(cx, &mut self.client.transport, own.transport(), buffer);
             let carried = carried.map_err(|broken| match broken {
-                Broken::Client(error) => reason_of(&error),
-                Broken::Server => CloseReason::UpstreamLost,
+                Broken::Client(error) => End::of_read(&error),
+                Broken::Server => LOST,
             })?;
             if carried.any {
                 self.handle.touch(self.worker.now());
             }
             if exchange.client_has_finished() {
-                return Poll::Ready(Err(CloseReason::Client));
+                return Poll::Ready(Err(End::Client));
             }
             if exchange.server_has_finished() {
-                return Poll::Ready(Err(CloseReason::UpstreamLost));
+                return Poll::Ready(Err(LOST));
             }
         }
         let phase = if client_is_ready && !exchange.client_is_slow() { Phase::Idle } else { Phase::Stalled };

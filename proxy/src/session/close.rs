@@ -1,41 +1,19 @@
 //! Ends a session: sends a notice of disconnection if one is due, and gives the upstream connection back.
 
 use std::future::poll_fn;
-use std::io;
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 
-use super::{Flow, Session};
-use crate::codec::{build, code};
-use crate::limit_log::Limit;
-use crate::metrics::CloseReason;
+use super::Session;
+use crate::refusal::End;
 
 /// Time limit for the client to read its last answers.
 const FAREWELL_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// Ends the session after a message that is not an LDAP request (RFC 4511 section 5.3).
-    pub(super) fn refuse_malformed(&mut self, detail: &str) -> Flow {
-        tracing::debug!(listener = %self.listener.name, detail, "malformed request");
-        Flow::Dismiss(CloseReason::ProtocolError, code::PROTOCOL_ERROR, "the message is not a valid LDAP request")
-    }
-
-    /// Ends the session without waiting for the rest of the request.
-    pub(super) fn refuse_too_long(&self, before_bind: bool) -> Flow {
-        let (limit, text) = if before_bind {
-            (Limit::MessageBytesBeforeBind, "the request is too long for a client that has not bound")
-        } else {
-            (Limit::MessageBytes, "the request is longer than this proxy accepts")
-        };
-        limit.log(self.worker.now());
-        Flow::Dismiss(CloseReason::ProtocolError, code::PROTOCOL_ERROR, text)
-    }
-
-    pub(super) async fn close(mut self: Box<Self>, reason: CloseReason, notice: Option<(u32, &'static str)>) {
-        if let Some((code, text)) = notice {
-            self.client.queue().extend_from_slice(&build::notice_of_disconnection(code, text));
-        }
+    pub(super) async fn close(mut self: Box<Self>, end: End, notice: Option<Vec<u8>>) {
+        self.client.queue().extend(notice.iter().flatten());
         // Frees the memory now, because the farewell may take a while.
         self.client.unread = Vec::new();
         // Answers to outstanding operations must not reach the next session.
@@ -43,11 +21,11 @@ impl Session {
         self.dedicated = None;
         self.large_request = None;
         // A client that disconnected or sent an unbind does not read any more.
-        let nothing_to_say = reason == CloseReason::Client && self.client.is_flushed();
+        let nothing_to_say = end == End::Client && self.client.is_flushed();
         if !nothing_to_say {
             let _ = tokio::time::timeout(FAREWELL_TIMEOUT, self.farewell(notice.is_some())).await;
         }
-        self.listener.metrics.closed(reason);
+        end.record(&self.listener.metrics, self.as_refused());
     }
 
     async fn farewell(&mut self, has_last_word: bool) -> Result<(), ()> {
@@ -59,14 +37,5 @@ impl Session {
             while let Ok(1..) = poll_fn(|cx| self.client.transport.poll_receive(cx, &mut drained)).await {}
         }
         Ok(())
-    }
-}
-
-/// Classifies an error while reading from the client.
-pub(super) fn reason_of(error: &io::Error) -> CloseReason {
-    match error.kind() {
-        // rustls reports TLS errors of the peer as invalid data.
-        io::ErrorKind::InvalidData => CloseReason::TlsError,
-        _ => CloseReason::Client,
     }
 }

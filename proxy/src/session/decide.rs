@@ -10,15 +10,15 @@ use bindproxy_core::store::{Credential, DoubtfulFailure, Outcome, Verdict};
 use tokio::sync::oneshot;
 
 use super::Session;
-use super::forward_bind::{Answer, Unanswered};
+use super::forward_bind::Answer;
 use super::simple_bind::SimpleBind;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
+use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::CheckoutError;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::target::Target;
 use crate::upstream::target::addresses::Address;
@@ -204,20 +204,13 @@ impl Session {
     }
 
     /// `unanswered` is the reason why the last read or bind reached no directory.
-    fn answer_error(&mut self, bind: &Bind, error: FlowError, unanswered: Option<Unanswered>) {
-        let (code, text) = match error {
-            FlowError::OwnerUnreachable => {
-                (code::BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again")
-            }
-            FlowError::TimedOut => (code::UNAVAILABLE, "the directory did not answer in time"),
-            FlowError::FailuresUnknown => {
-                (code::BUSY, "the directory does not tell how many failed binds the account has; try again")
-            }
-            FlowError::NoDirectory => {
-                let Unanswered { code, text } = unanswered.unwrap_or_else(|| CheckoutError::Unavailable.into());
-                return self.answer_unavailable(bind, code, &text);
-            }
+    fn answer_error(&mut self, bind: &Bind, error: FlowError, unanswered: Option<ErrorAnswer>) {
+        let answer = match error {
+            FlowError::OwnerUnreachable => Refusal::OwnerUnreachable.into(),
+            FlowError::TimedOut => Refusal::TimedOut.into(),
+            FlowError::FailuresUnknown => Refusal::FailuresUnknown.into(),
+            FlowError::NoDirectory => unanswered.unwrap_or_else(|| Refusal::NoServer.into()),
         };
-        self.answer_unavailable(bind, code, text);
+        self.answer_unavailable(bind, answer);
     }
 }

@@ -6,18 +6,13 @@
 use std::cell::Cell;
 
 use super::{Flow, Session};
-use crate::codec::code;
-use crate::metrics::CloseReason;
 use crate::net::stream::Liveness;
+use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 
-pub(super) const LOST: Flow = Flow::Dismiss(
-    CloseReason::UpstreamLost,
-    code::UNAVAILABLE,
-    "the connection to the directory was lost; connect again",
-);
+pub(super) const LOST: Flow = Flow::Dismiss(End::Closed(Closing::DedicatedLost));
 
 #[derive(Default)]
 pub(super) struct Dedicated {

@@ -2,14 +2,10 @@
 
 use super::state::Login;
 use super::{Flow, Session};
-use crate::codec::code;
-use crate::metrics::CloseReason;
+use crate::refusal::Closing;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::target::address_health::Advice;
 use crate::worker::sessions::Phase;
-
-const SENT_AWAY: Flow =
-    Flow::Dismiss(CloseReason::UpstreamLost, code::UNAVAILABLE, "the directory server is out of use; connect again");
 
 impl Session {
     pub(super) fn follow_server(&mut self) -> Flow {
@@ -26,7 +22,7 @@ impl Session {
             return Flow::Continue;
         }
         if !is_free {
-            return SENT_AWAY;
+            return Flow::Dismiss(Closing::ServerOutOfUse.into());
         }
         self.detach();
         self.last_server = None;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bindproxy_core::store::{Outcome, PolicyError, Verdict};
 
 use super::Session;
-use super::attach::code_of;
 use super::state::Login;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, edit};
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, Operation, OwnReason, UpstreamResult};
 use crate::net::stream::Liveness;
+use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
@@ -44,21 +44,9 @@ impl Answer {
     }
 }
 
-/// The error for the client if the directory gave no answer to its bind.
-pub(super) struct Unanswered {
-    pub(super) code: u32,
-    pub(super) text: String,
-}
-
-impl From<CheckoutError> for Unanswered {
-    fn from(error: CheckoutError) -> Self {
-        Self { code: code_of(&error), text: error.to_string() }
-    }
-}
-
 impl Session {
     /// Sends the bind to a directory, at most once, and returns the answer.
-    pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, Unanswered> {
+    pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, ErrorAnswer> {
         let worker = self.worker.clone();
         let serial = worker.groups.next_serial();
         self.attach_for_bind(bind).await?;
@@ -93,27 +81,27 @@ impl Session {
                 Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
             }
             Err(error) => {
-                let (result, text) = match error {
+                let (result, refusal) = match error {
                     ExchangeError::Timeout(limit) => {
                         attached.address().suspect(bind);
                         worker.pool.record_timeout(attached, answers, limit);
-                        (UpstreamResult::Timeout, "the directory did not answer in time")
+                        (UpstreamResult::Timeout, Refusal::TimedOut)
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
-                        (UpstreamResult::ConnectionLost, "the connection to the directory was lost")
+                        (UpstreamResult::ConnectionLost, Refusal::ConnectionLost)
                     }
                 };
                 metrics.request(Operation::Bind, result);
                 attached.address().note_loss(worker.now());
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
                 (self.attached, self.last_server) = (None, None);
-                Err(Unanswered { code: code::UNAVAILABLE, text: text.to_owned() })
+                Err(refusal.into())
             }
         }
     }
 
     /// Returns a connection on which the bind may be sent.
-    pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut ExclusiveConnection, Unanswered> {
+    pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut ExclusiveConnection, ErrorAnswer> {
         let worker = self.worker.clone();
         self.leave_unfit_connection(bind)?;
         if !self.continues_login(bind)
@@ -143,7 +131,7 @@ impl Session {
     }
 
     /// Gives the attached connection up if the bind must not be sent on it.
-    fn leave_unfit_connection(&mut self, bind: &Bind) -> Result<(), Unanswered> {
+    fn leave_unfit_connection(&mut self, bind: &Bind) -> Result<(), ErrorAnswer> {
         self.account_for_requests();
         if self.dedicated.is_some() {
             self.detach();
@@ -164,8 +152,7 @@ impl Session {
         if gone {
             self.attached = None;
             if continues && self.login == Login::SaslUnderWay {
-                let text = "the connection to the directory was lost".to_owned();
-                return Err(Unanswered { code: code::UNAVAILABLE, text });
+                return Err(Refusal::ConnectionLost.into());
             }
         } else if !is_fit {
             // The connection may still deliver late answers to abandoned operations under any message ID. Also, 389 DS

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::{Error, InvalidMessage};
 use tokio::net::TcpStream;
 
-use crate::config::{CacheMode, Cidr, ListenerTls};
-use crate::limit_log::Limit;
-use crate::metrics::{CloseReason, ListenerMetrics};
+use crate::config::{CacheMode, Cidr, ListenerTls, ProxyProtocolMode};
+use crate::metrics::ListenerMetrics;
 use crate::net::stream::Transport;
+use crate::refusal::{Closing, End};
 use crate::relay::Relay;
 use crate::tls::{self, HandshakeError};
 use crate::worker::Worker;
@@ -21,8 +22,8 @@ pub struct ListenerContext {
     pub require_tls: bool,
     /// Overrides `cache.mode`.
     pub cache_mode: Option<CacheMode>,
-    /// The networks from which a PROXY header is trusted. `None` if the listener expects no header.
-    pub proxy_protocol: Option<Vec<Cidr>>,
+    /// The PROXY header, and the networks from which it is trusted. `None` if the listener expects none.
+    pub proxy_protocol: Option<(ProxyProtocolMode, Vec<Cidr>)>,
     /// Set if the listener passes its connections on and has no LDAP sessions.
     pub relay: Option<Arc<Relay>>,
     pub metrics: ListenerMetrics,
@@ -35,21 +36,24 @@ impl ListenerContext {
         worker: &Worker,
         stream: TcpStream,
         client_timeout: Duration,
-    ) -> Result<Transport, CloseReason> {
-        let config = worker.with_settings(|settings| settings.server_tls.clone()).ok_or(CloseReason::TlsError)?;
+    ) -> Result<Transport, End> {
+        let config = worker.with_settings(|settings| settings.server_tls.clone()).ok_or(Closing::Tls)?;
         match tls::accept(&worker.handshakes, config, stream, client_timeout).await {
             Ok(stream) => Ok(Transport::ServerTls(stream)),
-            Err(HandshakeError::Timeout) => Err(too_late(worker)),
-            Err(error @ HandshakeError::Failed(_)) => {
-                tracing::debug!(listener = %self.name, error = error.to_string(), "TLS handshake failed");
-                Err(CloseReason::TlsError)
-            }
+            Err(error) => Err(end_of(&error)),
         }
     }
 }
 
-/// Logs that a client has run into `limits.handshakeTimeoutSeconds`.
-pub(crate) fn too_late(worker: &Worker) -> CloseReason {
-    Limit::Handshake.log(worker.now());
-    CloseReason::HandshakeTimeout
+fn end_of(error: &HandshakeError) -> End {
+    let HandshakeError::Failed(cause) = error else { return Closing::Handshake.into() };
+    let closing = match cause.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        None => return End::LeftHandshake,
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => Closing::NoTls,
+        Some(Error::PeerIncompatible(_)) => Closing::OldTls,
+        Some(Error::InvalidCertificate(_) | Error::NoCertificatesPresented) => Closing::ClientCertificate,
+        Some(Error::AlertReceived(_)) => Closing::TlsRejected,
+        Some(_) => Closing::Tls,
+    };
+    End::Explained(closing, error.to_string())
 }

@@ -52,8 +52,8 @@ use self::sharing::Class;
 use self::state::{Login, Operations};
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
-use crate::metrics::CloseReason;
 use crate::net::stream::Transport;
+use crate::refusal::{Client, End, ErrorAnswer};
 use crate::session::listener::ListenerContext;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::select::affinity::NameHash;
@@ -99,14 +99,9 @@ pub struct Session {
 #[derive(Debug)]
 pub enum Step {
     /// The client disconnected or sent an unbind.
-    Closed(CloseReason),
-    /// The client sent something that is not an LDAP request.
-    Malformed(String),
-    /// The client began to send a request that is longer than allowed.
-    TooLong {
-        /// True if the request would be allowed after a successful bind.
-        before_bind: bool,
-    },
+    Closed(End),
+    /// The client sent something that is not an LDAP request, or is too long (RFC 4511 section 5.3).
+    Malformed(End),
     /// The next request is a bind, but operations are outstanding.
     FinishOutstanding,
     /// The next request is a search, and an equal one is on its way to the directory.
@@ -127,9 +122,9 @@ pub enum Step {
 #[derive(Debug)]
 pub enum Flow {
     Continue,
-    End(CloseReason),
-    /// End with a notice of disconnection that has this result code and text.
-    Dismiss(CloseReason, u32, &'static str),
+    End(End),
+    /// End with the notice of disconnection.
+    Dismiss(End),
 }
 
 impl Session {
@@ -169,24 +164,32 @@ impl Session {
 
     /// Serves the client until the session ends.
     pub async fn run(mut self: Box<Self>) {
-        let (reason, notice) = loop {
+        let (end, notice) = loop {
             let step = poll_fn(|cx| self.poll_pass(cx)).await;
             self.handle.work();
             // The future of a step is large and short-lived. Boxed, it takes no memory from an idle session.
             match Box::pin(self.perform(step)).await {
                 Flow::Continue => {}
-                Flow::End(reason) => break (reason, None),
-                Flow::Dismiss(reason, code, text) => break (reason, Some((code, text))),
+                Flow::End(end) => break (end, None),
+                Flow::Dismiss(end) => break (end.clone(), end.notice()),
             }
         };
-        Box::pin(self.close(reason, notice)).await;
+        Box::pin(self.close(end, notice)).await;
+    }
+
+    fn as_refused(&self) -> Client<'_> {
+        Client { source: self.source, listener: &self.listener.name, now: self.worker.now() }
+    }
+
+    /// Returns the proxy's own error for a request, or nothing if the request gets no answer.
+    fn error_for(&self, message_id: u32, request: u8, error: impl Into<ErrorAnswer>) -> Vec<u8> {
+        error.into().to_request(message_id, request, self.as_refused()).unwrap_or_default()
     }
 
     async fn perform(&mut self, step: Step) -> Flow {
         let flow = match step {
-            Step::Closed(reason) => Flow::End(reason),
-            Step::Malformed(detail) => self.refuse_malformed(&detail),
-            Step::TooLong { before_bind } => self.refuse_too_long(before_bind),
+            Step::Closed(end) => Flow::End(end),
+            Step::Malformed(end) => Flow::Dismiss(end),
             Step::FinishOutstanding => self.finish_outstanding().await,
             Step::AwaitEqualSearch(ended) => self.await_equal_search(ended).await,
             Step::Bind(bind, plan) => self.exchange_bind(bind, plan).await,

@@ -5,7 +5,7 @@ use std::task::{Poll, ready};
 use std::time::Duration;
 
 use super::{Flow, Session, Step};
-use crate::metrics::CloseReason;
+use crate::refusal::{Closing, End};
 use crate::worker::READ_BYTES;
 
 /// Time limit for outstanding operations before they are abandoned. RFC 4511 section 4.2.1 allows both.
@@ -31,10 +31,10 @@ impl Session {
             Ok(None) => {}
             Ok(Some(Step::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
                 // A bound session can continue here, because the waiting bind gives it a new identity.
-                Flow::Continue | Flow::Dismiss(..) => self.attached = None,
+                Flow::Continue | Flow::Dismiss(_) => self.attached = None,
                 end @ Flow::End(_) => return end,
             },
-            Ok(Some(_)) => return Flow::End(CloseReason::Client),
+            Ok(Some(_)) => return Flow::End(End::Client),
             Err(_) => {
                 for operation in self.operations.take_all() {
                     if let Some(attached) = &mut self.attached {
@@ -43,7 +43,7 @@ impl Session {
                 }
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, self.end_message()).await, Ok(Ok(()))) {
                     // The client could not tell where the next answer begins.
-                    return Flow::End(CloseReason::UpstreamLost);
+                    return Flow::End(Closing::AnswerCutShort.into());
                 }
                 let flushed = poll_fn(|cx| self.poll_flush_upstream(cx));
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, flushed).await, Ok(Ok(()))) {

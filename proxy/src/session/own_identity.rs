@@ -1,24 +1,17 @@
 //! Keeps clients that have not logged in from acting with the proxy's own identity, where the directory does not show
 //! that they cannot.
 
-use std::time::Duration;
-
-use bindproxy_core::time::Tick;
-
 use super::Session;
 use super::sharing::is_harmless;
 use super::state::Login;
 use crate::codec::frame::Peek;
-use crate::codec::{breadth, build, code, op};
-use crate::log_throttle::LogThrottle;
+use crate::codec::{breadth, op};
 use crate::metrics::{Operation, RequestResult};
-use crate::upstream::connection::implicit_login::{UNPROVEN, UNPROVEN_REMEDY};
-
-static LOG: LogThrottle = LogThrottle::every(Duration::from_secs(60));
+use crate::refusal::Refusal;
 
 impl Session {
     /// Answers a request that may not go to the attached server, and returns true then.
-    pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek, now: Tick) -> bool {
+    pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek) -> bool {
         let Some(target) = self.attached.as_ref().map(|attached| attached.target()) else { return false };
         if !target.hides_login() || self.has_name() || reads_root_dse(request, peek) {
             return false;
@@ -26,12 +19,7 @@ impl Session {
         if !self.worker.with_settings(|settings| settings.targets.refuses_anonymous(target)) {
             return false;
         }
-        if LOG.is_due(now) {
-            tracing::warn!(source = %self.source, upstream = %target.name, "a request is refused: {UNPROVEN}; {UNPROVEN_REMEDY}");
-        }
-        let text = "the proxy allows this request only after a login";
-        let answer = build::fault_response(peek.message_id, peek.op, code::INSUFFICIENT_ACCESS_RIGHTS, text);
-        self.answer_between_messages(&answer.unwrap_or_default());
+        self.answer_between_messages(&self.error_for(peek.message_id, peek.op, Refusal::OwnIdentity));
         self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         true
     }

@@ -16,8 +16,7 @@ use super::responses::PassedOn;
 use super::state::Login;
 use super::{Session, Step};
 use crate::codec::frame;
-use crate::limit_log::Limit;
-use crate::metrics::CloseReason;
+use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::shared::membership::Membership;
 use crate::worker::sessions::{Command, Phase};
@@ -42,7 +41,7 @@ impl Session {
         let mut spent = 0;
         loop {
             if let Poll::Ready(Err(())) = self.poll_flush_client(cx) {
-                return Poll::Ready(Step::Closed(CloseReason::Client));
+                return Poll::Ready(Step::Closed(End::Client));
             }
             if let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx) {
                 return Poll::Ready(Step::UpstreamLost(detail));
@@ -144,7 +143,7 @@ impl Session {
     /// Reads answers while a bind waits for outstanding operations. `None` means that it can be called again.
     pub(super) fn poll_answers_only(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Option<Step>> {
         if ready!(self.poll_flush_client(cx)).is_err() {
-            return Poll::Ready(Some(Step::Closed(CloseReason::Client)));
+            return Poll::Ready(Some(Step::Closed(End::Client)));
         }
         if let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx) {
             return Poll::Ready(Some(Step::UpstreamLost(detail)));
@@ -190,9 +189,9 @@ impl Session {
             None => READ_BYTES,
         };
         let received = match self.client.transport.poll_receive(cx, &mut read[..room]) {
-            Poll::Ready(Ok(0)) => return Poll::Ready(Err(Step::Closed(CloseReason::Client))),
+            Poll::Ready(Ok(0)) => return Poll::Ready(Err(Step::Closed(End::Client))),
             Poll::Ready(Ok(received)) => received,
-            Poll::Ready(Err(error)) => return Poll::Ready(Err(Step::Closed(super::close::reason_of(&error)))),
+            Poll::Ready(Err(error)) => return Poll::Ready(Err(Step::Closed(End::of_read(&error)))),
             Poll::Pending => {
                 if !self.client.unread.is_empty() {
                     self.handle.await_rest(|| self.rest_deadline());
@@ -299,24 +298,8 @@ impl Session {
         attached.poll_flush(cx).map_err(|error| error.to_string())
     }
 
-    /// Logs the limit for which `command` ends the session, if it does.
-    pub(super) fn log_limit(&self, command: Command) {
-        let limit = match command {
-            Command::CloseIdle => Limit::Idle,
-            Command::CloseExchange => Limit::SaslStep,
-            Command::CloseAged => Limit::Age,
-            Command::CloseUnfinished => Limit::MessageTime,
-            Command::Detach | Command::Drain | Command::Close | Command::ExpireExtended | Command::FollowServer => {
-                return;
-            }
-        };
-        limit.log(self.worker.now());
-    }
-
     pub(super) fn obey(&mut self, command: Command) -> super::Flow {
         use super::Flow;
-        use crate::codec::code;
-        self.log_limit(command);
         match command {
             Command::Detach => {
                 if matches!(self.phase(), Phase::IdleAttached | Phase::Continuing) {
@@ -325,24 +308,12 @@ impl Session {
                 Flow::Continue
             }
             Command::FollowServer => self.follow_server(),
-            Command::CloseIdle => Flow::End(CloseReason::Idle),
-            Command::CloseExchange => Flow::Dismiss(
-                CloseReason::Idle,
-                code::UNAVAILABLE,
-                "the next step of the SASL bind did not arrive within 10 s; bind again",
-            ),
-            Command::CloseAged => {
-                Flow::Dismiss(CloseReason::MaxAge, code::UNAVAILABLE, "connection age limit reached; connect again")
-            }
+            Command::CloseIdle => Flow::End(Closing::Idle.into()),
+            Command::CloseExchange => Flow::Dismiss(Closing::SaslStep.into()),
+            Command::CloseAged => Flow::Dismiss(Closing::Age.into()),
             Command::Drain if matches!(self.phase(), Phase::Working | Phase::Stalled) => Flow::Continue,
-            Command::Drain | Command::Close => {
-                Flow::Dismiss(CloseReason::Drain, code::UNAVAILABLE, "the proxy is shutting down; connect again")
-            }
-            Command::CloseUnfinished => Flow::Dismiss(
-                CloseReason::MessageTimeout,
-                code::PROTOCOL_ERROR,
-                "the rest of a request did not arrive in time",
-            ),
+            Command::Drain | Command::Close => Flow::Dismiss(End::Drain),
+            Command::CloseUnfinished => Flow::Dismiss(Closing::MessageTime.into()),
             Command::ExpireExtended => {
                 self.expire_extended();
                 Flow::Continue

@@ -11,9 +11,11 @@ use crate::codec::bind::Bind;
 use crate::codec::element::ElementError;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, build, code, edit, element, endless, modify, oid, op};
+use crate::codec::{bind_request, edit, element, endless, modify, oid, op};
 use crate::gate::PasswordChange;
-use crate::metrics::{BindDecision, BindResult, CloseReason, Operation, RequestResult, UpstreamResult};
+use crate::metrics::{BindDecision, BindResult, Operation, RequestResult, UpstreamResult};
+use crate::net::proxy_protocol;
+use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 
 #[derive(Debug)]
@@ -76,10 +78,12 @@ impl Session {
                     return Taken { octets: at, step: Some(Step::Carry), saw_bind };
                 }
                 Err(FrameError::TooLong { total, limit: _ }) => {
-                    let step = Step::TooLong { before_bind: total <= configured };
+                    let closing =
+                        if total <= configured { Closing::MessageBytesBeforeBind } else { Closing::MessageBytes };
+                    let step = Step::Malformed(closing.into());
                     return Taken { octets: at, step: Some(step), saw_bind };
                 }
-                Err(error) => return Taken { octets: at, step: Some(Step::Malformed(error.to_string())), saw_bind },
+                Err(error) => return Taken { octets: at, step: Some(malformed(rest, error.to_string())), saw_bind },
             };
             if self.login == Login::OpaqueMaybeWrapped {
                 // There is no security layer. A wrapped message would begin with 0x00, because it starts with its
@@ -107,7 +111,7 @@ impl Session {
     ) -> Handled {
         if peek.message_id == 0 {
             // RFC 4511 section 4.1.1.1 reserves zero for unsolicited notifications.
-            return Handled::Ends(Step::Malformed("a request with message ID 0".to_owned()));
+            return Handled::Ends(malformed(request, "a request with message ID 0".to_owned()));
         }
         if let Some(refusal) = self.refusal_in_clear_text(request, peek) {
             to_client.extend_from_slice(&refusal);
@@ -117,7 +121,7 @@ impl Session {
             op::BIND_REQUEST => self.take_bind(request, peek, Moment { began, now }, to_client),
             op::UNBIND_REQUEST | op::UNBIND_REQUEST_CONSTRUCTED => {
                 self.worker.shared.metrics.request(Operation::Unbind, RequestResult::Success);
-                Handled::Ends(Step::Closed(CloseReason::Client))
+                Handled::Ends(Step::Closed(End::Client))
             }
             op::ABANDON_REQUEST => {
                 self.worker.shared.metrics.request(Operation::Abandon, RequestResult::Success);
@@ -133,9 +137,7 @@ impl Session {
             op::SEARCH_REQUEST
                 if self.worker.with_settings(|settings| settings.targets.is_check_that_came_back(request, peek)) =>
             {
-                let told = "the upstream of this proxy leads back to the proxy";
-                let answer = build::fault_response(peek.message_id, peek.op, code::LOOP_DETECT, told);
-                self.answer_between_messages(&answer.unwrap_or_default());
+                self.answer_between_messages(&self.error_for(peek.message_id, peek.op, Refusal::LeadsBack));
                 self.worker.shared.metrics.request(Operation::Search, RequestResult::Error);
                 Handled::Done
             }
@@ -143,7 +145,7 @@ impl Session {
             op::DELETE_REQUEST | op::COMPARE_REQUEST => {
                 self.forward(request, peek, OnSuccess::Nothing, now, to_upstream)
             }
-            other => Handled::Ends(Step::Malformed(format!("unknown operation {other:#04x}"))),
+            other => Handled::Ends(malformed(request, format!("unknown operation {other:#04x}"))),
         }
     }
 
@@ -157,8 +159,7 @@ impl Session {
         if !self.listener.require_tls || self.client.transport.is_tls() || starts_tls() {
             return None;
         }
-        let text = "TLS is required: start TLS before any other request";
-        let answer = build::fault_response(peek.message_id, peek.op, code::CONFIDENTIALITY_REQUIRED, text)?;
+        let answer = ErrorAnswer::from(Refusal::TlsRequired).to_request(peek.message_id, peek.op, self.as_refused())?;
         if peek.op == op::BIND_REQUEST {
             self.count_bind(BindDecision::LocalRefusal, BindResult::Other);
         } else {
@@ -276,7 +277,7 @@ impl Session {
             self.awaits_answers = self.attached.is_some() && self.is_answering();
             return if self.awaits_answers { Handled::Waits } else { Handled::Needs(Step::Attach(*peek, class)) };
         }
-        if self.refuse_as_own_identity(request, peek, now) {
+        if self.refuse_as_own_identity(request, peek) {
             return Handled::Done;
         }
         if class != Class::Shared {
@@ -314,13 +315,7 @@ impl Session {
         let deadline =
             Tick(now.0.saturating_sub(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)).saturating_add(1));
         for operation in self.operations.take_overdue_extended(deadline) {
-            let answer = build::fault_response(
-                operation.message_id,
-                operation.request,
-                code::UNAVAILABLE,
-                "the directory did not answer in time",
-            );
-            self.answer_between_messages(&answer.unwrap_or_default());
+            self.answer_between_messages(&self.error_for(operation.message_id, operation.request, Refusal::TimedOut));
             if let Some(attached) = &mut self.attached {
                 attached.abandon(operation.message_id);
                 attached.target().metrics.request(Operation::Extended, UpstreamResult::Timeout);
@@ -328,4 +323,14 @@ impl Session {
             }
         }
     }
+}
+
+/// Names the mistakes that are common, by the first octets of what the client has sent.
+fn malformed(octets: &[u8], detail: String) -> Step {
+    const TLS_HANDSHAKE: &[u8] = &[0x16, 0x03];
+    Step::Malformed(match proxy_protocol::version_of(octets) {
+        Some(mode) => End::Explained(Closing::UnexpectedProxyHeader, format!("it is of mode {mode:?}")),
+        None if octets.starts_with(TLS_HANDSHAKE) => Closing::TlsAtClearPort.into(),
+        None => End::Explained(Closing::Malformed, detail),
+    })
 }

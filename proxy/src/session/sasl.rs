@@ -2,15 +2,17 @@
 //! Active Directory). All steps of a login are forwarded on one connection, which is never lent again. The answers are
 //! never cached.
 
+use std::time::Duration;
+
 use bindproxy_core::store::Verdict;
 
 use super::Session;
 use super::bind_plan::Layer;
-use super::forward_bind::Unanswered;
 use super::state::Login;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::bind_request::Authentication;
 use crate::codec::code;
+use crate::log_throttle::LogThrottle;
 use crate::metrics::{BindDecision, BindResult};
 use crate::upstream::pool::CheckoutError;
 
@@ -23,9 +25,13 @@ impl Session {
     pub(super) async fn pass_opaque(&mut self, bind: &Bind, layer: Layer) {
         let answer = match self.send_bind(bind).await {
             Ok(answer) => answer,
-            Err(Unanswered { code, text }) => return self.answer_unavailable(bind, code, &text),
+            Err(error) => return self.answer_unavailable(bind, error),
         };
         let result = answer.verdict.as_ref().map(Verdict::code);
+        let is_within_tls = answer.refused_at.as_ref().is_some_and(|(target, _)| target.tls.is_some());
+        if result == Some(code::UNWILLING_TO_PERFORM) && layer == Layer::Possible && is_within_tls {
+            self.log_sealing_within_tls();
+        }
         let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
         self.has_sasl_name = result == Some(code::SUCCESS) && names_somebody(bind);
         self.login = match (result, layer) {
@@ -38,14 +44,25 @@ impl Session {
         if let Err(held) = self.keep_or_detach(None).await {
             if self.login != Login::Opaque {
                 // The next step, or the security layer, needs this very connection.
-                let Unanswered { code, text } = CheckoutError::from(held).into();
-                return self.answer_unavailable(bind, code, &text);
+                return self.answer_unavailable(bind, CheckoutError::from(held));
             }
             self.login = Login::Unattached(held);
         }
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
         self.count_bind(BindDecision::Sasl, outcome);
         self.client.queue().extend_from_slice(&answer.message);
+    }
+
+    fn log_sealing_within_tls(&self) {
+        static LOG: LogThrottle = LogThrottle::every(Duration::from_secs(60));
+        if LOG.is_due(self.worker.now()) {
+            tracing::info!(
+                source = %self.source,
+                listener = %self.listener.name,
+                "the directory refuses a SASL or NTLM login with result 53; Active Directory allows no signing or sealing within \
+                 the upstream's TLS, so leave such clients at the domain controllers"
+            );
+        }
     }
 }
 

@@ -17,7 +17,8 @@ use crate::codec::frame::Peek;
 use crate::codec::{op, result};
 use crate::config::RequestPasswordPolicy;
 use crate::metrics::labels::SearchLookup;
-use crate::metrics::{CloseReason, Operation, RequestResult};
+use crate::metrics::{Operation, RequestResult};
+use crate::refusal::End;
 use crate::search_cache::{Coalescing, Lookup, Wanted, Write};
 use crate::upstream::attachment::Attachment;
 
@@ -137,7 +138,7 @@ impl Session {
             // The other client has left. One of those that waited asks for all.
             Ok(Ok(Err(_))) => {}
             Ok(Err(Step::UpstreamLost(detail))) => return self.lose_upstream(&detail),
-            Ok(Err(_)) => return Flow::End(CloseReason::Client),
+            Ok(Err(_)) => return Flow::End(End::Client),
         }
         Flow::Continue
     }

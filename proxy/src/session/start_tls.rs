@@ -1,53 +1,49 @@
 //! StartTLS from a client (RFC 4511 section 4.14). It is refused while operations are outstanding or TLS is active.
 
-use super::listener::too_late;
 use super::{Flow, Session};
 use crate::codec::{build, code, oid};
 use crate::config::ListenerTls;
-use crate::metrics::CloseReason;
 use crate::net::stream::Transport;
+use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 
 impl Session {
     pub(super) async fn start_tls(&mut self, message_id: u32) -> Flow {
         let has_certificate = self.worker.with_settings(|settings| settings.server_tls.is_some());
         let offered = self.listener.tls == ListenerTls::StartTLS;
         let refusal = if self.client.transport.is_tls() {
-            Some((code::OPERATIONS_ERROR, "TLS already started"))
+            Some(Refusal::TlsAlreadyStarted)
         } else if !offered || !has_certificate {
-            Some((code::PROTOCOL_ERROR, "StartTLS is not offered here"))
+            Some(Refusal::StartTlsNotOffered)
         } else if self.is_answering() {
-            Some((code::OPERATIONS_ERROR, "StartTLS is not possible while operations are outstanding"))
+            Some(Refusal::StartTlsTooEarly)
         } else {
             None
         };
-        if let Some((code, text)) = refusal {
-            let answer = build::extended_response(message_id, code, text, Some(oid::START_TLS));
-            self.answer_between_messages(&answer);
+        if let Some(refusal) = refusal {
+            self.answer_between_messages(&ErrorAnswer::from(refusal).to_start_tls(message_id, self.as_refused()));
             return Flow::Continue;
         }
         if !self.client.unread.is_empty() {
             // Clear text after the request would be treated as if it had arrived encrypted (the STARTTLS injection of
             // CVE-2011-0411 and similar ones).
-            return Flow::Dismiss(
-                CloseReason::ProtocolError,
-                code::PROTOCOL_ERROR,
-                "requests pipelined after StartTLS",
-            );
+            return Flow::Dismiss(Closing::PipelinedAfterStartTls.into());
         }
-        // slapd ends a login when TLS starts, and the proxy does the same for every directory.
-        self.become_anonymous();
+        // slapd and 389 DS end a login when TLS starts, and Samba keeps it. RFC 4513 section 3.2 allows both.
+        if !self.attached.as_ref().is_some_and(|attached| attached.target().state.may_be_active_directory()) {
+            self.become_anonymous();
+        }
         let answer = build::extended_response(message_id, code::SUCCESS, "", Some(oid::START_TLS));
         self.client.queue().extend_from_slice(&answer);
         self.handshake().await.map_or_else(Flow::End, |()| Flow::Continue)
     }
 
-    async fn handshake(&mut self) -> Result<(), CloseReason> {
+    async fn handshake(&mut self) -> Result<(), End> {
         let limit = self.worker.with_settings(|settings| settings.config.limits.handshake_timeout_seconds.duration());
         let began = self.worker.now();
         let flushed = tokio::time::timeout(limit, std::future::poll_fn(|cx| self.poll_flush_client(cx))).await;
-        flushed.map_err(|_| too_late(&self.worker))?.map_err(|()| CloseReason::Client)?;
+        flushed.map_err(|_| Closing::Handshake)?.map_err(|()| End::Client)?;
         let Transport::Tcp(stream) = std::mem::replace(&mut self.client.transport, Transport::Taken) else {
-            return Err(CloseReason::TlsError);
+            return Err(Closing::Tls.into());
         };
         let left = self.worker.now().until(began.after(limit));
         self.client.transport = self.listener.accept_tls(&self.worker, stream, left).await?;

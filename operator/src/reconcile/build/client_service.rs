@@ -50,7 +50,7 @@ fn service_port(proxy: &ValidatedBindProxy, port: &ListenerPort) -> ServicePort 
 fn app_protocol(proxy: &ValidatedBindProxy, port: &ListenerPort) -> Option<&'static str> {
     let listener = proxy.spec.listeners.iter().find(|listener| listener.name == port.name)?;
     match (&listener.relay, listener.proxy_protocol.mode) {
-        (Some(_), _) | (None, ProxyProtocolMode::V2) => Some("tcp"),
+        (Some(_), _) | (None, ProxyProtocolMode::V1 | ProxyProtocolMode::V2) => Some("tcp"),
         (None, ProxyProtocolMode::Disabled) => listener.tls.scheme(),
     }
 }

@@ -166,6 +166,11 @@ fn search_rule(from: &crd::SearchRule) -> Result<config::SearchRule, TryFromIntE
 
 fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, TryFromIntError> {
     let Listener { name, port: _, tls, require_tls, proxy_protocol, relay, cache_mode, when_down } = from;
+    let version = match proxy_protocol.mode {
+        ProxyProtocolMode::Disabled => None,
+        ProxyProtocolMode::V1 => Some(config::ProxyProtocolMode::V1),
+        ProxyProtocolMode::V2 => Some(config::ProxyProtocolMode::V2),
+    };
     Ok(config::Listener {
         name: name.clone(),
         address: Some(all_addresses(port.container)?),
@@ -173,13 +178,8 @@ fn listener(from: &Listener, port: &ListenerPort) -> Result<config::Listener, Tr
         mode: None,
         tls: (*tls).into(),
         require_tls: *require_tls,
-        proxy_protocol: match proxy_protocol.mode {
-            ProxyProtocolMode::Disabled => None,
-            ProxyProtocolMode::V2 => Some(config::ProxyProtocol {
-                mode: config::ProxyProtocolMode::V2,
-                trusted_cidrs: proxy_protocol.trusted_cidrs.clone(),
-            }),
-        },
+        proxy_protocol: version
+            .map(|mode| config::ProxyProtocol { mode, trusted_cidrs: proxy_protocol.trusted_cidrs.clone() }),
         relay: relay.clone(),
         cache_mode: *cache_mode,
         when_down: *when_down,

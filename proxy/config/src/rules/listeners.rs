@@ -7,8 +7,7 @@ use super::{name, network, socket};
 use crate::problem::Report;
 use crate::tree::{element, quoted};
 use crate::{
-    ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ProxyProtocolMode, ServerTls, Upstream,
-    UpstreamTlsMode, WhenDown,
+    ClientCertificate, Config, Listener, ListenerTls, ProxyProtocol, ServerTls, Upstream, UpstreamTlsMode, WhenDown,
 };
 
 /// Checks `listeners` and `serverTLS`, and that `admin.address` is not that of a listener.
@@ -213,7 +212,7 @@ pub(super) fn collide(one: SocketAddr, other: SocketAddr) -> bool {
 }
 
 fn trust(report: &mut Report, path: &str, listener: &Listener, proxy_protocol: &ProxyProtocol) {
-    let ProxyProtocol { mode: ProxyProtocolMode::V2, trusted_cidrs } = proxy_protocol;
+    let ProxyProtocol { mode: _, trusted_cidrs } = proxy_protocol;
     if listener.socket.is_some() {
         report.problem(path, &[], "the clients of a unix socket have no address", "remove it, or listen on an address");
     }

@@ -149,7 +149,7 @@ impl Pool {
                 let idle = idle.get_mut(&target.name)?;
                 let clean = match need {
                     Need::SimpleBind(_) => None,
-                    Need::Dedicated(_) => return None,
+                    Need::Unused | Need::Dedicated(_) => return None,
                     Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
                 };
                 match clean {

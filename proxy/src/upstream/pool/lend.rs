@@ -51,7 +51,7 @@ impl Pool {
             match granted {
                 Granted::Permit(permit) => break self.open(target, permit, !silent.is_empty(), left()).await?,
                 // Closing it makes room for a new one.
-                Granted::Connection(_) if is_dedicated => {}
+                Granted::Connection(_) if is_dedicated || need == Need::Unused => {}
                 Granted::Connection(mut connection) => {
                     if self.answers(&mut connection, left(), &mut silent).await {
                         break connection;

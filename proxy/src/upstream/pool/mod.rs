@@ -38,6 +38,8 @@ pub enum Need {
     OpaqueBind,
     /// Operations of an anonymous session.
     Anonymous,
+    /// The same, on a connection that no client has used.
+    Unused,
     /// Everything that one client will send, on a new connection. The name is that of [`Need::SimpleBind`].
     Dedicated(Option<NameHash>),
 }
@@ -46,7 +48,7 @@ impl Need {
     fn slot_kind(self) -> SlotKind {
         match self {
             Self::SimpleBind(_) | Self::OpaqueBind => SlotKind::Bind,
-            Self::Anonymous => SlotKind::Unauthenticated,
+            Self::Anonymous | Self::Unused => SlotKind::Unauthenticated,
             Self::Dedicated(_) => SlotKind::Login,
         }
     }
@@ -55,14 +57,14 @@ impl Need {
     pub fn name(self) -> Option<NameHash> {
         match self {
             Self::SimpleBind(name) | Self::Dedicated(name) => name,
-            Self::OpaqueBind | Self::Anonymous => None,
+            Self::OpaqueBind | Self::Anonymous | Self::Unused => None,
         }
     }
 
     fn is_met_by(self, connection: &UpstreamConnection) -> bool {
         match self {
             Self::SimpleBind(_) | Self::Dedicated(_) => true,
-            Self::OpaqueBind | Self::Anonymous => connection.is_anonymous(),
+            Self::OpaqueBind | Self::Anonymous | Self::Unused => connection.is_anonymous(),
         }
     }
 }
@@ -258,10 +260,12 @@ impl Pool {
                 }
                 self.lend(first, need, None, left(), left()).await
             }
-            Need::Anonymous | Need::Dedicated(_) => match self.slot(first, need.slot_kind(), left()).await {
-                Some(slot) => self.lend(first, need, Some(slot), left(), left()).await,
-                None => Err(Failure::Full),
-            },
+            Need::Anonymous | Need::Unused | Need::Dedicated(_) => {
+                match self.slot(first, need.slot_kind(), left()).await {
+                    Some(slot) => self.lend(first, need, Some(slot), left(), left()).await,
+                    None => Err(Failure::Full),
+                }
+            }
         };
         lent.map_err(|failure| match failure {
             Failure::Full => {

@@ -18,7 +18,6 @@ use std::task::{Poll, Waker};
 use super::connection::{PagingPlace, Role, SharedConnection, TURN_BYTES};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
-use crate::limit_log::Limit;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::Pool;
 use crate::upstream::target::Target;
@@ -288,7 +287,6 @@ impl Group {
             let may_read = shared.may_read(cx, backlog, limit, || pool.now());
             if let cut @ 1.. = backlog.cut_off.take() {
                 pool.metrics.sharing.backlog_closed.inc_by(cut);
-                Limit::Backlog.log(pool.now());
             }
             if self.kind == Kind::Anonymous && shared.slow_reader.get().is_some() && shared.is_serving() {
                 // The group opens another one.

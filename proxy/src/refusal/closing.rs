@@ -1,0 +1,165 @@
+//! The ends of a client's connection.
+
+use std::io;
+
+use super::throttles::{Client, Throttles};
+use crate::codec::{build, code};
+use crate::metrics::{CloseReason, ListenerMetrics};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum End {
+    /// The client has left.
+    Client,
+    /// The client has left during the handshake of TLS without a word, as a probe does.
+    LeftHandshake,
+    /// A connection from outside `trustedCIDRs` has ended without an octet, as a probe does.
+    LeftUntrusted,
+    /// The process stops, and has logged that.
+    Drain,
+    Panic,
+    Closed(Closing),
+    /// With what was wrong, for the log.
+    Explained(Closing, String),
+}
+
+/// Each row: the label of the metric, the notice of disconnection, and the cause with its remedy.
+macro_rules! closings {
+    ($($name:ident: $reason:ident, $notice:expr, $cause:literal;)+) => {
+        /// The reason why the proxy closes a connection.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Closing {
+            $($name,)+
+        }
+
+        const CLOSINGS: &[(CloseReason, Option<(u32, &str)>, &str)] = &[$((CloseReason::$reason, $notice, $cause),)+];
+    };
+}
+
+closings! {
+    Connections: Limit, Some((code::BUSY, "too many connections")),
+        "too many are connected; raise limits.maxConnections";
+    Descriptors: Limit, Some((code::BUSY, "too many connections")),
+        "the limit of open files allows no more; raise it";
+    ConnectionsPerClient: Limit, None,
+        "its address has too many connections; raise limits.maxConnectionsPerClient";
+    Handshake: HandshakeTimeout, None,
+        "its TLS handshake or PROXY header took longer than limits.handshakeTimeoutSeconds";
+    UntrustedAddress: UntrustedProxyHeader, None,
+        "its address is not in proxyProtocol.trustedCIDRs; add the load balancer there, and give other clients a listener \
+         without proxyProtocol";
+    ProxyHeader: ProtocolError, None,
+        "it did not begin with the PROXY header of proxyProtocol.mode; make the load balancer and the listener agree";
+    UnexpectedProxyHeader: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
+        "it sent a PROXY header, and the listener expects none; write proxyProtocol, or turn the header off";
+    TlsAtClearPort: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
+        "it began with TLS, and the listener does not; let it use ldap:// with StartTLS, or a listener with tls: LDAPS";
+    NoTls: TlsError, None,
+        "it did not begin with TLS; let it use ldaps://, or write proxyProtocol if a load balancer sends a PROXY header";
+    OldTls: TlsError, None,
+        "it has no TLS version or cipher suite in common with the proxy, which needs TLS 1.2 with ECDHE and AES-GCM or \
+         ChaCha20; update it, or put a TLS terminator for old devices in front";
+    ClientCertificate: TlsError, None,
+        "TLS handshake failed for the certificate of the client; see serverTLS.clientCertificate and clientCAFile";
+    TlsRejected: TlsError, None,
+        "TLS handshake failed because the client ended it; most often it does not trust serverTLS, or expects another name";
+    Tls: TlsError, None,
+        "TLS failed; check the client, and what is between it and the proxy";
+    PipelinedAfterStartTls: ProtocolError, Some((code::PROTOCOL_ERROR, "requests pipelined after StartTLS")),
+        "it sent clear text behind StartTLS; it must wait for the answer";
+    Malformed: ProtocolError, Some((code::PROTOCOL_ERROR, "the message is not a valid LDAP request")),
+        "it sent something that is no LDAP request; check that it has the right port";
+    MessageTime: MessageTimeout, Some((code::PROTOCOL_ERROR, "the rest of a request did not arrive in time")),
+        "a request took longer to arrive than limits.messageTimeoutSeconds allows";
+    MessageBytes: ProtocolError, Some((code::PROTOCOL_ERROR, "the request is longer than this proxy accepts")),
+        "a request was too long; raise limits.maxMessageBytes";
+    MessageBytesBeforeBind: ProtocolError,
+        Some((code::PROTOCOL_ERROR, "the request is too long for a client that has not bound")),
+        "it sent a request of more than 256 KiB before it had logged in";
+    Idle: Idle, None,
+        "it was idle for limits.idleTimeoutSeconds (if that is not set: for 900 s while connections were short)";
+    Age: MaxAge, Some((code::UNAVAILABLE, "connection age limit reached; connect again")),
+        "its connection was older than limits.maxConnectionAgeSeconds";
+    SaslStep: Idle, Some((code::UNAVAILABLE, "the next step of the SASL bind did not arrive within 10 s; bind again")),
+        "the next step of its SASL bind did not arrive within 10 s while connections were short";
+    Backlog: UpstreamLost, Some((code::BUSY, "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes")),
+        "it read too slowly from a connection that others needed; raise upstreamPolicy.sharing.maxBacklogBytes";
+    NeedsOwnConnection: UpstreamLost, Some((code::BUSY, "the request needs a connection of its own; bind again")),
+        "it shares connections, and a request needs one of its own; raise upstreamPolicy.maxConnections";
+    RoomAgain: UpstreamLost, Some((code::UNAVAILABLE, "connections to the directory are available again; bind again")),
+        "it had logged in while no connection to the directory was left for it; raise upstreamPolicy.maxConnections";
+    LoginLost: UpstreamLost, Some((code::UNAVAILABLE, "the connection to the directory was lost; bind again")),
+        "its connection to the directory was lost; if the directory closes idle ones, lengthen that time";
+    DedicatedLost: UpstreamLost, Some((code::UNAVAILABLE, "the connection to the directory was lost; connect again")),
+        "its connection to the directory was lost, and upstreamPolicy.reuseConnections allows it no other";
+    AnswerCutShort: UpstreamLost, None,
+        "the directory did not finish an answer; see its log";
+    ServerOutOfUse: UpstreamLost, Some((code::UNAVAILABLE, "the directory server is out of use; connect again")),
+        "its directory server is down or sick; `bindproxy status` says why";
+    RelayIdle: Idle, None,
+        "it was idle for the idleTimeoutSeconds of its relay";
+    NoRelayTarget: UpstreamLost, None,
+        "no target of its relay can be reached; `bindproxy status` says why";
+    RelayTargetLost: UpstreamLost, None,
+        "the connection to the target of its relay broke; see the target's log";
+}
+
+impl From<Closing> for End {
+    fn from(closing: Closing) -> Self {
+        Self::Closed(closing)
+    }
+}
+
+impl End {
+    /// Classifies an error while reading from the client. rustls reports those of TLS as invalid data.
+    #[must_use]
+    pub fn of_read(error: &io::Error) -> Self {
+        if error.kind() == io::ErrorKind::InvalidData {
+            Self::Explained(Closing::Tls, error.to_string())
+        } else {
+            Self::Client
+        }
+    }
+
+    /// Returns the notice of disconnection, if this end has one.
+    #[must_use]
+    pub fn notice(&self) -> Option<Vec<u8>> {
+        let (code, text) = match self {
+            Self::Client | Self::LeftHandshake | Self::LeftUntrusted | Self::Panic => return None,
+            Self::Drain => (code::UNAVAILABLE, "the proxy is shutting down; connect again"),
+            Self::Closed(closing) | Self::Explained(closing, _) => CLOSINGS[*closing as usize].1?,
+        };
+        Some(build::notice_of_disconnection(code, text))
+    }
+
+    /// Counts the end, and logs it if the proxy has caused it.
+    pub fn record(&self, metrics: &ListenerMetrics, client: Client<'_>) {
+        self.log(client);
+        self.count(metrics);
+    }
+
+    fn log(&self, Client { source, listener, now }: Client<'_>) {
+        static THROTTLES: Throttles<{ CLOSINGS.len() }> = Throttles::new();
+        let (closing, detail) = match self {
+            Self::Client | Self::LeftHandshake | Self::LeftUntrusted | Self::Drain | Self::Panic => return,
+            Self::Closed(closing) => (*closing as usize, None),
+            Self::Explained(closing, detail) => (*closing as usize, Some(detail.as_str())),
+        };
+        let cause = CLOSINGS[closing].2;
+        if THROTTLES.is_due(closing, now) {
+            tracing::info!(%source, listener, detail, "a client was disconnected: {cause}");
+        } else {
+            tracing::debug!(%source, listener, detail, "once more: {cause}");
+        }
+    }
+
+    fn count(&self, metrics: &ListenerMetrics) {
+        metrics.closed(match self {
+            Self::Client => CloseReason::Client,
+            Self::LeftHandshake => CloseReason::TlsError,
+            Self::LeftUntrusted => CloseReason::UntrustedProxyHeader,
+            Self::Drain => CloseReason::Drain,
+            Self::Panic => CloseReason::Panic,
+            Self::Closed(closing) | Self::Explained(closing, _) => CLOSINGS[*closing as usize].0,
+        });
+    }
+}

@@ -1,0 +1,109 @@
+//! The errors with which the proxy itself answers a request.
+
+use std::borrow::Cow;
+
+use super::throttles::{Client, Throttles};
+use crate::codec::{build, code, oid};
+
+/// Each row: the result code, the text for the client, and the cause with its remedy.
+macro_rules! refusals {
+    ($($name:ident: $code:ident, $told:literal, $cause:literal;)+) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Refusal {
+            $($name,)+
+        }
+
+        const REFUSALS: &[(u32, &str, &str)] = &[$((code::$code, $told, $cause),)+];
+    };
+}
+
+refusals! {
+    TlsRequired: CONFIDENTIALITY_REQUIRED, "TLS is required: start TLS before any other request",
+        "it came in clear text, and the listener has requireTLS; turn StartTLS on at the client";
+    StartTlsNotOffered: PROTOCOL_ERROR, "StartTLS is not offered here",
+        "the listener does not offer StartTLS; write tls: StartTLS there";
+    TlsAlreadyStarted: OPERATIONS_ERROR, "TLS already started",
+        "StartTLS came within TLS; let the client use either ldaps:// or StartTLS";
+    StartTlsTooEarly: OPERATIONS_ERROR, "StartTLS is not possible while operations are outstanding",
+        "StartTLS came before earlier requests were answered; the client must wait for them";
+    Unauthenticated: UNWILLING_TO_PERFORM, "unauthenticated bind (name without password) is not allowed",
+        "a bind had a name and no password, which cache.rejectUnauthenticated forbids; give the client its password";
+    External: AUTH_METHOD_NOT_SUPPORTED,
+        "SASL EXTERNAL is not possible through this proxy: it would log the client in as the proxy",
+        "SASL EXTERNAL would log the client in as the proxy; give it a password, or let it reach the directory itself";
+    OwnIdentity: INSUFFICIENT_ACCESS_RIGHTS, "the proxy allows this request only after a login",
+        "the directory does not answer \"Who am I?\", so a client that has not logged in might act with the rights of the \
+         proxy's own certificate or socket; let the client log in, or write insecureAllowAnonymous: true at the upstream";
+    LeadsBack: LOOP_DETECT, "the upstream of this proxy leads back to the proxy",
+        "it is a health check that has come back; write the address of the directory server itself as host";
+    NoServer: UNAVAILABLE, "no directory server can be reached",
+        "no directory server can be reached; `bindproxy status` says why";
+    ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
+        "its connection to the directory was lost; see the directory's log";
+    TimedOut: UNAVAILABLE, "the directory did not answer in time",
+        "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that, or see the directory's log";
+    AllInUse: BUSY, "all connections to the directory are in use",
+        "all connections to the directory are in use; raise upstreamPolicy.maxConnections";
+    HeldByClients: BUSY, "clients hold all connections to the directory",
+        "clients that stay hold all connections to the directory; raise upstreamPolicy.maxConnections";
+    OwnerUnreachable: BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again",
+        "the member that coordinates the binds of an account cannot be reached; check the network between the members";
+    FailuresUnknown: BUSY, "the directory does not tell how many failed binds the account has; try again",
+        "softLockout could not read an account in time; run `bindproxy check --connect`";
+    NeedsOwnConnection: BUSY, "the request needs a connection of its own; bind again",
+        "a client cannot share: its request needs a connection of its own; raise upstreamPolicy.maxConnections";
+    NoPagingPlace: BUSY, "other paged searches occupy all shared connections; raise upstreamPolicy.sharing.connections",
+        "a client cannot share: other paged searches occupy all connections; raise upstreamPolicy.sharing.connections";
+    OldCookie: UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old",
+        "a client that shares connections sent a cookie that is not that of its last page; it must begin the search again";
+    Backlog: BUSY, "the client reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes",
+        "a client cannot share: it reads too slowly; raise upstreamPolicy.sharing.maxBacklogBytes";
+}
+
+/// A refusal with the text for its client.
+#[derive(Clone, Debug)]
+pub struct ErrorAnswer {
+    refusal: Refusal,
+    told: Cow<'static, str>,
+}
+
+impl From<Refusal> for ErrorAnswer {
+    fn from(refusal: Refusal) -> Self {
+        Self { refusal, told: REFUSALS[refusal as usize].1.into() }
+    }
+}
+
+impl Refusal {
+    /// Replaces the text for the client by one that says more.
+    #[must_use]
+    pub fn telling(self, told: String) -> ErrorAnswer {
+        ErrorAnswer { refusal: self, told: told.into() }
+    }
+}
+
+impl ErrorAnswer {
+    /// Logs the refusal, and returns the answer to a request with the tag `request`. `None` if that gets no answer.
+    #[must_use]
+    pub fn to_request(&self, message_id: u32, request: u8, client: Client<'_>) -> Option<Vec<u8>> {
+        build::fault_response(message_id, request, self.code(), &self.told).inspect(|_| self.log(client))
+    }
+
+    /// Does the same for StartTLS, whose answer has a name.
+    #[must_use]
+    pub fn to_start_tls(&self, message_id: u32, client: Client<'_>) -> Vec<u8> {
+        self.log(client);
+        build::extended_response(message_id, self.code(), &self.told, Some(oid::START_TLS))
+    }
+
+    fn code(&self) -> u32 {
+        REFUSALS[self.refusal as usize].0
+    }
+
+    fn log(&self, Client { source, listener, now }: Client<'_>) {
+        static THROTTLES: Throttles<{ REFUSALS.len() }> = Throttles::new();
+        if THROTTLES.is_due(self.refusal as usize, now) {
+            let (code, _, cause) = REFUSALS[self.refusal as usize];
+            tracing::info!(%source, listener, code, "a request is refused: {cause}");
+        }
+    }
+}
