@@ -3,10 +3,9 @@ use std::process::ExitCode;
 
 use bindproxy_operator::settings::{Cli, Command, RunArgs};
 use bindproxy_operator::{crd, run};
-use clap::Parser as _;
 
 fn main() -> ExitCode {
-    let Cli { command } = Cli::parse();
+    let Cli { command } = bindproxy_process::environment::parse().unwrap_or_else(|error| error.exit());
     let result = match command {
         Command::Run(arguments) => run_operator(*arguments),
         Command::Crd { reference: false } => print_text(crd::crd_text()),

@@ -36,7 +36,7 @@ pub mod search_cache;
 pub mod server;
 mod session;
 pub mod status;
-mod status_page;
+pub mod status_page;
 pub mod tls;
 pub mod upstream;
 pub mod worker;

@@ -12,7 +12,6 @@ use bindproxy::cli::{
 use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
 use bindproxy::server::run::{self, RunError};
-use clap::Parser as _;
 use zeroizing_alloc::ZeroAlloc;
 
 /// Wipes memory when it is freed. Passwords and their hashes pass through many buffers, also those of the TLS library.
@@ -20,7 +19,7 @@ use zeroizing_alloc::ZeroAlloc;
 static ALLOCATOR: ZeroAlloc<System> = ZeroAlloc(System);
 
 fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let cli = match bindproxy_process::environment::parse::<Cli>() {
         Ok(cli) => cli,
         Err(error) => {
             termination_log::of_bad_arguments(&error);

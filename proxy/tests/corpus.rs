@@ -3,6 +3,8 @@
 
 use std::path::Path;
 
+use rand::{RngExt as _, SeedableRng as _};
+
 #[path = "../fuzz/src/lib.rs"]
 mod checks;
 
@@ -27,6 +29,36 @@ fn the_corpus_holds() {
         }
     }
     assert!(files <= 330, "{files} files: minimise the corpus (cargo fuzz cmin) before committing it");
+}
+
+/// A short run of a simple fuzzer, which is the same every time.
+#[test]
+fn seeded_changes_of_the_corpus_hold() {
+    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
+    for (target, check) in checks::CHECKS {
+        let files = std::fs::read_dir(corpus.join(target)).unwrap();
+        let mut inputs: Vec<_> = files.map(|file| std::fs::read(file.unwrap().path()).unwrap()).collect();
+        inputs.retain(|input| (1..4096).contains(&input.len()));
+        inputs.sort();
+        let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        for round in 0..500 {
+            let mut input = inputs[round % inputs.len()].clone();
+            for _ in 0..random.random_range(1..4) {
+                let start = random.random_range(0..=input.len());
+                let end = input.len().min(start + random.random_range(0..3));
+                let other = &inputs[random.random_range(0..inputs.len())];
+                let part = match random.random_range(0..3) {
+                    0 => vec![random.random()],
+                    1 => vec![b'9'; random.random_range(0..20)],
+                    _ => other[random.random_range(0..other.len())..].iter().copied().take(8).collect(),
+                };
+                input.splice(start..end, part);
+            }
+            // Shown only when the check panics.
+            println!("{target}: {}", input.escape_ascii());
+            check(&input);
+        }
+    }
 }
 
 #[test]

@@ -56,6 +56,19 @@ fn within_the_core_one_name_means_one_type() {
     assert!(types.len() > 100, "{types:?}");
 }
 
+/// `refusal/` logs whatever it builds or counts.
+#[test]
+fn only_the_module_of_refusals_can_refuse() {
+    let mut files = BTreeMap::new();
+    read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut Vec::new(), &mut files);
+    for word in ["fault_response", "notice_of_disconnection", "CloseReason::", "bind_response("] {
+        let users = files.iter().filter(|(_, code)| code.contains(word)).map(|(module, _)| module.join("/"));
+        let others: Vec<_> =
+            users.filter(|module| !["refusal/", "metrics"].iter().any(|own| module.starts_with(own))).collect();
+        assert!(others.is_empty(), "add a row in proxy/src/refusal/ instead of using {word} in {others:?}");
+    }
+}
+
 /// Collects the code of every module below `folder`, without comments and tests.
 fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>) {
     for entry in fs::read_dir(folder).expect("a folder") {

@@ -147,8 +147,12 @@ impl Samba {
 
     /// Writes an attribute that no LDAP client may write, past the server's rules.
     pub fn write_past_the_rules(&self, dn: &str, attribute: &str, value: &str) {
-        let change = format!("dn: {dn}\nchangetype: modify\nreplace: {attribute}\n{attribute}: {value}\n");
-        let file = self.scratch.write("change.ldif", change);
+        self.write_all_past_the_rules(&[dn.to_owned()], attribute, value);
+    }
+
+    pub fn write_all_past_the_rules(&self, dns: &[String], attribute: &str, value: &str) {
+        let change = |dn| format!("dn: {dn}\nchangetype: modify\nreplace: {attribute}\n{attribute}: {value}\n\n");
+        let file = self.scratch.write("change.ldif", dns.iter().map(change).collect::<String>());
         let partition = self.scratch.join("private/sam.ldb.d").join(format!("{}.ldb", DOMAIN.to_uppercase()));
         process::run(Command::new("/usr/bin/ldbmodify").arg("-H").arg(partition).arg(file));
     }

@@ -695,9 +695,10 @@ spec:
                       properties:
                         mode:
                           default: Disabled
-                          description: "Disabled, or V2: every connection must begin with a PROXY header of version 2."
+                          description: "Disabled, or V1 or V2: every connection must begin with a PROXY header of that version."
                           enum:
                           - Disabled
+                          - V1
                           - V2
                           type: string
                         trustedCIDRs:
@@ -754,7 +755,7 @@ spec:
                     rule: "!has(self.relay) || !has(self.cacheMode)"
                   - message: "only a listener with relay has tls TLS: write tls: LDAPS, or name one of relays as relay"
                     rule: has(self.relay) || self.tls != 'TLS'
-                  - message: "proxyProtocol.mode V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header"
+                  - message: "proxyProtocol.mode V1 or V2 needs proxyProtocol.trustedCIDRs: list the networks of the load balancers that send the header"
                     rule: >-
                       self.proxyProtocol.mode == 'Disabled' || (has(self.proxyProtocol.trustedCIDRs)
                       && self.proxyProtocol.trustedCIDRs.size() > 0)
@@ -772,6 +773,11 @@ spec:
               lockoutPolicy:
                 description: "When the directory locks an account. Default: read from the directory, if directory is given."
                 properties:
+                  coversHidden:
+                    description: >-
+                      True if this policy stands for those that the reading account cannot read. None
+                      of them may lock sooner.
+                    type: boolean
                   lockoutSeconds:
                     description: >-
                       Seconds for which an account stays locked; 0 = until an administrator unlocks

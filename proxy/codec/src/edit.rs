@@ -1,5 +1,7 @@
 //! Changes the controls of a message and keeps everything else byte for byte.
 
+use std::ops::Range;
+
 use crate::control::{self, Control, Controls};
 use crate::element::{self, ElementError};
 use crate::frame::{self, Peek};
@@ -20,6 +22,39 @@ pub fn add_password_policy_request(frame: &[u8], peek: &Peek) -> Result<Vec<u8>,
 /// [`ElementError`] if the controls cannot be read. Forward the message unchanged then.
 pub fn with_control(frame: &[u8], peek: &Peek, oid: &[u8], control: &[u8]) -> Result<Vec<u8>, ElementError> {
     add_control(frame, peek, control, |other| other.oid != oid)
+}
+
+/// Does the same as [`with_control`] within `frame`, so that a large message is not copied.
+///
+/// # Errors
+/// [`ElementError`] if the controls cannot be read. The message is unchanged then.
+pub fn put_control(frame: &mut Vec<u8>, peek: &Peek, oid: &[u8], control: &[u8]) -> Result<(), ElementError> {
+    let (operation, controls) = split(frame, peek)?;
+    let field = peek.op_offset + operation.len();
+    let header = element::take(&mut &frame[field..peek.total]).map_or(0, |it| it.whole.len() - it.body.len());
+    let (mut kept, mut at) = (Vec::<Range<usize>>::new(), field + header);
+    for other in controls.iter() {
+        let end = at + other.whole.len();
+        match kept.last_mut() {
+            _ if other.oid == oid => {}
+            Some(last) if last.end == at => last.end = end,
+            Some(_) | None => kept.push(at..end),
+        }
+        at = end;
+    }
+    let mut end = field;
+    for range in kept {
+        frame.copy_within(range.clone(), end);
+        end += range.len();
+    }
+    frame.truncate(end);
+    frame.extend_from_slice(control);
+    let mut header = Vec::new();
+    element::put_header(&mut header, control::CONTROLS_TAG, frame.len() - field);
+    frame.splice(field..field, header.drain(..));
+    put_message_header(&mut header, peek.message_id, frame.len() - peek.op_offset);
+    frame.splice(..peek.op_offset, header);
+    Ok(())
 }
 
 fn add_control(

@@ -111,6 +111,7 @@ impl<'t> Parser<'t> {
         if depth == MAX_DEPTH {
             return Err(self.error("the filter is nested too deeply"));
         }
+        self.skip_layout();
         self.expect('(', "expected `(`")?;
         let filter = match self.rest().chars().next() {
             Some('&') => rasn_ldap::Filter::And(self.list(depth)?.into()),
@@ -122,7 +123,13 @@ impl<'t> Parser<'t> {
             _ => self.item()?,
         };
         self.expect(')', "expected `)`")?;
+        self.skip_layout();
         Ok(filter)
+    }
+
+    /// People break long filters into lines. Between two parentheses, space means nothing.
+    fn skip_layout(&mut self) {
+        self.at = self.text.len() - self.rest().trim_ascii_start().len();
     }
 
     fn list(&mut self, depth: usize) -> Result<Vec<rasn_ldap::Filter>, FilterError> {
@@ -284,6 +291,7 @@ mod tests {
         assert_eq!(Filter::parse("(uid=*)"), Ok(Filter::present("uid")));
         assert_eq!(Filter::parse("(uid=a b\\2a)"), Ok(Filter::equals("uid", "a b*")));
         assert_eq!(Filter::parse("(uid=*li*)"), Ok(Filter::contains("uid", "li")));
+        assert_eq!(Filter::parse("(&\n  (a=b c)\n  (! (d=e) )\n)\n"), Filter::parse("(&(a=b c)(!(d=e)))"));
         let members = "cn=helpdesk,dc=corp";
         assert_eq!(Filter::parse("(memberOf=cn=helpdesk,dc=corp)"), Ok(Filter::equals("memberOf", members)));
         let both = [Filter::present("cn"), Filter::equals("uid", "a")];

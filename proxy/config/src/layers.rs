@@ -48,6 +48,15 @@ impl Layers {
         layers.last().filter(|_| is_set)?.file.as_deref()
     }
 
+    /// Returns true if any file gives the field `path` a value, even if a later one takes it back. Lists replace each
+    /// other as a whole, so no field of an item counts.
+    pub(crate) fn is_ever_set(&self, path: &str) -> bool {
+        self.0.iter().any(|layer| {
+            let found = path.split('.').try_fold(&layer.tree, |node, name| Some(child(node, name)?.0));
+            !path.contains('[') && found.is_some_and(|node| *node != Node::Null)
+        })
+    }
+
     /// Adds the names of the files to `problems`, unless there is only one file. A missing field is a problem of the
     /// files that contain its parent.
     pub(crate) fn locate<'p>(&self, problems: impl IntoIterator<Item = &'p mut Problem>) {

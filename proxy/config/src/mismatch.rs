@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::syntax::single_quoted;
+use super::syntax::{NO_BREAK_SPACES, single_quoted, without_space};
 use super::tree::{Node, quoted};
 
 /// The cause and the remedy.
@@ -25,8 +25,47 @@ pub(super) fn one_of(choices: &[&str]) -> String {
 pub(super) struct Fields<'s> {
     /// The fields that are a choice, with their choices.
     pub(super) choices: Vec<(&'s str, Vec<&'s str>)>,
-    pub(super) has_address: bool,
+    pub(super) names: Vec<&'s str>,
     pub(super) may_be_empty: bool,
+    /// True if it is off unless it is written.
+    pub(super) is_optional: bool,
+}
+
+/// Returns the remedy for an unknown field whose name is the result of a slip in the syntax.
+pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
+    if name.contains(NO_BREAK_SPACES) {
+        return Some("replace the no-break spaces in this line by plain ones".to_owned());
+    }
+    if let Some(field) = without_space(name).filter(|field| fields.names.contains(field)) {
+        return Some(format!("write a space after `{field}:`"));
+    }
+    if name.contains('=') {
+        return Some("put the whole DN before it in quotes: between `{` and `}`, a comma ends a value".to_owned());
+    }
+    let is_group = name.len() == 3 && name.bytes().all(|octet| octet.is_ascii_digit());
+    is_group.then(|| "write the number before it without a comma: between `{` and `}`, that ends a value".to_owned())
+}
+
+/// Returns the remedy for `enabled` and its like in the section `section`, which has no such field.
+pub(super) fn switch(section: &str, name: &str, value: &Node, fields: &Fields<'_>) -> Option<String> {
+    let is_on = match (name, value) {
+        ("enabled" | "enable" | "active", Node::Bool(is_on)) => *is_on,
+        ("disabled" | "disable", Node::Bool(is_off)) => !is_off,
+        _ => return None,
+    };
+    if fields.is_optional && !is_on {
+        return Some(format!("remove the whole of `{section}` to turn it off"));
+    }
+    if fields.is_optional {
+        let alone = if fields.may_be_empty {
+            format!("; without other fields, write `{section}: {{}}`")
+        } else {
+            String::new()
+        };
+        return Some(format!("remove it, because `{section}` is on when it is written{alone}"));
+    }
+    let (_, modes) = fields.choices.iter().find(|(field, _)| *field == "mode")?;
+    Some(format!("write `mode` with {} instead", one_of(modes)))
 }
 
 /// `name` is that of the field; `None` for an item of a list.
@@ -38,8 +77,11 @@ pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -
     };
     let modes = fields.choices.iter().find_map(|(field, choices)| (*field == "mode").then_some(choices));
     let remedy = match (name, node) {
+        (_, Node::Text(text)) if let Some(field) = without_space(text).filter(|field| fields.names.contains(field)) => {
+            format!("write a space after `{field}:`")
+        }
         (Some(name), Node::Text(text)) if let Some(line) = chosen(text) => format!("write `{name}: {{{line}}}`"),
-        (Some(name), Node::Text(text)) if fields.has_address && text.parse::<SocketAddr>().is_ok() => {
+        (Some(name), Node::Text(text)) if fields.names.contains(&"address") && text.parse::<SocketAddr>().is_ok() => {
             format!("write `{name}: {{address: \"{text}\"}}`")
         }
         (Some(name), Node::Text(_) | Node::Bool(_)) if let Some(modes) = modes => {

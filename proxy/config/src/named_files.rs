@@ -131,15 +131,22 @@ pub fn contents(config: &Config) -> Vec<PathBuf> {
 /// # Errors
 /// [`io::ErrorKind::InvalidInput`] for a folder, device or pipe, and for a file that is too long.
 pub fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
-    let wrong = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
     // Checked before opening, because opening a pipe waits for its writer.
     if !std::fs::metadata(path)?.is_file() {
-        return Err(wrong("it is not a regular file".into()));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file"));
     }
+    read_limited(path)
+}
+
+/// Reads a file of limited length that a command line names. It may be a pipe.
+///
+/// # Errors
+/// [`io::ErrorKind::InvalidInput`] if it is too long.
+pub fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
     let mut contents = Vec::new();
     File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut contents)?;
     if contents.len() as u64 > MAX_FILE_BYTES {
-        return Err(wrong(format!("it is longer than {MAX_FILE_BYTES} bytes")));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("it is longer than {MAX_FILE_BYTES} bytes")));
     }
     Ok(contents)
 }

@@ -105,6 +105,11 @@ impl WrongNumber {
                 }
                 (found.describe(), quantity(path, text))
             }
+            Node::Float(number) if let Some(thousands) = in_thousands(*number).filter(fits) => {
+                let other = whole(*number).filter(fits).map_or(format!("a whole number{bounds}"), |it| it.to_string());
+                let remedy = format!("write {thousands} if the point separates thousands, and else {other}");
+                return Problem::new(path, "expected a whole number, found one with a point", remedy);
+            }
             Node::Float(number) => (found.describe(), Some(*number)),
             Node::Null | Node::Bool(_) | Node::List(_) | Node::Map(_) => (found.describe(), None),
         };
@@ -131,8 +136,10 @@ fn unit_of(path: &str) -> Option<(Units, f64, &'static str)> {
 /// Reads a text such as `15m`, `1h 30m`, `64Mi` or `10,000` in the unit of the field.
 fn quantity(path: &str, text: &str) -> Option<f64> {
     let (units, own, _) = unit_of(path).unwrap_or((COUNT, 1.0, ""));
-    if text.split([',', '_', ' ']).skip(1).all(|group| group.len() == 3)
-        && let Ok(number) = text.replace([',', '_', ' '], "").parse::<u32>()
+    // A single point may be a decimal one.
+    let is_separator = |c: char| ",_'’".contains(c) || c.is_whitespace() || (c == '.' && text.matches('.').count() > 1);
+    if text.split(is_separator).skip(1).all(|group| group.len() == 3)
+        && let Ok(number) = text.replace(is_separator, "").parse::<u32>()
     {
         return Some(number.into());
     }
@@ -146,6 +153,12 @@ fn quantity(path: &str, text: &str) -> Option<f64> {
         rest = after;
     }
     Some(sum? / own)
+}
+
+/// Reads `20.000` as much of Europe does. YAML has taken it for 20, and dropped the zeros.
+fn in_thousands(number: f64) -> Option<u32> {
+    let digits = format!("{number:.3}");
+    ((1.0..1000.0).contains(&number) && digits.parse() == Ok(number)).then(|| digits.replace('.', "").parse().ok())?
 }
 
 fn whole(number: f64) -> Option<u32> {

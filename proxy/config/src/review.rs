@@ -74,6 +74,7 @@ struct Read<'a> {
     problems: Vec<Problem>,
     numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
+    warnings: Vec<Problem>,
     order: BTreeMap<String, usize>,
 }
 
@@ -84,7 +85,8 @@ impl<'a> Read<'a> {
             let remedy = "write at least `listeners` and `upstreams`";
             return Err(Problems(vec![Problem::new("", "the file is empty", remedy)]));
         }
-        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable } = shape::fit(&root);
+        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable, empty_sections } = shape::fit(&root);
+        let warnings = empty_sections.into_iter().filter(|section| !layers.is_ever_set(&section.path)).collect();
         layers.locate(&mut misshapen);
         let mut problems = layers.repetitions();
         problems.extend(misshapen);
@@ -93,7 +95,7 @@ impl<'a> Read<'a> {
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;
-        Ok(Self { layers, written, problems, numbers, unreadable, order: root.order() })
+        Ok(Self { layers, written, problems, numbers, unreadable, warnings, order: root.order() })
     }
 
     /// Returns the result of `check`, unless `check` or the shape check found a problem.
@@ -106,6 +108,7 @@ impl<'a> Read<'a> {
         let mut found: Vec<_> = self.numbers.iter().map(|wrong| wrong.problem(report.allowed(&wrong.path))).collect();
         let (of_rules, mut warnings) = report.finish();
         found.extend(of_rules);
+        warnings.extend(self.warnings);
         let in_files = |problem: &&mut Problem| !overrides::VARIABLES.contains(&problem.path.as_str());
         self.layers.locate(found.iter_mut().chain(&mut warnings).filter(in_files));
         self.problems.extend(found);

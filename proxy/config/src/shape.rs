@@ -25,6 +25,8 @@ pub(crate) struct Shaped {
     pub(crate) numbers: Vec<WrongNumber>,
     /// Fields whose value in `value` is not the one in the file.
     pub(crate) unreadable: Vec<String>,
+    /// Warnings, unless a section is meant to turn off that of an earlier file.
+    pub(crate) empty_sections: Vec<Problem>,
 }
 
 /// Returns the schema of the file.
@@ -36,9 +38,11 @@ pub(crate) fn schema() -> &'static Value {
 /// Fits `node` to the schema of the file.
 pub(crate) fn fit(node: &Node) -> Shaped {
     let schema = schema();
-    let mut walker = Walker { root: schema, problems: Vec::new(), numbers: Vec::new(), unreadable: Vec::new() };
+    let (problems, numbers, unreadable, empty_sections) = Default::default();
+    let mut walker = Walker { root: schema, problems, numbers, unreadable, empty_sections };
     let value = walker.fit("", node, schema).unwrap_or_else(|| walker.placeholder(schema));
-    Shaped { value, problems: walker.problems, numbers: walker.numbers, unreadable: walker.unreadable }
+    let Walker { root: _, problems, numbers, unreadable, empty_sections } = walker;
+    Shaped { value, problems, numbers, unreadable, empty_sections }
 }
 
 struct Walker<'s> {
@@ -46,6 +50,7 @@ struct Walker<'s> {
     problems: Vec<Problem>,
     numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
+    empty_sections: Vec<Problem>,
 }
 
 /// The type that a schema requires.
@@ -71,9 +76,7 @@ impl<'s> Walker<'s> {
     fn fit(&mut self, path: &str, node: &Node, schema: &'s Value) -> Option<Value> {
         let name = path.rsplit('.').next().filter(|name| !name.ends_with(']'));
         match (self.kind(schema), node) {
-            (Kind::Object(properties), Node::Map(fields)) => {
-                Some(self.fit_object(path, fields, properties, self.required(schema)))
-            }
+            (Kind::Object(properties), Node::Map(fields)) => Some(self.fit_object(path, fields, properties, schema)),
             (Kind::List(items), Node::List(nodes)) => Some(Value::Array(
                 nodes
                     .iter()
@@ -112,15 +115,7 @@ impl<'s> Walker<'s> {
                 None
             }
             (Kind::Object(properties), node) => {
-                let fields = Fields {
-                    choices: properties
-                        .iter()
-                        .filter_map(|(name, schema)| Some((name.as_str(), choices(resolve(schema))?)))
-                        .collect(),
-                    has_address: properties.contains_key("address"),
-                    may_be_empty: self.required(schema).is_empty(),
-                };
-                self.explain(path, mismatch::not_fields(name, &fields, node))
+                self.explain(path, mismatch::not_fields(name, &self.fields(properties, schema), node))
             }
             (Kind::List(items), node) => {
                 let of_texts = matches!(self.kind(items), Kind::Text(_));
@@ -135,6 +130,25 @@ impl<'s> Walker<'s> {
         }
     }
 
+    fn fields(&self, properties: &'s Map<String, Value>, schema: &'s Value) -> Fields<'s> {
+        let choice = |(name, schema): (&'s String, &'s Value)| Some((name.as_str(), choices(resolve(schema))?));
+        Fields {
+            choices: properties.iter().filter_map(choice).collect(),
+            names: properties.keys().map(String::as_str).collect(),
+            may_be_empty: self.required(schema).is_empty(),
+            is_optional: schema.get("anyOf").is_some(),
+        }
+    }
+
+    /// Notes a section that is named, and off because nothing stands below it.
+    fn note_empty(&mut self, path: &str, name: &str, schema: &'s Value) {
+        let Kind::Object(properties) = self.kind(schema) else { return };
+        let Fields { may_be_empty, is_optional: true, .. } = self.fields(properties, schema) else { return };
+        let on = if may_be_empty { format!("write `{name}: {{}}`") } else { "write its fields".to_owned() };
+        let remedy = format!("{on} to turn it on, or remove the line");
+        self.empty_sections.push(Problem::new(path, "it is off, because it has no value", remedy));
+    }
+
     fn explain(&mut self, path: &str, (cause, remedy): Explained) -> Option<Value> {
         self.refuse(path, cause, remedy)
     }
@@ -144,8 +158,9 @@ impl<'s> Walker<'s> {
         path: &str,
         fields: &[(String, Node)],
         properties: &'s Map<String, Value>,
-        required: Vec<&'s str>,
+        section: &'s Value,
     ) -> Value {
+        let required = self.required(section);
         let mut object = Map::new();
         let mut seen = BTreeSet::new();
         for (name, node) in fields {
@@ -158,7 +173,7 @@ impl<'s> Walker<'s> {
                 continue;
             }
             let Some(schema) = properties.get(name) else {
-                self.unknown(path, name, properties);
+                self.unknown(path, (name, node), properties, section);
                 continue;
             };
             if *node == Node::Null {
@@ -167,6 +182,7 @@ impl<'s> Walker<'s> {
                     let _ = self.refuse(&here, "the field has no value".into(), self.how_to_write(name, schema));
                     object.insert(name.clone(), self.placeholder(schema));
                 }
+                self.note_empty(&here, name, schema);
                 continue;
             }
             match self.fit(&here, node, schema) {
@@ -195,27 +211,42 @@ impl<'s> Walker<'s> {
         None
     }
 
-    fn unknown(&mut self, path: &str, name: &str, properties: &Map<String, Value>) {
-        let remedy = if name.contains('=') {
-            "put the whole DN before it in quotes: between `{` and `}`, a comma ends a value".to_owned()
+    fn unknown(
+        &mut self,
+        path: &str,
+        (name, value): (&str, &Node),
+        properties: &'s Map<String, Value>,
+        section: &'s Value,
+    ) {
+        let fields = self.fields(properties, section);
+        let section = path.rsplit('.').next().unwrap_or(path);
+        let known: Vec<String> = properties.keys().map(|known| format!("`{known}`")).collect();
+        let other = format!("remove it, or write one of {}", known.join(", "));
+        let remedy = if let Some(remedy) = mismatch::slip(name, &fields) {
+            remedy
+        } else if let Some(remedy) = mismatch::switch(section, name, value, &fields) {
+            remedy
         } else if let Some(near) = nearest(name, properties.keys().map(String::as_str)) {
             // The misspelt field is probably this one, so the rules must not report it as missing.
             self.unreadable.push(field(path, near));
             format!("write `{near}`")
-        } else if let Some(home) = self.home_of(name) {
-            format!("move it to `{home}`")
         } else {
-            let known: Vec<String> = properties.keys().map(|known| format!("`{known}`")).collect();
-            format!("remove it, or write one of {}", known.join(", "))
+            match self.homes_of(name) {
+                homes if homes.is_empty() || homes.len() > 2 => other,
+                homes if homes.iter().all(|home| is_in_line(path, home)) => {
+                    format!("move it to `{}`", homes.join("` or `"))
+                }
+                homes => format!("if you mean `{}`, move it there; else {other}", homes.join("` or `")),
+            }
         };
         let _ = self.refuse(&field(path, name), "no such field".into(), remedy);
     }
 
-    /// Returns the places where a field of exactly this name belongs, if there are only one or two.
-    fn home_of(&self, name: &str) -> Option<String> {
+    /// Returns the places where a field of exactly this name belongs.
+    fn homes_of(&self, name: &str) -> Vec<String> {
         let mut homes = Vec::new();
         self.find("", name, self.root, 0, &mut homes);
-        matches!(homes.len(), 1 | 2).then(|| homes.join("` or `"))
+        homes
     }
 
     fn find(&self, path: &str, name: &str, schema: &'s Value, depth: usize, homes: &mut Vec<String>) {
@@ -309,6 +340,13 @@ impl<'s> Walker<'s> {
             None => format!("write `{name}:` and {value}"),
         }
     }
+}
+
+/// Returns true if wrong indentation can have brought the field `home` into the section `path`.
+fn is_in_line(path: &str, home: &str) -> bool {
+    let names = |path| str::split(path, '.').filter(|name| !name.is_empty()).map(|name| name.split('[').next());
+    let section = home.rsplit_once('.').map_or("", |(section, _)| section);
+    names(path).zip(names(section)).all(|(one, other)| one == other)
 }
 
 /// Follows references and skips the `null` of optional fields.

@@ -6,6 +6,7 @@ use super::problem::Problem;
 
 /// A longer line is not searched for the mistake, and not repeated.
 const LONGEST_LINE_BYTES: usize = 1_000;
+pub(super) const NO_BREAK_SPACES: [char; 3] = ['\u{a0}', '\u{2007}', '\u{202f}'];
 
 pub(super) fn problem(text: &str, error: &serde_saphyr::Error) -> Problem {
     if let serde_saphyr::Error::MultipleDocuments { location, .. } = error {
@@ -20,8 +21,39 @@ pub(super) fn problem(text: &str, error: &serde_saphyr::Error) -> Problem {
     let message = message.split(" at line ").next().unwrap_or(message);
     let line = location.and_then(|at| text.lines().nth(usize::try_from(at.line()).ok()?.checked_sub(1)?));
     let remedy = line.filter(|line| line.len() <= LONGEST_LINE_BYTES).and_then(remedy);
+    let remedy = location.and_then(|at| missing_space_near(text, usize::try_from(at.line()).ok()?)).or(remedy);
     let remedy = remedy.unwrap_or_else(|| "correct the text there; quote a text that holds `: ` or ` #`".to_owned());
     Problem::new("", format!("this is not YAML{place}: {message}"), remedy)
+}
+
+/// Returns the name in `ttlSeconds:600`, which YAML takes for one word.
+pub(super) fn without_space(text: &str) -> Option<&str> {
+    let (name, value) = text.split_once(':')?;
+    let is_name = !name.is_empty() && name.bytes().all(|octet| octet.is_ascii_alphabetic());
+    (is_name && value.starts_with(|c: char| c != ' ' && c != '\t') && !value.starts_with("//")).then_some(name)
+}
+
+/// The parser notices such a word only at the next field.
+fn missing_space_near(text: &str, line: usize) -> Option<String> {
+    let fields = (1..).zip(text.lines().map(str::trim)).take(line);
+    let fields: Vec<(usize, &str)> = fields.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).collect();
+    fields.into_iter().rev().take(2).find_map(|(number, line)| {
+        // An item of a list may well be `localhost:7946`, but then no field follows it.
+        let item = line.strip_prefix("- ").filter(|item| item.starts_with("name:"));
+        Some(format!("write a space after `{}:` in line {number}", without_space(item.unwrap_or(line))?))
+    })
+}
+
+/// Replaces the no-break spaces that text from a web page has in its indentation, and after the name of a field.
+pub(super) fn with_plain_spaces(text: &str) -> String {
+    let plain = |line: &str| {
+        let is_space = |c: char| c == ' ' || NO_BREAK_SPACES.contains(&c);
+        let rest = line.trim_start_matches(|c: char| is_space(c) || c == '-');
+        let after_name = rest.trim_start_matches(|c: char| c.is_ascii_alphanumeric()).strip_prefix(':');
+        let value = after_name.map_or(rest, |value| value.trim_start_matches(is_space));
+        format!("{}{value}", line[..line.len() - value.len()].replace(NO_BREAK_SPACES, " "))
+    };
+    text.split_inclusive('\n').map(plain).collect()
 }
 
 /// Returns `text` as YAML in which a backslash is a backslash.

@@ -1,11 +1,15 @@
 //! Properties that must hold for any input. Each function panics when one is violated. The fuzz targets call them with
 //! generated input, and `proxy/tests/corpus.rs` with the committed corpus.
 
+mod account;
+mod http;
+mod state_file;
+
 use std::path::Path;
 use std::time::Duration;
 
 use bindproxy::codec::name::FoldedName;
-use bindproxy::config::text_file;
+use bindproxy::config::{ProxyProtocolMode, text_file};
 use bindproxy::proxy_protocol::{self, MAX_HEADER_OCTETS};
 use bindproxy::tls::{self, MaterialFile};
 use bindproxy_codec::bind_request::{self, Authentication};
@@ -24,10 +28,14 @@ use bindproxy_directory::message::with_long_lengths;
 use bindproxy_directory::{Directory, Flavour, Policy};
 use rasn_ldap::{AuthenticationChoice, LdapMessage, ProtocolOp};
 
+pub use self::account::account;
+pub use self::http::{api_query, status_page};
+pub use self::state_file::state_file;
+
 pub type Check = fn(&[u8]);
 
 /// All checks, by the name of the fuzz target, which is also the corpus folder.
-pub const CHECKS: [(&str, Check); 13] = [
+pub const CHECKS: [(&str, Check); 17] = [
     ("frame", frame),
     ("bind_request", bind_request),
     ("result", result),
@@ -41,6 +49,10 @@ pub const CHECKS: [(&str, Check); 13] = [
     ("saved_file", saved_file),
     ("proxy_protocol", proxy_protocol),
     ("cluster_frame", cluster_frame),
+    ("account", account),
+    ("api_query", api_query),
+    ("status_page", status_page),
+    ("state_file", state_file),
 ];
 
 const LIMIT: usize = 1 << 20;
@@ -178,6 +190,9 @@ pub fn controls(data: &[u8]) {
         assert_eq!(octets, data);
     }
     let Some((frame, peek)) = message(data) else { return };
+    let (mut in_place, control) = (frame.to_vec(), bindproxy_codec::control::encoded(oid::PASSWORD_POLICY, None));
+    let put = edit::put_control(&mut in_place, &peek, oid::PASSWORD_POLICY, &control);
+    assert_eq!(put.map(|()| in_place), edit::with_control(frame, &peek, oid::PASSWORD_POLICY, &control));
     let Ok(with) = edit::add_password_policy_request(frame, &peek) else { return };
     let with_peek = frame::peek(&with, usize::MAX).unwrap().unwrap();
     assert_eq!((with_peek.total, with_peek.message_id, with_peek.op), (with.len(), peek.message_id, peek.op));
@@ -335,16 +350,22 @@ pub fn saved_file(data: &[u8]) {
 /// PROXY protocol: a prefix gives the same result as the whole or asks for more, and a header is not longer than its
 /// input.
 pub fn proxy_protocol(data: &[u8]) {
-    let whole = proxy_protocol::parse(data);
-    for end in 0..data.len().min(64) {
-        match proxy_protocol::parse(&data[..end]) {
-            Ok(None) => {}
-            told => assert_eq!(told, whole, "after {end} octets"),
+    for mode in [ProxyProtocolMode::V1, ProxyProtocolMode::V2] {
+        let whole = proxy_protocol::parse(mode, data);
+        for end in 0..data.len().min(128) {
+            match proxy_protocol::parse(mode, &data[..end]) {
+                Ok(None) => {}
+                // A longer prefix may show a better reason.
+                Err(_) => assert!(whole.is_err(), "after {end} octets"),
+                told => assert_eq!(told, whole, "after {end} octets"),
+            }
         }
-    }
-    if let Ok(Some(header)) = whole {
-        assert!(header.octets <= data.len() && header.octets <= MAX_HEADER_OCTETS);
-        assert_eq!(proxy_protocol::parse(&data[..header.octets]), whole);
+        if let Ok(Some(header)) = whole {
+            assert!(header.octets <= data.len() && header.octets <= MAX_HEADER_OCTETS);
+            assert_eq!(proxy_protocol::parse(mode, &data[..header.octets]), whole);
+            let passed_on = proxy_protocol::parse(ProxyProtocolMode::V2, &proxy_protocol::header(header.ends));
+            assert_eq!(passed_on.unwrap().unwrap().ends, header.ends);
+        }
     }
 }
 

@@ -1,5 +1,6 @@
-//! What the proxy and the operator do alike as processes: they write a log, and listen on ports.
+//! What the proxy and the operator do alike as processes: they read their environment, write a log, and listen on ports.
 
 pub mod dual_stack;
+pub mod environment;
 pub mod http_port;
 pub mod logging;

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::api::FlushRequest;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum BodyError {
+pub enum BodyError {
     #[error("body: not JSON (line {line}, column {column}): write {FORM}")]
     NotJson { line: usize, column: usize },
     #[error("body: not an object: write {FORM}")]
@@ -24,7 +24,7 @@ pub(super) enum BodyError {
 
 const FORM: &str = r#"{"name": "..."} or {"all": true}"#;
 
-pub(super) fn parse(body: &[u8]) -> Result<FlushRequest, BodyError> {
+pub fn parse(body: &[u8]) -> Result<FlushRequest, BodyError> {
     let value: Value = serde_json::from_slice(body)
         .map_err(|fault| BodyError::NotJson { line: fault.line(), column: fault.column() })?;
     let Value::Object(fields) = value else { return Err(BodyError::NotAnObject) };

@@ -7,12 +7,12 @@ pub mod api;
 pub(crate) mod auth;
 pub(crate) mod connections;
 pub mod finding;
-mod flush_body;
+pub mod flush_body;
 mod named_entries;
-mod query;
+pub mod query;
 pub mod reach;
 mod routes;
-mod search_explanation;
+pub mod search_explanation;
 pub mod text;
 pub(crate) mod words;
 

@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 
 /// Returns the value of the only parameter that a path accepts. Any other parameter is an error, so that a typo does
 /// not silently change the request.
-pub(super) fn parameter(query: Option<&str>, wanted: &str) -> Result<Option<String>, String> {
+pub fn parameter(query: Option<&str>, wanted: &str) -> Result<Option<String>, String> {
     let mut found = None;
     for pair in query.unwrap_or_default().split('&').filter(|pair| !pair.is_empty()) {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));

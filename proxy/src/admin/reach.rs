@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
 use super::named_entries::NamedEntries;
+use crate::config::Config;
 use crate::relay::Relays;
 use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;
@@ -20,6 +21,11 @@ use crate::upstream::target::permits::Permits;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
+
+/// From one host, a right of its address cannot be told from a right of everybody.
+const ADDRESS_IS_TRUSTED: &str = "they can read accounts from this host; if the directory's access rules allow that only \
+                                  for this host's address, every client of the proxy gets that right, so grant it to an \
+                                  account instead";
 
 /// The answer to `/api/v1/check`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,7 +96,21 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
             Err(error) => broken_off(&error),
         });
     }
+    findings.extend(missing_folders(&settings.config));
     CheckReport { findings }
+}
+
+/// The proxy starts without these folders, and then loses what it should write.
+fn missing_folders(config: &Config) -> impl Iterator<Item = Finding> {
+    let audit = config.audit.as_ref().and_then(|audit| audit.output.file.as_ref());
+    [("cache.stateFile", config.cache.state_file.as_ref()), ("audit.output.file", audit)].into_iter().filter_map(
+        |(field, file)| {
+            let folder = file?.parent().filter(|folder| matches!(folder.try_exists(), Ok(false)))?;
+            let message =
+                format!("the folder {} does not exist; create it for the user of the proxy", folder.display());
+            Some(Finding::failed(field.to_owned(), &message))
+        },
+    )
 }
 
 /// Returns what the last lookup for an upstream with `discover` has found.
@@ -132,6 +152,9 @@ async fn upstream(
         };
         let about = format!("clients without a login at {}", target.name);
         findings.push(Finding::warning(about, &format!("{UNPROVEN}; {remedy}")));
+    }
+    if !targets.refuses_anonymous(target) && check::shows_people(dialer, target, &targets.check_mark, limit).await {
+        findings.push(Finding::warning(format!("clients without a login at {}", target.name), ADDRESS_IS_TRUSTED));
     }
     let mut directory = None;
     if let (Some(reader), Some(permit)) = (&targets.reader, permits.try_take()) {

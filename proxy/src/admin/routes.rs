@@ -15,6 +15,7 @@ use super::api::{ErrorReport, Unresolved};
 use super::auth::{self, Local, Peer};
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
+use super::words::did_you_mean;
 use super::{AdminState, flush_body, text};
 
 const PATHS: [&str; 15] = [
@@ -224,9 +225,11 @@ fn unresolved(headers: &HeaderMap, reason: Unresolved) -> Response {
         Unresolved::Several(people) => {
             return (StatusCode::MULTIPLE_CHOICES, answer(headers, &people, text::people)).into_response();
         }
-        Unresolved::Nobody => {
-            "name: no account has this name, and no failure of it is known; check the spelling, or try the mail address"
-                .to_owned()
+        Unresolved::Nobody { similar } => {
+            let advice = did_you_mean(&similar)
+                .map_or("; check the spelling, or try the mail address".to_owned(), |question| format!(". {question}"));
+            let error = format!("name: no account has this name, and no failure of it is known{advice}");
+            return (StatusCode::NOT_FOUND, Json(ErrorReport { error, paths: Vec::new(), similar })).into_response();
         }
         Unresolved::UnknownShortHash { missing } if missing.is_empty() => {
             "name: nothing is known under this short hash: its failures have expired, or a bindproxy of another \
@@ -281,6 +284,7 @@ async fn no_such_path() -> Response {
     let report = ErrorReport {
         error: "this path does not exist".to_owned(),
         paths: PATHS.iter().map(|path| (*path).to_owned()).collect(),
+        similar: Vec::new(),
     };
     (StatusCode::NOT_FOUND, Json(report)).into_response()
 }
@@ -311,5 +315,5 @@ fn is_media_type(value: &str, wanted: &str) -> bool {
 }
 
 fn error(status: StatusCode, told: String) -> Response {
-    (status, Json(ErrorReport { error: told, paths: Vec::new() })).into_response()
+    (status, Json(ErrorReport { error: told, paths: Vec::new(), similar: Vec::new() })).into_response()
 }

@@ -12,7 +12,7 @@ use crate::config::SearchRule;
 /// The parameters of `/api/v1/explain-search`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct SearchQuery {
+pub struct SearchQuery {
     base: String,
     filter: String,
     /// Separated by commas.
@@ -25,7 +25,7 @@ pub(super) struct SearchQuery {
 
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SearchExplanation {
+pub struct SearchExplanation {
     /// `None` if the search always goes to the directory.
     pub(super) cached_by: Option<CachedBy>,
     pub(super) passed_over: Vec<PassedOver>,
@@ -49,7 +49,7 @@ pub(super) struct PassedOver {
 }
 
 /// Encodes the search as a client would, and shows it to the rules. The error is for people.
-pub(super) fn explain(query: SearchQuery, rules: &[SearchRule]) -> Result<SearchExplanation, String> {
+pub fn explain(query: SearchQuery, rules: &[SearchRule]) -> Result<SearchExplanation, String> {
     let SearchQuery { base, filter, attributes, identity } = query;
     let filter = Filter::parse(&filter).map_err(|error| format!("filter: {error}"))?;
     let attributes = attributes.split(',').filter(|name| !name.is_empty()).map(str::to_owned).collect();

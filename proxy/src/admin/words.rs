@@ -2,12 +2,16 @@
 
 use std::borrow::Cow;
 
+use bindproxy_core::account::people::Person;
+
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 /// Enough for the DN of an ordinary account.
 const NAME_CHARACTERS: usize = 72;
+
+pub(crate) const LOCKS_MAY_BE_MISSING: &str = "Locks may be missing here: the directory has too many present and past ones for one answer. Ask for a person by name.";
 
 /// Writes a number as in `12,480`.
 pub(crate) fn number(number: u64) -> String {
@@ -55,6 +59,12 @@ pub(crate) fn shortened(name: &str) -> Cow<'_, str> {
         Some((end, _)) => format!("{}…", &name[..end]).into(),
         None => name.into(),
     }
+}
+
+/// Asks whether one of `similar` is meant, if there are any.
+pub(crate) fn did_you_mean(similar: &[Person]) -> Option<String> {
+    let people: Vec<String> = similar.iter().map(|person| shortened(&person.to_string()).into_owned()).collect();
+    (!people.is_empty()).then(|| format!("Did you mean {}?", people.join(" or ")))
 }
 
 #[cfg(test)]

@@ -23,7 +23,10 @@ impl Locks {
         // An account that is missing in a shortened list may still be locked.
         let unlocked = self.0.iter().filter(|(dn, _)| !truncated && !now.contains_key(*dn));
         events.extend(unlocked.map(|(_, account)| Event::Unlocked { person: account.person.clone(), at }));
-        self.0 = now;
+        if !truncated {
+            self.0.clear();
+        }
+        self.0.extend(now);
         events
     }
 }

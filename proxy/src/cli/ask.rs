@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use crate::cli::{AdminArgs, Outcome, Output, config_files};
-use crate::config::{self, secret};
+use crate::config::{self, read_limited, secret};
 use crate::net::resolve::Resolver;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,15 +57,14 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
     Ok(if answer.is_good { Outcome::Done } else { Outcome::Fault })
 }
 
-/// Returns `admin` of the configuration that the command line or the environment names, or the defaults.
+/// Returns `admin` of the configuration that the command line names or that `run` would find, or the defaults.
 fn configured(options: &AdminArgs) -> Result<config::Admin, config::Problems> {
     if !options.config.is_empty() {
         return config::admin_of(&config_files::named(&options.config));
     }
-    // The variable is set for the proxy. It must not fail the command of a user who may not read these files, and must
-    // not send the token to the other proxy that --admin names.
-    let variable = std::env::var_os(config_files::VARIABLE).filter(|_| options.admin.is_none());
-    let admin = variable.and_then(|value| config::admin_of(&config_files::named(&[value.into()])).ok());
+    // These files are meant for the proxy. They must not fail the command of a user who may not read them, and must not
+    // send the token to the other proxy that --admin names.
+    let admin = options.admin.is_none().then(config_files::of_run).and_then(|files| config::admin_of(&files).ok());
     let mut admin = admin.unwrap_or_default();
     admin.token_file.take_if(|file| std::fs::File::open(file).is_err());
     Ok(admin)
@@ -157,7 +156,7 @@ impl Admin {
 /// `source` is the option or field that names the file.
 fn read_token(source: &str, file: &Path) -> anyhow::Result<Zeroizing<String>> {
     let shown = file.display();
-    let contents = std::fs::read(file).with_context(|| format!("{source} {shown}: cannot be read"))?;
+    let contents = read_limited(file).with_context(|| format!("{source} {shown}: cannot be read"))?;
     secret::token(&contents).with_context(|| format!("{source} {shown}: must hold one word of printable ASCII"))
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use bindproxy_process::environment;
 use clap::Args;
 
 /// The configuration files of `run` and `check`.
@@ -13,7 +14,7 @@ pub struct ConfigFiles {
     config: Vec<PathBuf>,
 }
 
-pub(super) const VARIABLE: &str = "BINDPROXY_CONFIG";
+const VARIABLE: &str = "BINDPROXY_CONFIG";
 
 /// The last standard place, for the file of the working directory.
 const HERE: &str = "bindproxy.yaml";
@@ -22,13 +23,18 @@ impl ConfigFiles {
     /// Returns the named files or, if there are none, those that exist in the standard places.
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
-        if !self.config.is_empty() {
-            return named(&self.config);
-        }
-        let home = std::env::var_os("HOME").map(PathBuf::from);
-        // A file that this user may not look for counts as existing: without it, the result would be another one.
-        in_standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
+        if self.config.is_empty() { of_run() } else { named(&self.config) }
     }
+}
+
+/// Returns the files that `run` reads without `--config`.
+pub(super) fn of_run() -> Vec<PathBuf> {
+    if let Some(value) = environment::value(VARIABLE) {
+        return named(&[value.into()]);
+    }
+    let home = environment::value("HOME").map(PathBuf::from);
+    // A file that this user may not look for counts as existing: without it, the result would be another one.
+    in_standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
 }
 
 /// Returns the files that the values of `--config` name.

@@ -150,8 +150,8 @@ pub struct DemoArgs {
 /// The connection to a running proxy's admin port.
 #[derive(Clone, Debug, Args)]
 pub struct AdminArgs {
-    /// Configuration of the proxy, for its admin.address and admin.tokenFile [default without --admin: the files in
-    /// BINDPROXY_CONFIG].
+    /// Configuration of the proxy, for its admin.address and admin.tokenFile [default without --admin: the files that
+    /// `run` finds].
     #[arg(long, short, value_name = "FILE")]
     pub config: Vec<PathBuf>,
     /// URL of the proxy's admin port [default: admin.address of --config, or else 127.0.0.1:9390].

@@ -13,7 +13,7 @@ use rand::Rng as _;
 
 use crate::cli::ProbeArgs;
 use crate::clock::Clock;
-use crate::config::{HostPort, KeyExchange, TlsVersion, UpstreamPolicy, server_name_of};
+use crate::config::{HostPort, KeyExchange, TlsVersion, UpstreamPolicy, read_limited, server_name_of};
 use crate::metrics::Metrics;
 use crate::tls::{self, Trust};
 use crate::upstream::check::{self, RootDse};
@@ -71,7 +71,7 @@ fn encryption(place: &HostPort, start_tls: bool, ca: Option<&Path>) -> anyhow::R
     let trust = Trust::Authorities(match ca {
         Some(file) => {
             let shown = || format!("--ca {}", file.display());
-            let contents = std::fs::read(file).with_context(shown)?;
+            let contents = read_limited(file).with_context(shown)?;
             let read = tls::MaterialFile::read(&contents);
             for skipped in read.skipped() {
                 writeln!(io::stderr(), "warning: {}: {skipped}; {}", shown(), skipped.remedy())?;

@@ -4,6 +4,8 @@ use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use bindproxy_process::environment;
+
 use crate::cli::TERMINATION_LOG_VARIABLE;
 
 /// The kubelet reads no more than this.
@@ -21,7 +23,7 @@ pub fn write(file: &Path, told: &str) {
 /// comes from the environment variable.
 pub fn of_bad_arguments(error: &clap::Error) {
     let runs = std::env::args_os().any(|argument| argument == "run");
-    if let Some(file) = std::env::var_os(TERMINATION_LOG_VARIABLE).filter(|_| runs && error.exit_code() != 0) {
+    if let Some(file) = environment::value(TERMINATION_LOG_VARIABLE).filter(|_| runs && error.exit_code() != 0) {
         write(Path::new(&file), &error.render().to_string());
     }
 }

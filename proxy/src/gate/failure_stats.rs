@@ -98,7 +98,8 @@ impl Gate {
         };
         if self.failure_stats.lockouts.failed(&name, failed, &policy, known, at) {
             self.metrics.lockout_prevented();
-            self.note(Event::LockoutPrevented, name);
+            // The report counts one lockout for all names of an account.
+            self.note(Event::LockoutPrevented, self.accounts.id(&name).map_or(name, |account| NameKey(account.0)));
         }
     }
 

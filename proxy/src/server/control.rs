@@ -63,7 +63,7 @@ impl Control {
         tokio::spawn(probe::run(reloader.relays(), shared.dialer.clone()));
         tokio::spawn(reloader.clone().watch());
         tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
-        tokio::spawn(sweep_store(shared.clone()));
+        tokio::spawn(sweep_store(shared.clone(), settings.clone()));
         tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
         tokio::spawn(state_file.clone().run(settings.clone()));
         if let Some(opening) = opening {
@@ -104,8 +104,8 @@ impl Control {
     }
 }
 
-/// Removes expired entries from both caches, on the control thread so that no worker is delayed.
-async fn sweep_store(shared: Arc<Shared>) {
+/// Removes expired entries from both caches and old keys of tickets, on the control thread so that no worker is delayed.
+async fn sweep_store(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     let heartbeat = shared.status.heartbeat("control", shared.clock.now());
     let cache = shared.metrics.cache();
     let mut before = Stats::default();
@@ -115,6 +115,9 @@ async fn sweep_store(shared: Arc<Shared>) {
         heartbeat.beat(shared.clock.now());
         shared.gate.cache.sweep(shared.gate.time.now(), SWEEP_SLOTS);
         next_answer = shared.searches.sweep(next_answer);
+        if let Some(config) = &settings.load().server_tls {
+            crate::tls::erase_old_ticket_keys(config);
+        }
         let stats = shared.gate.cache.stats();
         cache.removed(Removal::Expired, stats.expired - before.expired);
         cache.removed(Removal::Capacity, stats.evicted - before.evicted);

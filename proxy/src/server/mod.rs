@@ -8,7 +8,7 @@ mod drain_times;
 mod listeners;
 mod reload;
 pub mod run;
-mod state_file;
+pub mod state_file;
 mod status_page;
 
 use std::net::SocketAddr;

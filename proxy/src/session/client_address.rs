@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use super::Session;
 use crate::codec::bind::Bind;
 use crate::codec::control::session_tracking;
-use crate::codec::frame::Peek;
+use crate::codec::frame::{self, Peek};
 use crate::codec::{edit, oid};
 
 /// The address of the client.
@@ -36,6 +36,17 @@ impl Session {
         }
         let client = self.address.as_mut().filter(|client| !client.speaks_v2)?;
         edit::with_control(request, peek, oid::SESSION_TRACKING, client.control(&self.listener.name)).ok()
+    }
+
+    /// Adds the address of the client to a large request, within its buffer.
+    pub(super) fn put_client_address(&mut self, request: &mut Vec<u8>) {
+        let tells = self.tells_address();
+        if let Some(client) = self.address.as_mut().filter(|client| tells && !client.speaks_v2)
+            && let Ok(Some(peek)) = frame::peek(request, usize::MAX)
+        {
+            // The directory answers a request whose controls cannot be read.
+            let _ = edit::put_control(request, &peek, oid::SESSION_TRACKING, client.control(&self.listener.name));
+        }
     }
 
     /// Returns the bind with the address of the client, or `None` if it is sent as it is.

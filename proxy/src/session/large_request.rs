@@ -16,6 +16,8 @@ use crate::worker::request_budget::RequestBudget;
 
 /// An overdue request checks at this interval whether others wait for its room.
 const RECHECK: Duration = Duration::from_secs(1);
+/// Room for the control with the client's address.
+const ADDRESS_BYTES: usize = 512;
 
 pub(super) struct LargeRequest {
     budget: Arc<RequestBudget>,
@@ -55,7 +57,7 @@ impl Session {
             let permit = ready!(reservation.as_mut().poll(cx));
             let limit = self.worker.with_settings(|settings| settings.config.limits.message_timeout_seconds.duration());
             large.room = Room::Reserved { _permit: permit, overdue: Box::pin(tokio::time::sleep(limit)) };
-            self.client.unread.reserve_exact(total.saturating_sub(self.client.unread.len()));
+            self.client.unread.reserve_exact((total + ADDRESS_BYTES).saturating_sub(self.client.unread.len()));
         }
         Poll::Ready(())
     }
@@ -75,9 +77,11 @@ impl Session {
 
     /// Gives `buffer` to the connection if it holds a large request that is forwarded. It then holds nothing else.
     pub(super) fn send_in_place(&mut self, buffer: &mut Vec<u8>) {
-        if self.large_request.as_mut().is_some_and(|large| std::mem::take(&mut large.is_forwarded))
-            && let Some(attached) = &mut self.attached
-        {
+        if !self.large_request.as_mut().is_some_and(|large| std::mem::take(&mut large.is_forwarded)) {
+            return;
+        }
+        self.put_client_address(buffer);
+        if let Some(attached) = &mut self.attached {
             attached.enqueue(std::mem::take(buffer));
         }
     }

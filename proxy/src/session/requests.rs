@@ -300,10 +300,8 @@ impl Session {
             watched: None,
         });
         self.watch_write(request, peek);
-        match self.with_client_address(request, peek) {
-            Some(extended) => to_upstream.extend_from_slice(&extended),
-            None if self.forward_in_place(request) => {}
-            None => to_upstream.extend_from_slice(request),
+        if !self.forward_in_place(request) {
+            to_upstream.extend_from_slice(self.with_client_address(request, peek).as_deref().unwrap_or(request));
         }
         Handled::Done
     }

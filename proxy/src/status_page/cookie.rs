@@ -3,17 +3,20 @@
 
 use std::time::Duration;
 
+use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+/// The prefix makes browsers refuse the cookie from other hosts and over clear text.
+pub(super) const NAME: &str = "__Host-bindproxy";
 /// Names the purpose of the keys, see [`bindproxy_core::store::Keys::derived`].
 pub(super) const KEY_CONTEXT: &str = "bindproxy 2026 status page: cookies and forms";
 
 /// The rights on the page. Each includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Role {
+pub enum Role {
     Viewer,
     /// May also make the proxies forget failed logins.
     Flusher,
@@ -21,7 +24,7 @@ pub(super) enum Role {
 
 /// The contents of the cookie.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct LoginCookie {
+pub struct LoginCookie {
     /// The name that was typed, for display and the log.
     pub login: String,
     /// The entry in the directory.
@@ -32,10 +35,11 @@ pub(super) struct LoginCookie {
 }
 
 /// Signs with the first key, and accepts the signatures of all.
-pub(super) struct Signer(pub(super) Vec<Zeroizing<[u8; 32]>>);
+pub struct Signer(pub Vec<Zeroizing<[u8; 32]>>);
 
 impl Signer {
-    pub(super) fn signed(&self, login: &LoginCookie) -> String {
+    #[must_use]
+    pub fn signed(&self, login: &LoginCookie) -> String {
         // Writing text and numbers as JSON cannot fail.
         let content = serde_json::to_vec(login).unwrap_or_default();
         let signature = self.0.first().map(|key| signature(key, "pass", &content));
@@ -44,7 +48,8 @@ impl Signer {
     }
 
     /// Returns the login if it was signed here and is still valid at `now`, the time since 1970.
-    pub(super) fn verified(&self, text: &str, now: Duration) -> Option<LoginCookie> {
+    #[must_use]
+    pub fn verified(&self, text: &str, now: Duration) -> Option<LoginCookie> {
         let (content, signature) = text.split_once('.')?;
         let content = URL_SAFE_NO_PAD.decode(content).ok()?;
         self.is_signed("pass", &content, signature).then_some(())?;
@@ -53,12 +58,14 @@ impl Signer {
     }
 
     /// Returns the token for the forms of `owner`, which another site cannot know.
-    pub(super) fn form_token(&self, owner: &str) -> String {
+    #[must_use]
+    pub fn form_token(&self, owner: &str) -> String {
         let token = self.0.first().map(|key| signature(key, "form", owner.as_bytes()));
         token.map(|token| URL_SAFE_NO_PAD.encode(token.as_bytes())).unwrap_or_default()
     }
 
-    pub(super) fn is_token_of(&self, owner: &str, token: &str) -> bool {
+    #[must_use]
+    pub fn is_token_of(&self, owner: &str, token: &str) -> bool {
         self.is_signed("form", owner.as_bytes(), token)
     }
 
@@ -74,6 +81,13 @@ impl Signer {
 
 fn signature(key: &[u8; 32], purpose: &str, content: &[u8]) -> blake3::Hash {
     blake3::Hasher::new_keyed(key).update(purpose.as_bytes()).update(&[0]).update(content).finalize()
+}
+
+/// Returns the value of our cookie among those of a request.
+#[must_use]
+pub fn find(headers: &HeaderMap) -> Option<&str> {
+    let cookies = headers.get_all(header::COOKIE).into_iter().filter_map(|value| value.to_str().ok());
+    cookies.flat_map(|cookies| cookies.split("; ")).find_map(|cookie| cookie.strip_prefix(NAME)?.strip_prefix('='))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use super::sign_in::{self, SignInError};
 use super::view::forms;
 use super::visitor::{Visitor, sign_out};
 use crate::admin::auth::Peer;
+use crate::codec::code;
 
 pub(super) const START: &str = "/status";
 
@@ -25,8 +26,9 @@ pub(super) fn path(next: &str, again: bool) -> String {
 }
 
 /// Returns `next` if it is a path of this page, so that a link cannot lead people to another site after they signed in.
-fn own_path(next: &str) -> &str {
-    let rest = next.strip_prefix(START);
+#[must_use]
+pub fn own_path(next: &str) -> &str {
+    let rest = next.strip_prefix(START).filter(|rest| rest.bytes().all(|octet| octet.is_ascii_graphic()));
     if rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['?', '/'])) { next } else { START }
 }
 
@@ -56,13 +58,13 @@ pub(super) async fn form(State(page): ThisPage, Query(wanted): Query<Wanted>, he
 const SIGN_IN_FORM: &str = "sign in";
 
 #[derive(Deserialize)]
-pub(super) struct LogIn {
-    name: String,
+pub struct LogIn {
+    pub name: String,
     password: String,
     #[serde(default)]
-    next: String,
+    pub next: String,
     #[serde(default)]
-    token: String,
+    pub token: String,
 }
 
 pub(super) async fn log_in(
@@ -79,7 +81,8 @@ pub(super) async fn log_in(
         Ok(cookie) => ([cookie], Redirect::to(next)).into_response(),
         Err(error) => {
             page.log(name, |name| tracing::info!(%name, %peer, %error, "nobody signed in to the status page"));
-            page.sign_in_form(StatusCode::FORBIDDEN, next, Some(error.advice()))
+            let (status, advice) = error.advice();
+            page.sign_in_form(status, next, Some(advice))
         }
     }
 }
@@ -98,13 +101,19 @@ enum LogInError {
 
 impl LogInError {
     /// Returns the text for the person. It does not tell strangers which accounts exist or who is at the help desk.
-    fn advice(&self) -> &'static str {
+    fn advice(&self) -> (StatusCode, &'static str) {
+        const WRONG: &str = "That did not work. Check the name and the password. Only some accounts may see this page.";
+        const DOWN: &str =
+            "The directory does not answer, so nobody can sign in now. Tell the administrators of the directory.";
         match self {
-            Self::NotAllowed | Self::SignIn(SignInError::Wrong | SignInError::Refused { .. }) => {
-                "That did not work. Check the name and the password. Only some accounts may see this page."
+            Self::SignIn(SignInError::Refused { code: code::BUSY | code::UNAVAILABLE, .. }) => {
+                (StatusCode::SERVICE_UNAVAILABLE, DOWN)
             }
-            Self::People(_) | Self::SignIn(_) => "The directory does not answer. Try again in a moment.",
-            Self::NotNeeded => "Nobody has to sign in here. Open /status.",
+            Self::NotAllowed | Self::SignIn(SignInError::Wrong | SignInError::Refused { .. }) => {
+                (StatusCode::FORBIDDEN, WRONG)
+            }
+            Self::People(_) | Self::SignIn(_) => (StatusCode::SERVICE_UNAVAILABLE, DOWN),
+            Self::NotNeeded => (StatusCode::FORBIDDEN, "Nobody has to sign in here. Open /status."),
         }
     }
 }
@@ -163,7 +172,9 @@ mod tests {
         for own in ["/status", "/status?name=a%26b", "/status/people"] {
             assert_eq!(own_path(own), own);
         }
-        for foreign in ["", "//evil.example", "https://evil.example/status", "/statusx", "/\\evil", "/status.evil"] {
+        for foreign in
+            ["", "//evil.example", "https://evil.example/status", "/statusx", "/status?\n", "/\\evil", "/status.evil"]
+        {
             assert_eq!(own_path(foreign), "/status", "{foreign}");
         }
     }

@@ -1,8 +1,8 @@
 //! The status page, on which the help desk sees why somebody cannot log in. It has an address and a login of its own.
 
 mod context;
-mod cookie;
-mod login;
+pub mod cookie;
+pub mod login;
 mod people;
 mod routes;
 mod sign_in;

@@ -6,15 +6,11 @@ use std::sync::Arc;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use thiserror::Error;
 
-use super::cookie::{KEY_CONTEXT, LoginCookie, Role, Signer};
+use super::cookie::{self, KEY_CONTEXT, LoginCookie, Role, Signer};
 use super::people::{People, PeopleError};
 use crate::admin::auth::has_local_host;
-use crate::config::Cidr;
-use crate::config::{ProxyLogin, StatusPage};
+use crate::config::{Cidr, ProxyLogin, StatusPage};
 use crate::worker::Shared;
-
-/// The prefix makes browsers refuse the cookie from other hosts and over clear text.
-const COOKIE: &str = "__Host-bindproxy";
 
 /// Somebody who may see the page.
 #[derive(Clone, Debug)]
@@ -82,7 +78,7 @@ impl Entrance {
         }
         match (&page.login, &page.proxy_login) {
             (Some(groups), _) => {
-                let cookie = cookie(headers).ok_or(Refused::SignIn)?;
+                let cookie = cookie::find(headers).ok_or(Refused::SignIn)?;
                 let signed = signer.verified(cookie, self.shared.clock.since_1970()).ok_or(Refused::SignIn)?;
                 let role = match self.people.role(&signed.dn, groups).await {
                     Ok(role) => role.ok_or(Refused::NotAllowed)?,
@@ -104,7 +100,9 @@ impl Entrance {
     }
 
     pub(super) fn is_signed_in(&self, headers: &HeaderMap) -> bool {
-        cookie(headers).and_then(|cookie| self.signer().verified(cookie, self.shared.clock.since_1970())).is_some()
+        cookie::find(headers)
+            .and_then(|cookie| self.signer().verified(cookie, self.shared.clock.since_1970()))
+            .is_some()
     }
 
     /// Returns the header that signs somebody in.
@@ -121,14 +119,9 @@ pub(super) fn sign_out() -> (HeaderName, HeaderValue) {
 }
 
 fn set_cookie(value: &str, seconds: u32) -> (HeaderName, HeaderValue) {
-    let cookie = format!("{COOKIE}={value}; Path=/; Max-Age={seconds}; HttpOnly; Secure; SameSite=Strict");
+    let cookie = format!("{}={value}; Path=/; Max-Age={seconds}; HttpOnly; Secure; SameSite=Strict", cookie::NAME);
     // The value is base64, so this cannot fail.
     (header::SET_COOKIE, HeaderValue::try_from(cookie).unwrap_or(HeaderValue::from_static("")))
-}
-
-fn cookie(headers: &HeaderMap) -> Option<&str> {
-    let cookies = headers.get_all(header::COOKIE).into_iter().filter_map(|value| value.to_str().ok());
-    cookies.flat_map(|cookies| cookies.split("; ")).find_map(|cookie| cookie.strip_prefix(COOKIE)?.strip_prefix('='))
 }
 
 /// Returns the login that a trusted reverse proxy has sent.
@@ -173,7 +166,7 @@ mod tests {
 
     #[test]
     fn our_cookie_is_found_among_others() {
-        let found = |value| cookie(&headers(&[("cookie", value)])).map(str::to_owned);
+        let found = |value| cookie::find(&headers(&[("cookie", value)])).map(str::to_owned);
         assert_eq!(found("a=b; __Host-bindproxy=x.y; c=d").as_deref(), Some("x.y"));
         assert_eq!((found("a=__Host-bindproxy=x"), found("__Host-bindproxy2=x")), (None, None));
     }

@@ -19,6 +19,11 @@ pub(super) fn distance(moment: &str, now: Duration) -> Option<String> {
     Some(if ahead > 0 { format!("in {}", length(ahead.unsigned_abs())) } else { ago(ahead.unsigned_abs()) })
 }
 
+/// Returns the seconds from a time of RFC 3339 to `now`, the time since 1970.
+pub(super) fn age(moment: &str, now: Duration) -> Option<u64> {
+    Some(now.as_secs().saturating_sub_signed(OffsetDateTime::parse(moment, &Rfc3339).ok()?.unix_timestamp()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,10 +2,12 @@
 
 use std::io;
 
-use rustls::{CertificateError, Error};
+use rustls::{CertificateError, Error, OtherError};
 use x509_parser::asn1_rs::{FromDer as _, Oid};
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
+
+use super::error::SIGN_AS_VERSION_3;
 
 const RSA_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
 
@@ -73,6 +75,11 @@ pub(super) fn in_words(error: &io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidCertificate(fault)) if let Some(flaw) = unverifiable(fault) => {
             format!("a certificate of the client {flaw}; {SIGN_AGAIN}")
+        }
+        Some(Error::InvalidCertificate(CertificateError::Other(OtherError(inner))))
+            if let Some(webpki::Error::UnsupportedCertVersion) = inner.downcast_ref() =>
+        {
+            format!("a certificate of the client is of X.509 version 1; {SIGN_AS_VERSION_3}")
         }
         Some(_) | None => error.to_string(),
     }

@@ -1,5 +1,8 @@
 //! What can be wrong with certificates and keys.
 
+pub(super) const SIGN_AS_VERSION_3: &str = "have it signed again with an extension: give `openssl x509 -req` an -extfile \
+                                            with a line such as `subjectAltName=DNS:ldap.corp.example`";
+
 /// Why a certificate or key cannot be used. No variant contains octets of the key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MaterialError {
@@ -20,6 +23,8 @@ pub enum MaterialError {
         position: usize,
         reason: String,
     },
+    #[error("its certificate is of X.509 version 1, and TLS needs version 3")]
+    Version1,
     #[error("the private key cannot be used: {0}")]
     UnusableKey(String),
     #[error("the private key does not belong to the certificate")]
@@ -42,6 +47,7 @@ impl MaterialError {
             }
             Self::Damaged(_) => "copy the whole file again",
             Self::BadCertificate { .. } => "replace it; check it with `openssl x509 -in FILE -noout -text`",
+            Self::Version1 => SIGN_AS_VERSION_3,
             Self::UnusableKey(_) => {
                 "use an RSA key of 2048 bits or more, an ECDSA key on P-256, P-384 or P-521, or Ed25519"
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::CertifiedKey;
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 use zeroize::Zeroizing;
 
 use super::validity::{all_x509, validity};
@@ -33,6 +33,10 @@ impl Identity {
             MaterialError::UnusableKey(error.to_string())
         })?;
         let certified = CertifiedKey::new(ordered(&chain, key.public_key().as_deref()), key);
+        let own = certified.cert.first().and_then(|own| X509Certificate::from_der(own).ok());
+        if own.is_some_and(|(_, own)| own.version() == X509Version::V1) {
+            return Err(MaterialError::Version1);
+        }
         match certified.keys_match() {
             Ok(()) => Ok(Self { certified: Arc::new(certified), secret }),
             Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) => {

@@ -35,6 +35,7 @@ pub use roots::{authorities, system_roots};
 use rustls::CipherSuite;
 use rustls::crypto::CryptoProvider;
 pub use server::{ClientAuthentication, SharedKeys, server_config};
+pub use tickets::erase_old_ticket_keys;
 pub use trust::Trust;
 pub use turns::{ROUND_STEPS, Turns};
 pub use validity::{Validity, end_of_chain, validity};

@@ -51,7 +51,7 @@ pub fn server_config(
         .map_err(|error| setup(&error))?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified)));
-    config.ticketer = Arc::new(tickets.map_err(|error| setup(&error))?);
+    config.ticketer = Arc::new(tickets);
     // See `super::provider` for the order.
     config.ignore_client_order = true;
     config.session_storage = Arc::new(NoServerSessionStorage {});

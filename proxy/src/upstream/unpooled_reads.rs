@@ -170,7 +170,7 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
     let gap = readable.map_or(soft_lockout.map(|_| UnprotectedReason::Unreadable), |it| access::gap(it, soft_lockout));
     let lockout = lockout(targets, directory).filter(|_| directory.is_none_or(|it| it.policies.covers_usual()));
     // Nothing that is hidden matters where no policy locks, but those of other domains are not known either.
-    let hides_policy = directory.is_some_and(|directory| directory.gaps.contains(&UnprotectedReason::HiddenPolicy));
+    let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
     match (lockout, gap) {
         (Some(Lockout::After(_)), _) if targets.in_shadow => Safety::Shadow,
         (Some(lockout), Some(gap))

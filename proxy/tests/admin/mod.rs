@@ -121,6 +121,7 @@ impl AdminApi for BindCache {
 
     fn explain(&self, name: String) -> Awaited<'_, Result<Explanation, Unresolved>> {
         let entry = ExplainedEntry {
+            short_hash: None,
             age_seconds: 60,
             remaining_seconds: 840,
             failures: 1,

@@ -172,3 +172,28 @@ fn command_lines_that_are_and_are_not() {
         assert!(parse(line).is_err(), "{line}");
     }
 }
+
+#[test]
+fn an_empty_variable_is_as_if_unset() {
+    let folder = Folder::furnished();
+    folder.write("bindproxy.yaml", FULL);
+    let definition = Cli::command();
+    let arguments = definition.get_subcommands().chain([&definition]).flat_map(clap::Command::get_arguments);
+    let empty: Vec<_> = arguments.filter_map(|argument| Some((argument.get_env()?, ""))).collect();
+    assert!(empty.len() > 10, "{empty:?}");
+    // The last two end at their option, after the variables were read.
+    for arguments in [&["check"][..], &["status", "--admin", "ftp://a"], &["run", "--config", "missing.yaml"]] {
+        let unset = bindproxy(&folder).args(arguments).output().unwrap();
+        let set = bindproxy(&folder).args(arguments).envs(empty.clone()).output().unwrap();
+        assert_eq!(texts(&set), texts(&unset), "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_file_of_an_option_is_read_up_to_a_limit() {
+    let folder = Folder::new();
+    for arguments in [&["status", "--token-file"][..], &["probe", "--ldap", "127.0.0.1:1", "--tls", "--ca"]] {
+        let (status, _, err) = texts(&bindproxy(&folder).args(arguments).arg("/dev/zero").output().unwrap());
+        assert!(status == Some(1) && err.contains("it is longer than"), "{arguments:?}: {err}");
+    }
+}

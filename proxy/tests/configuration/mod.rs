@@ -4,6 +4,7 @@
 mod cluster;
 mod command_line;
 mod discover;
+mod edited;
 mod examples;
 mod folder;
 mod layers;

@@ -214,7 +214,7 @@ upstreams: [{name: ~, host: localhost}]
 #[test]
 fn unknown_choices_list_the_known() {
     expect(
-        r#"listeners: [{name: a, address: "127.0.0.1:3389", tls: SSL, proxyProtocol: {mode: V1, trustedCIDRs: ["10.0.0.0/8"]}}]
+        r#"listeners: [{name: a, address: "127.0.0.1:3389", tls: SSL, proxyProtocol: {mode: V3, trustedCIDRs: ["10.0.0.0/8"]}}]
 serverTLS: {certificateFile: server.crt, keyFile: server.key, clientCertificate: required}
 upstreams: [{name: b, host: localhost, tls: {mode: ldaps, minVersion: "1.3"}}]
 upstreamPolicy: {strategy: Random}
@@ -222,7 +222,7 @@ cache: {verdicts: {preset: AD, rules: [{code: 49, action: Deny}]}, requestPasswo
 "#,
         &[
             r#"listeners[0].tls: "SSL" is not a valid value; write one of `Disabled`, `StartTLS`, `LDAPS`, `TLS`"#,
-            r#"listeners[0].proxyProtocol.mode: "V1" is not a valid value; write `V2`"#,
+            r#"listeners[0].proxyProtocol.mode: "V3" is not a valid value; write one of `V1`, `V2`"#,
             r#"serverTLS.clientCertificate: "required" is not a valid value; write `Required`; case matters"#,
             r#"upstreams[0].tls.mode: "ldaps" is not a valid value; write `LDAPS`; case matters"#,
             r#"upstreams[0].tls.minVersion: "1.3" is not a valid value; write one of `TLSv1.2`, `TLSv1.3`"#,

@@ -1,6 +1,6 @@
 # A header that nobody is believed to send.
 # refused: spec.listeners[0]
-# refused: proxyProtocol.mode V2 needs proxyProtocol.trustedCIDRs
+# refused: proxyProtocol.mode V1 or V2 needs proxyProtocol.trustedCIDRs
 # refused: list the networks of the load balancers
 apiVersion: bindproxy.io/v1alpha1
 kind: BindProxy

@@ -2,7 +2,7 @@
 
 use bindproxy::codec::element::{self, Element};
 use bindproxy::codec::frame::Peek;
-use bindproxy::codec::{code, op};
+use bindproxy::codec::{code, oid, op};
 
 use super::{Account, Bind, DOMAIN, Method, SUFFIX, State, ntlm};
 use crate::{ber, request};
@@ -14,6 +14,7 @@ pub(super) struct Session {
     connection: u64,
     account: Option<Account>,
     challenged: bool,
+    has_logged_in: bool,
 }
 
 /// The fields that bind responses have in common. A Sicily response has the server's credentials
@@ -39,7 +40,7 @@ impl Verdict {
 impl Session {
     /// A connection that the handshake already bound to `account`, if there is one.
     pub(super) fn new(connection: u64, account: Option<Account>) -> Self {
-        Self { connection, account, challenged: false }
+        Self { connection, account, challenged: false, has_logged_in: false }
     }
 
     /// The messages that answer a request; `None` ends the connection.
@@ -98,6 +99,7 @@ impl Session {
             }
             _ => return None,
         };
+        self.has_logged_in |= self.account.is_some();
         let Verdict { code, credentials, diagnostic } = verdict;
         state.binds.lock().push(Bind { connection: self.connection, method, name, code });
         Some(request::message(id, &ldap_result(op::BIND_RESPONSE, code, &credentials, &diagnostic, &[])))
@@ -166,6 +168,10 @@ impl Session {
             let identity = self.account.as_ref().map(Account::identity).unwrap_or_default();
             let value = ber::element(0x8B, identity.as_bytes());
             ldap_result(op::EXTENDED_RESPONSE, code::SUCCESS, b"", "", &value)
+        } else if name == oid::FAST_BIND {
+            // [MS-ADTS] 3.1.1.3.4.2.1
+            let code = if self.has_logged_in { code::UNWILLING_TO_PERFORM } else { code::SUCCESS };
+            ldap_result(op::EXTENDED_RESPONSE, code, b"", "", &[])
         } else {
             let text = "0000203D: LdapErr: DSID-0C090F84, comment: Unknown extended request OID, data 0, v4563";
             ldap_result(op::EXTENDED_RESPONSE, code::PROTOCOL_ERROR, b"", text, &[])

@@ -9,6 +9,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::test_directory::{Served, TestDirectory};
 
 pub(crate) mod accounts;
+pub(crate) mod deviations;
 pub(crate) mod first_contact;
 pub(crate) mod first_sentence;
 pub(crate) mod no_account;

@@ -37,7 +37,7 @@ fn one_sentence_says_why_somebody_cannot_log_in() {
     explained("moreau-phone", "moreau-phone can log in. Nothing is wrong here.");
 
     (0..5).for_each(|_| assert_eq!(login(&reading.proxy.endpoint(), &phone, "old"), 49));
-    let text = explained("eau-pho", "moreau-phone can log in. One device still sends an old password.");
+    let text = explained("moreau-phone", "moreau-phone can log in. One device still sends an old password.");
     assert!(text.contains("It comes through Mail server, which knows it: grep moreau-phone mail.log"), "{text}");
     let (_, text) = run(&["offenders"]);
     assert!(text.lines().any(|line| line.starts_with("moreau-phone") && line.contains("Mail server")), "{text}");

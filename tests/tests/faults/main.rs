@@ -19,6 +19,7 @@ mod outage;
 mod own_identity;
 mod proxy_protocol;
 mod queue;
+mod refusals;
 mod reload;
 mod require_tls;
 mod resumption;

@@ -1,4 +1,4 @@
-//! PROXY protocol version 2: believed from trusted networks only.
+//! PROXY protocol: believed from trusted networks only.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

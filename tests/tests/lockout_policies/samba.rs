@@ -53,6 +53,15 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
     let (status, output) = check(&ordinary.proxy);
     assert!(status == Some(1) && output.contains("Password Settings Container"), "{output}");
 
+    assert!(output.contains("coversHidden: true"), "{output}");
+    let written = ("lockoutPolicy", "maxFailures: 5, windowSeconds: 3600, lockoutSeconds: 3600, coversHidden: true");
+    let covered = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+    let (status, output) = check(&covered.proxy);
+    assert!(status == Some(0) && covered.safety()["gap"].is_null(), "{output}");
+    covered.guess(&dn, 8);
+    assert!((2..=3).contains(&samba.failures(&dn)) && !samba.locked(&dn));
+    samba.unlock(&dn);
+
     let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.safety()["maxFailures"], 5);
     reading.guess(&dn, 8);

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use bindproxy_tests::certificates::Identity;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::Configuration;
@@ -28,4 +29,22 @@ fn a_bound_login_is_refused_and_an_unbound_one_is_not() {
     assert!(!status.success() && output.contains("binding"), "{output}");
     let (status, output) = login(proxy.ldaps(), &proxy.authority().ca_file, "none");
     assert!(status.success(), "{output}");
+}
+
+/// The certificate ends at the proxy.
+#[test]
+fn sasl_external_with_the_certificate_of_a_client_is_refused() {
+    let Some(slapd) = Slapd::start(&Settings { global: "TLSVerifyClient try", ..Settings::default() }) else { return };
+    let Identity { certificate_file, key_file } = slapd.authority().client("printer", "printer");
+    let clients = format!("clientCertificate: Required, clientCAFile: {}", slapd.authority().ca_file.display());
+    let proxy = Configuration::in_front_of(&slapd.ldaps()).server_tls(&clients).start();
+    let login = |server: Endpoint, ca_file| {
+        let mut whoami = Command::new("ldapwhoami");
+        whoami.env("LDAPTLS_CACERT", ca_file).env("LDAPTLS_CERT", &certificate_file).env("LDAPTLS_KEY", &key_file);
+        process::outcome(whoami.args(["-H", &format!("ldaps://{}", server.socket_address()), "-N", "-Y", "EXTERNAL"]))
+    };
+    let (status, output) = login(slapd.ldaps(), &slapd.authority().ca_file);
+    assert!(status.success() && output.contains("dn:cn=printer"), "{output}");
+    let (status, output) = login(proxy.ldaps(), &proxy.authority().ca_file);
+    assert_eq!(status.code(), Some(7), "{output}");
 }

@@ -16,6 +16,7 @@ mod devices;
 mod every_directory;
 mod first_sentence;
 mod hanging;
+mod help_desk;
 mod key_exchange;
 mod mistakes;
 mod not_poisoned;

@@ -13,9 +13,8 @@ use bindproxy::proxy_protocol;
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::process::{Process, run};
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::socket;
 use bindproxy_tests::wait::PATIENCE;
-use bindproxy_tests::{ports, proxy, scrape, wait};
+use bindproxy_tests::{ports, proxy, scrape, socket, wait};
 use rustix::process::Signal;
 
 /// A running proxy. Its folder has `server.crt`, `server.key` and `ca.crt`.
@@ -155,7 +154,9 @@ fn greet(mut stream: TcpStream, peer: SocketAddr, name: &str, reads_header: bool
             let mut octet = [0];
             stream.read_exact(&mut octet)?;
             octets.push(octet[0]);
-            if let Some(header) = proxy_protocol::parse(&octets).map_err(io::Error::other)? {
+            if let Some(header) =
+                proxy_protocol::parse(bindproxy::config::ProxyProtocolMode::V2, &octets).map_err(io::Error::other)?
+            {
                 break header;
             }
         };

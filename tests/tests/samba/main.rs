@@ -3,8 +3,10 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
 mod accounts;
+mod differences;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod help_desk;
 mod names;
 mod not_poisoned;
 mod session_identity;

@@ -13,6 +13,10 @@ const SINCE: &str = "bindproxy.io/renaming-since";
 const OVERLAP: SignedDuration = SignedDuration::from_secs(5);
 
 pub(super) fn overlap(service: &mut Service, existing: &Service, now: Timestamp) {
+    // Some clouds replace their forwarding rule whenever the ports change, which interrupts for much longer.
+    if service.spec.as_ref().is_some_and(|spec| spec.type_.as_deref() == Some("LoadBalancer")) {
+        return;
+    }
     let Some(wanted) = service.spec.as_mut().and_then(|spec| spec.ports.as_mut()) else { return };
     let present = existing.spec.iter().flat_map(|spec| &spec.ports).flatten();
     let mut ports: Vec<_> = present.map(|port| ServicePort { node_port: None, ..port.clone() }).collect();
@@ -40,5 +44,25 @@ fn add_spare(ports: &mut Vec<ServicePort>, wanted: &ServicePort) {
     {
         old.target_port.clone_from(&wanted.target_port);
         ports.push(ServicePort { port: spare, ..wanted.clone() });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_load_balancer_gets_no_spare_port() {
+        for (kind, numbers) in [("ClusterIP", &[389, 65_535][..]), ("LoadBalancer", &[389])] {
+            let with_port = |name: &str| -> Service {
+                serde_json::from_value(json!({"spec": {"type": kind, "ports": [{"name": name, "port": 389}]}})).unwrap()
+            };
+            let mut service = with_port("new");
+            overlap(&mut service, &with_port("old"), Timestamp::UNIX_EPOCH);
+            let ports = service.spec.unwrap().ports.unwrap();
+            assert_eq!(ports.iter().map(|port| port.port).collect::<Vec<_>>(), numbers, "{kind}");
+        }
     }
 }

@@ -391,11 +391,12 @@ fn source(from: &crd::Source) -> config::Source {
 }
 
 fn lockout_config(from: &crd::LockoutPolicy) -> Result<config::LockoutPolicy, TryFromIntError> {
-    let crd::LockoutPolicy { max_failures, window_seconds, lockout_seconds } = from;
+    let crd::LockoutPolicy { max_failures, window_seconds, lockout_seconds, covers_hidden } = from;
     Ok(config::LockoutPolicy {
         max_failures: u32::try_from(*max_failures)?,
         window_seconds: seconds(*window_seconds)?,
         lockout_seconds: seconds(*lockout_seconds)?,
+        covers_hidden: covers_hidden.unwrap_or_default(),
     })
 }
 

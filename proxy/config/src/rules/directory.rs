@@ -1,10 +1,11 @@
 //! Rules for `directory` and `softLockout`.
 
+use bindproxy_codec::search::Filter;
+
 use super::names;
 use crate::problem::Report;
 use crate::tree::element;
 use crate::{Config, Coordination, Directory, People, SoftLockout};
-use bindproxy_codec::search::Filter;
 
 pub(super) fn check(directory: &Directory, report: &mut Report) {
     let Directory { bind_dn, bind_dn_file, password_file, base_dns, people, check_seconds: _ } = directory;
@@ -42,6 +43,10 @@ pub(super) fn check(directory: &Directory, report: &mut Report) {
             "the name is empty",
             "write the name of an account, or remove bindDN and passwordFile to read anonymously",
         );
+    }
+    if bind_dn.as_deref().is_some_and(|name| name.ends_with('\n')) {
+        let cause = "it ends with the line break of its block, which is sent too";
+        report.warning("directory.bindDN", &[], cause, "write the name in one line, in quotes");
     }
     if let Some((cause, remedy)) = bind_dn.as_deref().filter(|name| !empty(name)).and_then(names::escaped) {
         report.problem("directory.bindDN", &[], cause, remedy);

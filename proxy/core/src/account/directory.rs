@@ -75,6 +75,11 @@ impl Directory {
         }
     }
 
+    #[must_use]
+    pub fn has_hidden_policy(&self) -> bool {
+        self.gaps.contains(&UnprotectedReason::HiddenPolicy)
+    }
+
     /// Returns the strictest policy, which is for names whose account is not known.
     #[must_use]
     pub fn policy(&self) -> Option<LockoutPolicy> {

@@ -30,16 +30,17 @@ pub fn advice(kind: Kind, reader: &str) -> String {
 /// none.
 #[must_use]
 pub fn policy_advice(kind: Kind, reader: &str, is_usual_missing: bool) -> String {
+    const COVER: &str = "write the strictest such policy as lockoutPolicy, with coversHidden: true";
     match kind {
         Kind::DirectoryServer389 if is_usual_missing => {
             format!("write lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
         }
         _ if is_usual_missing => format!("write lockoutPolicy, or {}", advice(kind, reader)),
         Kind::ActiveDirectory => format!(
-            "let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
+            "{COVER}, or let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
              Container,CN=System,DOMAIN_DN\" /I:T /G \"{reader}:GR\""
         ),
-        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => advice(kind, reader),
+        Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => format!("{COVER}, or {}", advice(kind, reader)),
     }
 }
 

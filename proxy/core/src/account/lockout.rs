@@ -110,7 +110,7 @@ impl LockoutPolicy {
 
 impl From<&config::LockoutPolicy> for Lockout {
     fn from(policy: &config::LockoutPolicy) -> Self {
-        let config::LockoutPolicy { max_failures, window_seconds, lockout_seconds } = policy;
+        let config::LockoutPolicy { max_failures, window_seconds, lockout_seconds, covers_hidden: _ } = policy;
         if *max_failures == 0 {
             return Self::Never;
         }

@@ -1,6 +1,8 @@
 //! Finds the owners of accounts: by a login, a mail address, a part of a name or a bind name.
 
 use std::borrow::Cow;
+use std::fmt;
+use std::time::Duration;
 
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 use bindproxy_config as config;
@@ -10,11 +12,14 @@ use super::directory::Directory;
 use super::kind::Kind;
 use super::lookup::{LoginName, Lookup, is_dn};
 use super::read;
+use super::time::DirectoryTime;
 
 /// The most people that one search returns.
 const MAX_PEOPLE: u32 = 50;
 /// The most locked accounts that are listed.
 const MAX_LOCKED: u32 = 200;
+/// How much older than the longest lock a mark may be and still count as recent. It covers any wrong clock.
+const LOCK_MARGIN: Duration = Duration::from_secs(24 * 3600);
 /// Active Directory also takes these as a bind name ([MS-ADTS] 5.1.1.1.1), without a domain.
 const OTHER_NAMES: &[&str] = &["sAMAccountName", "displayName", "canonicalName"];
 
@@ -36,6 +41,20 @@ impl Person {
     #[must_use]
     pub fn name(&self) -> &str {
         self.display_name.as_deref().unwrap_or(&self.login)
+    }
+
+    /// Returns the login, unless [`Self::name`] says the same.
+    #[must_use]
+    pub fn other_login(&self) -> Option<&str> {
+        (self.name() != self.login).then_some(&self.login)
+    }
+}
+
+/// Writes `Alice Moreau (alice)`.
+impl fmt::Display for Person {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())?;
+        self.other_login().map_or(Ok(()), |login| write!(f, " ({login})"))
     }
 }
 
@@ -76,19 +95,31 @@ impl People {
         self.persons(directory, words.iter().map(|spellings| self.in_any_name(spellings, Filter::contains)))
     }
 
-    /// Returns the searches for the accounts that may be locked. Some directories keep the mark of a lock that is over.
+    /// Returns the searches for the accounts that may be locked.
+    ///
+    /// Directories keep the mark of a lock that is over until the next login. Such marks can fill an answer, so recent
+    /// ones get a search of their own.
     #[must_use]
-    pub fn locked(&self, directory: &Directory) -> Vec<Search> {
-        let filter = match directory.kind {
-            Kind::OpenLdap => Filter::present("pwdAccountLockedTime"),
-            Kind::DirectoryServer389 => Filter::present("accountUnlockTime"),
+    pub fn locked(&self, directory: &Directory, now: DirectoryTime) -> Vec<Search> {
+        let longest = directory.policies.longest_lock().filter(|_| !directory.has_hidden_policy());
+        let since = now.before(longest.unwrap_or_default().saturating_add(LOCK_MARGIN));
+        let recent = |attribute| Filter::at_least(attribute, &since.generalized());
+        let (recent, any) = match directory.kind {
+            Kind::OpenLdap => (recent("pwdAccountLockedTime"), Filter::present("pwdAccountLockedTime")),
+            Kind::DirectoryServer389 => (recent("accountUnlockTime"), Filter::present("accountUnlockTime")),
             Kind::FreeIpa => {
                 let fewest = directory.policy().map_or(1, |policy| policy.max_failures);
-                Filter::at_least("krbLoginFailedCount", &fewest.to_string())
+                let any = Filter::at_least("krbLoginFailedCount", &fewest.to_string());
+                (Filter::all([any.clone(), recent("krbLastFailedAuth")]), any)
             }
-            Kind::ActiveDirectory => Filter::at_least("lockoutTime", "1"),
+            Kind::ActiveDirectory => {
+                (Filter::at_least("lockoutTime", &since.file_time().to_string()), Filter::at_least("lockoutTime", "1"))
+            }
         };
-        self.below(directory, filter, MAX_LOCKED)
+        // The others also have marks for a lock without an end.
+        let are_older_ones_over = directory.kind == Kind::ActiveDirectory && longest.is_some();
+        let filters = [recent].into_iter().chain((!are_older_ones_over).then_some(any));
+        filters.flat_map(|filter| self.below(directory, filter, MAX_LOCKED)).collect()
     }
 
     /// Returns the search for the owner of a bind name, or `None` if it is not one of this directory.

@@ -40,6 +40,8 @@ pub(super) enum DefaultPolicy {
 pub struct Policies {
     /// `lockoutPolicy` of the configuration.
     pub(super) written: Option<Lockout>,
+    /// True if it stands for the policies that cannot be read.
+    pub(super) written_covers_hidden: bool,
     pub(super) usual: DefaultPolicy,
     /// By folded DN. `None`: it cannot be read.
     pub(super) named: BTreeMap<Vec<u8>, Option<PasswordPolicy>>,
@@ -108,6 +110,21 @@ impl Policies {
         *self.named.get(&folded(dn))?
     }
 
+    /// Returns true if an account under the policy with this DN is known to lock no sooner than the proxy expects.
+    #[must_use]
+    pub fn covers(&self, dn: &str) -> bool {
+        self.get(dn).is_some() || self.written_covers_hidden
+    }
+
+    /// Returns the longest time for which a policy locks. `None` if one locks for good, or is not known.
+    pub(super) fn longest_lock(&self) -> Option<Duration> {
+        let mut all = self.named.values().copied().chain([self.read_usual()]);
+        all.try_fold(Duration::ZERO, |longest, policy| match policy? {
+            PasswordPolicy { heeds_locks: false, .. } => Some(longest),
+            PasswordPolicy { lock_time, .. } => Some(longest.max(lock_time?)),
+        })
+    }
+
     /// Merges all that is known into a policy that is safe for every account under one of them.
     pub(super) fn strictest(&self) -> Option<Lockout> {
         let named = self.named.values().flatten().filter(|_| !self.ignores_names).copied();
@@ -127,6 +144,9 @@ impl Policies {
         let kept = strictest.map_or(AccountPolicy::Unknown, AccountPolicy::Assumed);
         let assumed = AppliedPolicy { kept, read: None, may_be_stricter: true };
         match (if self.ignores_names { PolicyReference::Usual } else { reference }, self.usual, self.written) {
+            (PolicyReference::Named(dn), _, Some(written)) if self.written_covers_hidden => {
+                self.get(dn).map_or(own(written, None), read)
+            }
             (PolicyReference::Named(dn), _, _) => self.get(dn).map_or(assumed, read),
             (PolicyReference::Usual, DefaultPolicy::Read(policy), _) => read(policy),
             (PolicyReference::Usual, DefaultPolicy::OneOfSeveral, Some(written)) => {

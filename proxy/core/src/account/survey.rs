@@ -47,6 +47,8 @@ pub struct Configured {
     /// Empty: those of the directory.
     pub base_dns: Vec<String>,
     pub lockout: Option<Lockout>,
+    /// True if `lockout` stands for the policies that cannot be read.
+    pub covers_hidden: bool,
 }
 
 /// A question to the directory about itself.
@@ -91,6 +93,7 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
         tracks_passwords: matches!(kind, Kind::OpenLdap | Kind::ActiveDirectory),
         ..Directory::new(kind, configured.lockout)
     };
+    directory.policies.written_covers_hidden = configured.covers_hidden;
     set_clock(&mut directory, root.text("currentTime"), asked_at);
     Some(directory)
 }

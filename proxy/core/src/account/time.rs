@@ -41,6 +41,21 @@ impl DirectoryTime {
         Self(self.0.saturating_sub(i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)))
     }
 
+    /// Writes a GeneralizedTime. A time that it cannot hold becomes 1970.
+    #[must_use]
+    pub(crate) fn generalized(self) -> String {
+        let at = time::OffsetDateTime::from_unix_timestamp(self.unix_seconds().max(0));
+        let at = at.unwrap_or(time::OffsetDateTime::UNIX_EPOCH);
+        let ((year, month, day), (hour, minute, second)) = (at.to_calendar_date(), at.to_hms());
+        format!("{year:04}{:02}{day:02}{hour:02}{minute:02}{second:02}Z", u8::from(month))
+    }
+
+    /// Writes a time of Active Directory.
+    #[must_use]
+    pub(crate) fn file_time(self) -> i64 {
+        self.0.saturating_add(SECONDS_1601_TO_1970 * 1_000_000).saturating_mul(10).max(1)
+    }
+
     /// Parses a GeneralizedTime in UTC with seconds (RFC 4517 section 3.3.13), as in `20261217185925.123456Z`.
     #[must_use]
     pub(crate) fn from_generalized(text: &str) -> Option<Self> {
@@ -82,6 +97,7 @@ mod tests {
             ("20261121135858.0Z", 1_795_269_538),
         ] {
             assert_eq!(seconds(text), Some(unix), "{text}");
+            assert_eq!(DirectoryTime::from_unix_seconds(unix).generalized(), text.replace(".0", ""));
         }
         assert_eq!(DirectoryTime::from_generalized("19700101000001.25Z"), Some(DirectoryTime(1_250_000)));
         for wrong in
@@ -91,6 +107,7 @@ mod tests {
         }
         let file_time = DirectoryTime::from_file_time("134420075494971210").unwrap();
         assert_eq!(file_time, DirectoryTime::from_generalized("20261217185909.497121Z").unwrap());
+        assert_eq!(file_time.file_time(), 134_420_075_494_971_210);
         assert_eq!(DirectoryTime::from_file_time("0"), None);
     }
 }

@@ -89,6 +89,12 @@ impl<W> BindCache<W> {
         latest.or_else(|| self.verdicts.lock().find(|verdict| self.classify(verdict) == VerdictClass::WrongPassword))
     }
 
+    /// Returns false for an answer with code 49 that no rule knows.
+    #[must_use]
+    pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
+        self.policy.load().rules.known_class(verdict).is_some()
+    }
+
     /// Returns what an answer says about the password.
     #[must_use]
     pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {

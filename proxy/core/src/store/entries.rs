@@ -417,6 +417,7 @@ impl Entries {
         self.chain(name)
             .filter_map(|slot| self.slab.get(slot))
             .map(|entry| EntryExplanation {
+                name: *name,
                 digest: entry.digest,
                 stamp: entry.stamp,
                 age: entry.recorded.since(now),

@@ -50,6 +50,7 @@ impl Explanation {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryExplanation {
+    pub name: NameKey,
     /// Identifies the password, so that reports of several peers about one failure can be merged. Never shown to users.
     pub digest: Digest,
     /// Identifies the attempt that failed.

@@ -93,24 +93,29 @@ impl VerdictRules {
     /// Returns the meaning of an answer. Configured rules cannot change the meaning of a success.
     #[must_use]
     pub(crate) fn classify(&self, verdict: &Verdict) -> VerdictClass {
+        self.known_class(verdict).unwrap_or(VerdictClass::NotAboutPassword)
+    }
+
+    /// Returns `None` for an answer with code 49 that no rule knows.
+    pub(super) fn known_class(&self, verdict: &Verdict) -> Option<VerdictClass> {
         if verdict.code() == code::SUCCESS {
-            return VerdictClass::Success;
+            return Some(VerdictClass::Success);
         }
         if let Some(rule) = self.rules.iter().find(|rule| rule_matches(rule, verdict)) {
-            return match rule.action {
+            return Some(match rule.action {
                 VerdictAction::Cache => VerdictClass::WrongPassword,
                 VerdictAction::CacheShort => VerdictClass::WrongPasswordShort,
                 VerdictAction::Ignore => VerdictClass::NotAboutPassword,
                 VerdictAction::PasswordWasRight => VerdictClass::PasswordWasRight,
-            };
+            });
         }
         if verdict.code() != code::INVALID_CREDENTIALS {
-            return VerdictClass::NotAboutPassword;
+            return Some(VerdictClass::NotAboutPassword);
         }
         TABLE
             .iter()
             .find(|(sign, writers, _)| self.includes(*writers) && has_sign(verdict, *sign))
-            .map_or(VerdictClass::NotAboutPassword, |(_, _, class)| *class)
+            .map(|(_, _, class)| *class)
     }
 
     /// The preset `auto` includes all rows, because the sign in an answer shows which directory wrote it.

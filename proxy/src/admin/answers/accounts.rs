@@ -1,9 +1,10 @@
 //! What the directories say about an account.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use bindproxy_core::account::people::{People, Person, bind_names};
-use bindproxy_core::account::{AccountId, AccountState, read};
+use bindproxy_core::account::people::{Person, bind_names};
+use bindproxy_core::account::{AccountId, AccountState, DirectoryTime, read};
 
 use super::directory_lookup::DirectoryLookup;
 use crate::admin::api::{AccountReport, DirectoryReport};
@@ -89,7 +90,11 @@ pub(super) struct LockedEntry {
 
 /// Returns the accounts that the first directory that answers has locked.
 pub(super) async fn locked(lookup: &DirectoryLookup) -> Result<Locked, String> {
-    let (upstream, Found { directory, now, entries, truncated }) = lookup.ask(People::locked).await?;
+    let own_time = DirectoryTime::of_unix(lookup.dialer.clock.since_1970());
+    let asked = lookup.ask(|people, directory| people.locked(directory, own_time)).await?;
+    let (upstream, Found { directory, now, mut entries, truncated }) = asked;
+    let mut seen = HashSet::new();
+    entries.retain(|entry| seen.insert(entry.dn.clone()));
     if let Err(cause) = directory.readable
         && entries.is_empty()
     {

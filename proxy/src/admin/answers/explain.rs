@@ -13,8 +13,11 @@ use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api, merge_explain};
-use crate::admin::api::{AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Unresolved};
+use crate::admin::api::{
+    AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Person, Unresolved,
+};
 use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
+use crate::admin::words::shortened;
 use crate::config::CacheMode;
 
 impl Api {
@@ -22,13 +25,25 @@ impl Api {
         let who = Pasted::new(&raw);
         let explanation = match who.name.parse::<ShortHash>() {
             Ok(short) => self.explain_short(short).await?,
-            Err(_) => self.explain_subject(self.subject(&who).await?).await?,
+            Err(_) => {
+                let subject = self.subject(&who).await?;
+                let suggestion = suggestion(&who, &subject);
+                let explanation = self.explain_subject(subject).await?;
+                match suggestion {
+                    Some(said) => Explanation {
+                        suggested: true,
+                        sentence: format!("{said} {}", explanation.sentence),
+                        ..explanation
+                    },
+                    None => explanation,
+                }
+            }
         };
         Ok(Explanation { name: raw, ..explanation })
     }
 
     async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
-        let Subject { names, person, fit: _, was_searched } = subject;
+        let Subject { names, person, fit, was_searched } = subject;
         let first = names.first().map_or("", String::as_str);
         let asked = accounts::ask(&self.directory_lookup(), first).await;
         let sought = [self.sought(&names, accounts::id(&asked))];
@@ -40,14 +55,18 @@ impl Api {
             self.records(&sought),
             self.spray_refusal(keys)
         );
-        let Recorded { mut devices, record } = records.pop().ok_or(Unresolved::Nobody)?;
+        let Recorded { mut devices, record } = records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
         self.describe(&mut devices).await;
+        for device in &mut devices {
+            device.person = device.person.take().or_else(|| person.clone());
+        }
 
         let last_login = cached.and_then(|cached| cached.last_good);
         let protection = |state: &AccountState, server: &str| self.protection(state, server);
         let (account, directories) = accounts::evidence(&asked, protection, was_searched);
         if account == Account::Missing && devices.is_empty() && missing.is_empty() && !merge_explain::is_known(&views) {
-            return Err(Unresolved::Nobody);
+            let similar = if let Fit::Literal { similar } = fit { similar } else { Vec::new() };
+            return Err(Unresolved::Nobody { similar });
         }
         let merged = merge_explain::merged(first, keys.first().map_or(0, NameKey::short), &views, missing);
         let failures = Failures { devices, remembered: remembered(&merged), last_login, record };
@@ -154,7 +173,16 @@ const MAX_KEYS: usize = 32;
 
 fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
     let entries = explanation.entries.iter();
-    entries.map(|entry| WrongPassword { age_seconds: entry.age_seconds, failures: entry.failures }).collect()
+    entries.map(WrongPassword::from).collect()
+}
+
+/// Returns the words that go in front of an answer about somebody who has another name.
+fn suggestion(who: &Pasted, subject: &Subject) -> Option<String> {
+    if subject.fit != Fit::Partial {
+        return None;
+    }
+    let other = subject.person.as_ref().map(Person::to_string).or_else(|| subject.names.first().cloned())?;
+    Some(format!("Nobody is known by the name {}. Did you mean {}?", shortened(&who.name), shortened(&other)))
 }
 
 /// Adds the conclusion to what the members remember.

@@ -12,7 +12,7 @@ use super::query::{self, FlushShortReply, Query};
 use super::subject::{Fit, Subject};
 use super::{Answers, Api};
 use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
-use crate::admin::words::shortened;
+use crate::admin::words::{did_you_mean, shortened};
 use crate::worker::Shared;
 use crate::worker::settings::CLOCKS_APART;
 
@@ -112,9 +112,12 @@ fn without_match(who: &Pasted, subject: &Subject) -> Option<String> {
         true => format!("No account has the name {name}, and no failure of it is remembered."),
         false => format!("No failure of the name {name} is remembered."),
     };
-    match subject.fit {
+    match &subject.fit {
         Fit::Exact => None,
-        Fit::Literal => Some(said),
+        Fit::Literal { similar } => Some(match did_you_mean(similar) {
+            Some(question) => format!("{said} {question}"),
+            None => said,
+        }),
         Fit::Partial => {
             let other = subject.person.as_ref().map(|person| &person.login).or(subject.names.first())?;
             Some(format!("{said} A part of a name is not enough: if you mean {}, write that.", shortened(other)))

@@ -32,6 +32,9 @@ pub(super) struct View {
 struct ViewEntry {
     /// The keyed hash of name and password, which identifies the same failure at all members.
     digest: Hex,
+    /// The short hash of the name. Earlier versions do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    name: Option<u32>,
     age_milliseconds: u64,
     remaining_milliseconds: u64,
     level: u8,
@@ -71,6 +74,7 @@ impl ViewEntry {
     fn of(entry: &bind::EntryExplanation) -> Self {
         Self {
             digest: Hex(entry.digest.0),
+            name: Some(entry.name.short()),
             age_milliseconds: query::milliseconds(entry.age),
             remaining_milliseconds: query::milliseconds(entry.remaining),
             level: entry.level,
@@ -119,7 +123,7 @@ pub(super) fn merged(name: &str, short: u32, views: &[(String, View)], missing: 
         });
     }
     let next = if is_known(views) {
-        next(entries.iter().filter(|entry| entry.would_answer).count())
+        next(entries.iter().filter(|entry| entry.would_answer))
     } else {
         "nothing is known about this name: the directory decides about every password".to_owned()
     };
@@ -145,6 +149,7 @@ pub(super) fn is_known(views: &[(String, View)]) -> bool {
 
 fn shown(entry: &ViewEntry) -> ExplainedEntry {
     ExplainedEntry {
+        short_hash: entry.name.map(|short| ShortHash(short).to_string()),
         age_seconds: entry.age_milliseconds / 1000,
         remaining_seconds: entry.remaining_milliseconds / 1000,
         failures: entry.failures(),
@@ -168,14 +173,18 @@ fn merge_entry(known: &mut ExplainedEntry, entry: &ViewEntry) {
 /// What happens to the next bind while the soft lockout is at work.
 pub(super) const HELD_BACK: &str = "the soft lockout answers a password that it holds back as if it were wrong";
 
-fn next(living: usize) -> String {
-    match living {
-        0 => "the directory decides about every password".to_owned(),
-        _ => format!(
-            "the cache refuses {}; the directory decides about every other one",
-            counted(living as u64, "wrong password")
-        ),
-    }
+/// A password is hashed with its name, so the name that has the most tells how many different ones there are at least.
+fn next<'a>(living: impl Iterator<Item = &'a ExplainedEntry>) -> String {
+    let mut by_name: HashMap<Option<&str>, u64> = HashMap::new();
+    living.for_each(|entry| *by_name.entry(entry.short_hash.as_deref()).or_default() += 1);
+    let Some(passwords) = by_name.values().max() else {
+        return "the directory decides about every password".to_owned();
+    };
+    let names = if by_name.len() > 1 { format!(" under {} names", by_name.len()) } else { String::new() };
+    format!(
+        "the cache refuses {}{names}; the directory decides about every other one",
+        counted(*passwords, "wrong password")
+    )
 }
 
 #[cfg(test)]
@@ -184,6 +193,7 @@ mod tests {
 
     fn entry(digest: u8, remaining: u64, level: u8, hits: u64) -> ViewEntry {
         ViewEntry {
+            name: None,
             digest: Hex([digest; 16]),
             age_milliseconds: 100_000 - remaining,
             remaining_milliseconds: remaining,

@@ -31,7 +31,7 @@ mod merge_explain;
 mod merge_offenders;
 mod merge_report;
 mod owners;
-mod pasted;
+pub mod pasted;
 mod query;
 mod records;
 mod report;

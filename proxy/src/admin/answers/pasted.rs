@@ -1,23 +1,28 @@
 //! Reads a name as people paste it from a mail, a ticket or a spreadsheet.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
 /// The most words of a name that are searched for.
 const MAX_WORDS: usize = 8;
 const QUOTES: [(char, char); 6] = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’'), ('`', '`')];
+const BRACKETS: [(char, char); 3] = [('<', '>'), ('[', ']'), ('(', ')')];
 const APOSTROPHES: [char; 5] = ['\'', '’', '‘', 'ʼ', '´'];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Pasted {
+pub struct Pasted {
     /// As it came. A client may bind with exactly this.
-    pub(super) raw: String,
+    pub raw: String,
     /// Without what stands around the name, in NFC.
-    pub(super) name: String,
+    pub name: String,
 }
 
 impl Pasted {
-    pub(super) fn new(raw: &str) -> Self {
+    #[must_use]
+    pub fn new(raw: &str) -> Self {
         let visible: String = raw.chars().filter(|c| !is_invisible(*c)).collect();
+        let visible = logged_dn(&visible).or_else(|| ldif_value(&visible)).unwrap_or(visible);
         let name = address(bare(&visible));
         // Directories disagree about the spaces inside a DN.
         let name =
@@ -32,13 +37,15 @@ impl Pasted {
     }
 
     /// Returns the ways in which a directory may have stored this name, the pasted one first.
-    pub(super) fn spellings(&self) -> Vec<String> {
+    #[must_use]
+    pub fn spellings(&self) -> Vec<String> {
         spellings(&self.name)
     }
 
     /// Returns the other ways to write the same person: `Alice Moreau` for `Moreau, Alice` and the reverse, and `alice`
     /// for `Alice Moreau (alice)`, as the commands print it.
-    pub(super) fn rewritten(&self) -> Vec<String> {
+    #[must_use]
+    pub fn rewritten(&self) -> Vec<String> {
         let name = &self.name;
         let other = if self.is_bind_name() {
             None
@@ -53,7 +60,8 @@ impl Pasted {
     }
 
     /// Returns the spellings of each word, for a search by parts.
-    pub(super) fn words(&self) -> Vec<Vec<String>> {
+    #[must_use]
+    pub fn words(&self) -> Vec<Vec<String>> {
         if self.is_bind_name() {
             return vec![self.spellings()];
         }
@@ -95,10 +103,30 @@ fn bare(text: &str) -> &str {
     unquoted.map_or(text, str::trim)
 }
 
+/// Returns the DN in a line of a directory's log, as in `conn=7 op=0 BIND dn="uid=alice,dc=corp" method=128`.
+fn logged_dn(text: &str) -> Option<String> {
+    let (before, rest) = text.split_once("dn=\"")?;
+    let (dn, _) = rest.split_once('"')?;
+    (before.is_empty() || before.ends_with(' ')).then(|| dn.to_owned())
+}
+
+/// Returns the name in a line of LDIF (RFC 2849), as in `dn: uid=alice,dc=corp`, or in the answer to "Who am I?".
+fn ldif_value(text: &str) -> Option<String> {
+    let unfolded = text.trim_start().replace("\r\n", "\n").replace("\n ", "");
+    let (attribute, value) = unfolded.lines().find(|line| !line.starts_with('#'))?.split_once(':')?;
+    if !attribute.bytes().all(|octet| octet.is_ascii_alphabetic()) {
+        return None;
+    }
+    let value = match value.strip_prefix(':') {
+        Some(encoded) => String::from_utf8(STANDARD.decode(encoded.trim()).ok()?).ok()?,
+        None => value.to_owned(),
+    };
+    value.contains(['=', '\\', '@']).then_some(value)
+}
+
 /// Returns the address of `Alice Moreau <alice@corp.example>` or of a `mailto:` link, or else all of `text`.
 fn address(text: &str) -> &str {
-    let inside =
-        [('<', '>'), ('[', ']')].into_iter().find_map(|(open, close)| text.strip_suffix(close)?.rsplit_once(open));
+    let inside = BRACKETS.into_iter().find_map(|(open, close)| text.strip_suffix(close)?.rsplit_once(open));
     let text = inside.map(|(_, inside)| inside.trim()).filter(|inside| inside.contains('@')).unwrap_or(text);
     match text.split_once(':') {
         Some((scheme, address)) if ["mailto", "smtp"].iter().any(|known| scheme.eq_ignore_ascii_case(known)) => address,
@@ -121,6 +149,14 @@ mod tests {
             ("Alice Moreau <alice@corp.example>; ", "alice@corp.example"),
             ("\"Moreau, Alice\" <alice@corp.example>", "alice@corp.example"),
             ("Alice Moreau [mailto:alice@corp.example]", "alice@corp.example"),
+            ("Alice Moreau (alice@corp.example)", "alice@corp.example"),
+            ("dn: uid=alice,dc=corp\n", "uid=alice,dc=corp"),
+            ("# alice, corp\r\ndn: uid=alice,d\r\n c=corp\r\nuid: alice", "uid=alice,dc=corp"),
+            ("dn:: Y249Wm/DqyxkYz1jb3Jw", "cn=Zoë,dc=corp"),
+            ("member: uid=alice,dc=corp", "uid=alice,dc=corp"),
+            ("u:CORP\\alice", "CORP\\alice"),
+            ("conn=7 op=0 BIND dn=\"uid=alice,dc=corp\" method=128", "uid=alice,dc=corp"),
+            ("cn=a:b=c,dc=corp", "cn=a:b=c,dc=corp"),
             ("Zoe\u{308}", "Zoë"),
             (" cn=Two  Spaces,dc=corp\r", "cn=Two  Spaces,dc=corp"),
             ("<GUID=29b8a34d>", "<GUID=29b8a34d>"),

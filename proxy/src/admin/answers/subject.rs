@@ -13,6 +13,8 @@ use crate::admin::api::{People, Person, Unresolved};
 
 /// The most people that are offered to choose from.
 const MAX_CHOICES: usize = 20;
+/// The most people that are suggested for a name that nobody has.
+const MAX_SIMILAR: usize = 3;
 
 /// The account that a question is about.
 pub(super) struct Subject {
@@ -26,14 +28,14 @@ pub(super) struct Subject {
 }
 
 /// How the subject relates to what was asked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fit {
     /// An account, or a name that has failed, is called exactly so.
     Exact,
-    /// It is the only one that contains it.
+    /// It is the only one that contains these words, and so a suggestion.
     Partial,
     /// Nothing matches, so it is taken for a bind name.
-    Literal,
+    Literal { similar: Vec<Person> },
 }
 
 impl Api {
@@ -55,16 +57,18 @@ impl Api {
         let named = |names, fit| Ok(Subject { names, person: None, fit, was_searched });
         let literal = self.literal_names(who);
         let is_cached = literal.iter().any(|name| self.is_cached(name));
-        if is_cached && who.is_bind_name() {
-            return named(literal, Fit::Exact);
+        // A DN or an address names one account, so what only contains it is somebody else's.
+        if who.is_bind_name() {
+            if is_cached {
+                return named(literal, Fit::Exact);
+            }
+            let similar = if is_up { similar(&lookup, who).await } else { Vec::new() };
+            return named(literal, Fit::Literal { similar });
         }
         let words = who.words();
         let partial = if is_up && !words.is_empty() { lookup.with_parts(&words).await.ok() } else { None };
         if let Some(found) = partial.filter(|found| !found.people.is_empty() && !is_cached) {
             return self.one_of(found, who, Fit::Partial);
-        }
-        if who.is_bind_name() {
-            return named(literal, Fit::Literal);
         }
         let part = folded(&who.name);
         let failed = self.failed_names(&part).await;
@@ -72,7 +76,7 @@ impl Api {
         match (&with_login[..], &failed[..]) {
             _ if is_cached || failed.iter().any(|name| folded(name) == part) => named(literal, Fit::Exact),
             ([name], _) => named(vec![(*name).clone()], Fit::Exact),
-            ([], []) => named(literal, Fit::Literal),
+            ([], []) => named(literal, Fit::Literal { similar: Vec::new() }),
             ([], [name]) => named(vec![name.clone()], Fit::Partial),
             _ => {
                 let person = |dn: String| Person { login: login_of(&dn).into_owned(), dn, ..Person::default() };
@@ -135,6 +139,16 @@ async fn exactly(lookup: &DirectoryLookup, who: &Pasted) -> Result<Matches, Stri
     let is_printed_so = |person: &Person| folded(&format!("{} ({})", person.name(), person.login)) == folded(&who.name);
     found.people.retain(|(_, person)| !who.name.ends_with(')') || is_printed_so(person));
     Ok(found)
+}
+
+/// Returns the people whose login is in the bind name, or else those whose names contain it.
+async fn similar(lookup: &DirectoryLookup, who: &Pasted) -> Vec<Person> {
+    let people = |found: Result<Matches, String>| -> Vec<Person> {
+        found.into_iter().flat_map(|found| found.people).map(|(_, person)| person).take(MAX_SIMILAR).collect()
+    };
+    let login = login_of(&who.name);
+    let with_login = if login.is_empty() { Vec::new() } else { people(lookup.exactly(&[login.into_owned()]).await) };
+    if with_login.is_empty() { people(lookup.with_parts(&who.words()).await) } else { with_login }
 }
 
 fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {

@@ -24,6 +24,9 @@ pub struct Explanation {
     /// The owner of the account, if the directory knows one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<Person>,
+    /// True if nobody has exactly the name, and the answer is about the only one whose name contains it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suggested: bool,
     /// The reason why this person can or cannot log in.
     #[serde(default)]
     pub finding: Finding,
@@ -48,7 +51,7 @@ pub struct Explanation {
     pub known_good: bool,
     /// True if a bind with this name is waiting for a directory.
     pub in_flight: bool,
-    /// Remembered failed binds, one for each wrong password, merged over all members that answered.
+    /// Remembered failed binds, one for each name and wrong password, merged over all members that answered.
     pub entries: Vec<ExplainedEntry>,
     /// A sentence that says what would happen to a bind now.
     pub next: String,
@@ -77,7 +80,7 @@ pub struct Explanation {
 #[serde(rename_all = "camelCase")]
 pub struct LockedAccounts {
     pub accounts: Vec<LockedAccount>,
-    /// True if there are more.
+    /// True if there may be more, even if `accounts` is empty.
     pub truncated: bool,
     /// The reason why locked accounts are not known. Missing if a directory told them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -162,7 +165,10 @@ pub struct NodeEntry {
 pub enum Unresolved {
     Several(People),
     /// The directory has no such account, and no failure is known.
-    Nobody,
+    Nobody {
+        /// The people who may be meant.
+        similar: Vec<Person>,
+    },
     /// No member that answered can match the short hash to a name.
     UnknownShortHash {
         /// Node names of the members that did not answer.
@@ -174,6 +180,9 @@ pub enum Unresolved {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExplainedEntry {
+    /// The name that came with the password, as it appears in the log. Missing from members of earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub short_hash: Option<String>,
     /// Time since the failure was learned.
     pub age_seconds: u64,
     /// Time until the entry expires.

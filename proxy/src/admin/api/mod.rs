@@ -65,4 +65,7 @@ pub struct ErrorReport {
     /// The existing paths, if the requested one does not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<String>,
+    /// The people who may be meant, if nobody has the name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub similar: Vec<Person>,
 }

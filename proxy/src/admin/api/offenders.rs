@@ -1,5 +1,7 @@
 //! The answer to `/api/v1/offenders`.
 
+use std::collections::HashMap;
+
 use bindproxy_core::account::people::Person;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +47,38 @@ pub struct Offender {
 }
 
 impl Offender {
+    /// Returns one entry for each account and source, in the order of their first ones. A device may send several names.
+    #[must_use]
+    pub fn by_account<'a>(devices: impl IntoIterator<Item = &'a Self>) -> Vec<Self> {
+        let (mut merged, mut places) = (Vec::<Self>::new(), HashMap::new());
+        for device in devices {
+            let place = *places.entry((device.account(), &device.source)).or_insert(merged.len());
+            match merged.get_mut(place) {
+                Some(known) => known.add_other_name(device),
+                None => merged.push(device.clone()),
+            }
+        }
+        merged
+    }
+
+    /// Returns what all names of one account have in common, as far as that is known.
+    #[must_use]
+    pub fn account(&self) -> (&str, &str) {
+        self.person.as_ref().map_or((&self.name, &self.short_hash), |person| (&person.dn, ""))
+    }
+
+    fn add_other_name(&mut self, other: &Self) {
+        self.suppressed = self.suppressed.saturating_add(other.suppressed);
+        self.overcount = self.overcount.saturating_add(other.overcount);
+        self.forwarded = self.forwarded.saturating_add(other.forwarded);
+        // Passwords are hashed with their name, so equal ones under two names cannot be told from different ones.
+        self.passwords = self.passwords.max(other.passwords);
+        self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
+        self.last_seen_seconds_ago = self.last_seen_seconds_ago.min(other.last_seen_seconds_ago);
+        let more: Vec<String> = other.nodes.iter().filter(|node| !self.nodes.contains(node)).cloned().collect();
+        self.nodes.extend(more);
+    }
+
     /// Returns the failed binds that certainly did not reach the directory.
     #[must_use]
     pub fn certainly_suppressed(&self) -> u64 {

@@ -1,10 +1,11 @@
 //! The evidence about the wrong passwords of an account that passed through the proxies.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use bindproxy_core::store::EntryExplanation;
+use bindproxy_core::store::{EntryExplanation, ShortHash};
 
-use crate::admin::api::{AccountReport, FEW_PASSWORDS, Offender};
+use crate::admin::api::{AccountReport, ExplainedEntry, FEW_PASSWORDS, Offender};
 
 /// A device that was silent for longer no longer sends an old password.
 const STILL_SECONDS: u64 = 24 * 3600;
@@ -24,6 +25,8 @@ pub struct Failures {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WrongPassword {
+    /// The name that it came with, if that is known.
+    pub name: Option<ShortHash>,
     /// The time since the directory last refused it.
     pub age_seconds: u64,
     /// Times that the directory refused it.
@@ -32,7 +35,15 @@ pub struct WrongPassword {
 
 impl From<&EntryExplanation> for WrongPassword {
     fn from(entry: &EntryExplanation) -> Self {
-        Self { age_seconds: entry.age.as_secs(), failures: u32::from(entry.level).max(1) }
+        let name = Some(ShortHash(entry.name.short()));
+        Self { name, age_seconds: entry.age.as_secs(), failures: u32::from(entry.level).max(1) }
+    }
+}
+
+impl From<&ExplainedEntry> for WrongPassword {
+    fn from(entry: &ExplainedEntry) -> Self {
+        let name = entry.short_hash.as_ref().and_then(|name| name.parse().ok());
+        Self { name, age_seconds: entry.age_seconds, failures: entry.failures }
     }
 }
 
@@ -147,11 +158,18 @@ fn is_never_stopped(device: &Offender) -> bool {
     device.passwords <= 1 && device.certainly_suppressed() == 0
 }
 
-/// Guesses may be spread over many sources, so the passwords that no device repeats count too.
+/// Guesses may be spread over many sources, so the passwords that no device repeats count too. They count for each name,
+/// because one password under three names looks like three.
 fn are_guesses(devices: &[&Offender], remembered: &[WrongPassword]) -> bool {
-    let old = devices.iter().filter(|device| device.has_old_password());
-    let repeated: usize = old.map(|device| device.passwords.max(1) as usize).sum();
-    devices.iter().any(|device| device.guesses()) || remembered.len().saturating_sub(repeated) > FEW_PASSWORDS as usize
+    let mut by_name: HashMap<Option<ShortHash>, u32> = HashMap::new();
+    remembered.iter().for_each(|password| *by_name.entry(password.name).or_default() += 1);
+    let repeated = |name: Option<ShortHash>| -> u32 {
+        let old = devices.iter().filter(|device| device.has_old_password());
+        let own = old.filter(|device| name.is_none_or(|name| device.short_hash.parse() == Ok(name)));
+        own.map(|device| device.passwords.max(1)).sum()
+    };
+    devices.iter().any(|device| device.guesses())
+        || by_name.into_iter().any(|(name, passwords)| passwords.saturating_sub(repeated(name)) > FEW_PASSWORDS)
 }
 
 /// Returns one entry for each source, because a device may send several names of the account.

@@ -26,7 +26,10 @@ fn from(source: &str, device: Offender) -> Offender {
 fn failed(devices: &[Offender], remembered: &[u32]) -> Failures {
     Failures {
         devices: devices.to_vec(),
-        remembered: remembered.iter().map(|&failures| WrongPassword { age_seconds: 200, failures }).collect(),
+        remembered: remembered
+            .iter()
+            .map(|&failures| WrongPassword { name: None, age_seconds: 200, failures })
+            .collect(),
         last_login: None,
         record: Record::Exact(Duration::from_secs(2 * HOUR)),
     }

@@ -103,11 +103,15 @@ fn account_state(account: &AccountReport) -> String {
 }
 
 fn explained_entries(explanation: &Explanation) -> String {
+    let has_several_names = explanation.entries.windows(2).any(|pair| pair[0].short_hash != pair[1].short_hash);
     let rows: Vec<_> = (1..)
         .zip(&explanation.entries)
         .map(|(number, entry): (usize, _)| {
             [
-                number.to_string(),
+                match entry.short_hash.as_deref().filter(|_| has_several_names) {
+                    Some(name) => format!("{number}, as {}", safe(name)),
+                    None => number.to_string(),
+                },
                 age(entry.age_seconds),
                 age(entry.remaining_seconds),
                 entry.failures.to_string(),
@@ -119,7 +123,7 @@ fn explained_entries(explanation: &Explanation) -> String {
         })
         .collect();
     let headings = [
-        ">WRONG PASSWORD",
+        if has_several_names { ">FAILED BIND" } else { ">WRONG PASSWORD" },
         ">AGE",
         ">REMAINING",
         ">FORWARDED",

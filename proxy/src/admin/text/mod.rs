@@ -167,6 +167,7 @@ mod tests {
     fn what_strangers_wrote_cannot_steer_the_terminal() {
         let evil = "x\u{1b}[2J\r\ny\u{9b}31m";
         let entry = ExplainedEntry {
+            short_hash: None,
             age_seconds: 1,
             remaining_seconds: 2,
             failures: 3,

@@ -9,6 +9,7 @@ const COLUMNS: [&str; 8] =
 
 pub(in crate::admin) fn offenders(report: &Offenders) -> String {
     let Offenders { offenders, truncated, answered, missing } = report;
+    let offenders = &Offender::by_account(offenders);
     let mut text = if offenders.is_empty() {
         "No device keeps sending a wrong password.\n".to_owned()
     } else if answered.len() + missing.len() > 1 {
@@ -53,9 +54,9 @@ fn passwords(offender: &Offender) -> String {
     }
 }
 
-/// Describes the devices of one name, a line for each.
+/// Describes the devices of one account, a line for each.
 pub(super) fn devices(offenders: &[Offender]) -> String {
-    let rows: Vec<_> = offenders
+    let rows: Vec<_> = Offender::by_account(offenders)
         .iter()
         .map(|offender| {
             let [_, source, listener, suppressed, forwarded, passwords, first, last] = offender_cells(offender);

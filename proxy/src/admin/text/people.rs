@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::layout::{safe, table, whole};
 use crate::admin::api::{LockedAccounts, Offender, People, Person};
+use crate::admin::words::LOCKS_MAY_BE_MISSING;
 
 /// Formats the people who match a part of a name.
 pub(in crate::admin) fn people(found: &People) -> String {
@@ -28,28 +29,25 @@ pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
     if let Some(error) = error {
         return format!("Not known: {}.\n", safe(error));
     }
-    if accounts.is_empty() {
+    if accounts.is_empty() && !truncated {
         return "Nobody is locked out.\n".to_owned();
     }
     let mut text = String::new();
     for account in accounts {
         let _ = writeln!(text, "{}", whole(&account.sentence));
-        for device in &account.devices {
+        for device in &Offender::by_account(&account.devices) {
             let _ = writeln!(text, "  from {}", place(device));
         }
     }
     if *truncated {
-        text.push_str("There are more.\n");
+        let _ = writeln!(text, "{LOCKS_MAY_BE_MISSING}");
     }
     text
 }
 
 /// Formats a person, as in `Alice Moreau (alice)`.
 pub(super) fn person(person: &Person) -> String {
-    match &person.display_name {
-        Some(name) => format!("{} ({})", safe(name), safe(&person.login)),
-        None => safe(&person.login),
-    }
+    safe(&person.to_string())
 }
 
 /// Formats the place that a device's binds come from, as in `Mail server (10.20.4.17)`.

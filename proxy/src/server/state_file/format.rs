@@ -27,7 +27,7 @@ const CLOCK_SET_BACK: std::time::Duration = std::time::Duration::from_secs(60);
 
 /// Why the contents of a file cannot be used, with the remedy.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub(super) enum Unreadable {
+pub enum Unreadable {
     #[error("it is not a state file of bindproxy; give cache.stateFile a path of its own")]
     NotAStateFile,
     #[error("a later version of bindproxy wrote it, in format {0}; run that version again")]
@@ -62,7 +62,7 @@ impl Unreadable {
 }
 
 #[derive(Debug, Error)]
-pub(super) enum SealError {
+pub enum SealError {
     #[error("cannot encode it: {0}")]
     Encode(#[from] EncodeError),
     #[error("cannot encrypt it")]
@@ -70,7 +70,7 @@ pub(super) enum SealError {
 }
 
 /// Returns the contents of a file with these facts.
-pub(super) fn seal(facts: &[Fact], key: &[u8; 32], nonce: [u8; NONCE_LEN], now: Tick) -> Result<Vec<u8>, SealError> {
+pub fn seal(facts: &[Fact], key: &[u8; 32], nonce: [u8; NONCE_LEN], now: Tick) -> Result<Vec<u8>, SealError> {
     let mut plain = Vec::new();
     let mut rest = facts;
     // The first frame tells the time of an empty file, too.
@@ -89,13 +89,17 @@ pub(super) fn seal(facts: &[Fact], key: &[u8; 32], nonce: [u8; NONCE_LEN], now: 
 }
 
 /// Reads the contents of a file that was written with one of these keys.
-pub(super) fn open(contents: &[u8], keys: &[&[u8; 32]], now: Tick) -> Result<Vec<Fact>, Unreadable> {
+pub fn open(contents: &[u8], keys: &[&[u8; 32]], now: Tick) -> Result<Vec<Fact>, Unreadable> {
     let rest = contents.strip_prefix(HEADER).ok_or_else(|| other_header(contents))?;
     let (nonce, sealed) = rest.split_first_chunk::<NONCE_LEN>().ok_or(Unreadable::Truncated)?;
     let Some((key, plain)) = keys.iter().find_map(|key| Some((key, decrypt(sealed, key, *nonce)?))) else {
         return Err(keys.iter().find_map(|key| damage(sealed, key, *nonce)).unwrap_or(Unreadable::OtherKey));
     };
-    let mut frames = plain.as_slice();
+    facts_in(&plain, key, now)
+}
+
+/// Reads the decrypted part of a file.
+pub fn facts_in(mut frames: &[u8], key: &[u8; 32], now: Tick) -> Result<Vec<Fact>, Unreadable> {
     let mut all = Vec::new();
     while let Some(length) = wire::frame_length(frames)? {
         let (frame, more) = frames.split_at_checked(length).ok_or(DecodeError::Truncated)?;

@@ -3,7 +3,7 @@
 //! In a cluster, the other members remember instead.
 
 mod files;
-mod format;
+pub mod format;
 
 use std::io;
 use std::path::{Path, PathBuf};

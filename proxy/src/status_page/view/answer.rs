@@ -23,6 +23,7 @@ enum Mark {
 impl Mark {
     fn of(explanation: &Explanation) -> Self {
         match explanation.finding {
+            _ if explanation.suggested => Self::Unknown,
             Finding::NothingWrong | Finding::OldPassword if explanation.can_log_in == Some(true) => Self::Good,
             Finding::NothingWrong | Finding::OldPassword | Finding::Unknown => Self::Unknown,
             Finding::Guesses
@@ -76,7 +77,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
                 (mark.picture())
                 div { h1 id="a" { (explanation.sentence) } (account(explanation, now)) }
             }
-            @for device in &explanation.devices { (devices::card(device)) }
+            @for device in &Offender::by_account(&explanation.devices) { (devices::card(device)) }
             @if !explanation.next_steps.is_empty() {
                 ol.next { @for step in &explanation.next_steps { li { (with_code(step, &explanation.devices)) } } }
             }
@@ -92,10 +93,10 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
 }
 
 fn who(person: &Person) -> Markup {
-    let Person { login, display_name, mail, dn: _ } = person;
+    let Person { login, mail, .. } = person;
     html! {
         p.who {
-            @if let Some(name) = display_name { (words::shortened(name)) " · " }
+            @if person.other_login().is_some() { (words::shortened(person.name())) " · " }
             code { (words::shortened(login)) }
             @if let Some(mail) = mail { " · " code { (words::shortened(mail)) } }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use super::forms::{link_to, query};
+use super::forms::{query, with_login};
 use crate::admin::api::{Offender, Offenders};
 use crate::status_page::words::{ago, counted, length, number, shortened};
 
@@ -48,9 +48,8 @@ pub(super) fn card(device: &Offender) -> Markup {
 
 /// Lists the people whose devices send wrong passwords. Above `most` rows, a link leads to the others.
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
-    let devices: Vec<&Offender> =
-        offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()).collect();
-    let people: BTreeSet<&str> = devices.iter().map(|device| &*device.short_hash).collect();
+    let devices = Offender::by_account(offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()));
+    let people: BTreeSet<_> = devices.iter().map(Offender::account).collect();
     let shown = most.unwrap_or(usize::MAX);
     html! {
         section.card aria-labelledby="o" {
@@ -82,7 +81,7 @@ fn row(device: &Offender) -> Markup {
         tr {
             td {
                 @match &device.person {
-                    Some(person) => { (link_to(person)) small { (shortened(&person.login)) } }
+                    Some(person) => (with_login(person)),
                     None => a href=(query("/status", &device.short_hash)) { (shortened(&device.name)) },
                 }
             }

@@ -27,25 +27,39 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
                 h1 id="a" { "Who is meant?" }
                 span { (words::counted(people.people.len() as u64, "person")) " match “" (shortened(name)) "”" }
             }
-            table {
-                thead { tr { th { "Name" } th { "Login" } th { "E-mail" } } }
-                tbody {
-                    @for person in &people.people {
-                        tr {
-                            td { (link_to(person)) }
-                            td { (shortened(&person.login)) }
-                            td { (shortened(person.mail.as_deref().unwrap_or_default())) }
-                        }
-                    }
-                }
-            }
+            (list(&people.people))
             @if people.truncated { p.soft { "There are more. Type more of the name." } }
         }
     }
 }
 
-/// Links to the answer about a person. A DN never matches several people.
-pub(super) fn link_to(person: &Person) -> Markup {
+/// Says that nobody has a name, and lists those who may be meant.
+pub(super) fn similar(title: &str, people: &[Person]) -> Markup {
+    html! {
+        section.card id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { "Did you mean somebody else?" } (list(people)) }
+    }
+}
+
+fn list(people: &[Person]) -> Markup {
+    html! {
+        table {
+            thead { tr { th { "Person" } th { "E-mail" } } }
+            tbody {
+                @for person in people {
+                    tr { td { (with_login(person)) } td { (shortened(person.mail.as_deref().unwrap_or_default())) } }
+                }
+            }
+        }
+    }
+}
+
+/// Links to the answer about a person, and adds the login unless the link shows it.
+pub(super) fn with_login(person: &Person) -> Markup {
+    html! { (link_to(person)) @if let Some(login) = person.other_login() { small { (shortened(login)) } } }
+}
+
+/// A DN never matches several people.
+fn link_to(person: &Person) -> Markup {
     html! { a href=(query("/status", &person.dn)) { (shortened(person.name())) } }
 }
 
@@ -94,12 +108,15 @@ pub(in crate::status_page) fn forget(name: &str, visitor: &Visitor) -> Markup {
 }
 
 pub(in crate::status_page) fn forgotten(name: &str, report: &FlushReport) -> Markup {
-    let FlushReport { names: _, acknowledged: _, unreachable, removed, lasting, no_match: _ } = report;
+    let FlushReport { names, acknowledged, unreachable, removed, lasting, no_match: _ } = report;
+    // One password may have come under several names.
+    let is_exact = names.len() < 2 || *removed < 2;
+    let what = if is_exact { words::counted(*removed, "wrong password") } else { "the failed logins".to_owned() };
     html! {
         section.card id="answer" aria-labelledby="a" {
-            h1 id="a" { "Forgotten: " (words::counted(*removed, "wrong password")) " of " (shortened(name)) }
+            h1 id="a" { "Forgotten: " (what) " of " (shortened(name)) }
             @if unreachable.is_empty() {
-                p { "All proxies have forgotten them." }
+                p { (if acknowledged.len() > 1 { "All proxies have" } else { "bindproxy has" }) " forgotten them." }
             } @else {
                 p.error role="alert" {
                     "Not reached: " (unreachable.join(", ")) ". "

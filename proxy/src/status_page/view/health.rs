@@ -56,7 +56,9 @@ fn directory(upstream: &UpstreamReport) -> Markup {
         li {
             span { (upstream.name) }
             span.soft { (upstream.last_error.as_ref().unwrap_or(&upstream.address)) }
-            @if upstream.up { span.tag.good { "Up" } } @else { span.tag.bad { "Not used" } }
+            @if !upstream.up { span.tag.bad { "Not used" } }
+            @else if upstream.last_error.is_some() { span.tag.warn { "Up, with errors" } }
+            @else { span.tag.good { "Up" } }
         }
     }
 }
@@ -88,11 +90,11 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
             div.head { h2 id="p" { "Is it protecting people?" } }
             @match total.lockouts_prevented {
                 Some(prevented) => {
-                    (big(prevented, "lockouts prevented", report))
+                    (big(prevented, ["lockout", "prevented"], report, now))
                     (bars::week(by_day, now, "Lockouts prevented", |day| day.lockouts_prevented.unwrap_or_default()))
                 }
                 None => {
-                    (big(total.refused, "failed logins kept from the directory", report))
+                    (big(total.refused, ["failed login", "kept from the directory"], report, now))
                     (bars::week(by_day, now, "Failed logins kept from the directory", |day| day.refused))
                 }
             }
@@ -103,13 +105,15 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
     }
 }
 
-fn big(count: u64, what: &str, report: &Report) -> Markup {
+fn big(count: u64, [noun, outcome]: [&str; 2], report: &Report, now: Duration) -> Markup {
     html! {
         div.big {
             (words::number(count)) " "
-            small { (what) " in " (words::counted(report.days.into(), "day")) }
+            small { (noun) @if count != 1 { "s" } " " (outcome) " in " (words::counted(report.days.into(), "day")) }
         }
-        @if report.counted_since.is_some() { p.soft { "Not all proxies have counted for so long." } }
+        @if let Some(age) = report.counted_since.as_ref().and_then(|since| words::age(since, now)) {
+            p.soft { "The count is complete only for the last " (words::length(age.max(1))) "." }
+        }
     }
 }
 

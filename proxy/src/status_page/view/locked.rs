@@ -3,8 +3,9 @@
 use maud::{Markup, html};
 
 use super::devices::place;
-use super::forms::link_to;
-use crate::admin::api::{LockedAccount, LockedAccounts};
+use super::forms::with_login;
+use crate::admin::api::{LockedAccount, LockedAccounts, Offender};
+use crate::admin::words::LOCKS_MAY_BE_MISSING;
 use crate::status_page::words;
 
 /// The most sources in a row. The answer about the person has all of them.
@@ -22,14 +23,15 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
             }
             @if let Some(error) = error {
                 p { "Not known: " (error) }
-            } @else if accounts.is_empty() {
+            } @else if accounts.is_empty() && !truncated {
                 p { "Nobody." }
-            } @else {
+            } @else if !accounts.is_empty() {
                 table {
                     thead { tr { th { "Person" } th { "Why" } th { "Opens" } } }
                     tbody { @for account in accounts { (row(account)) } }
                 }
             }
+            @if *truncated { p.soft { (LOCKS_MAY_BE_MISSING) } }
         }
     }
 }
@@ -38,10 +40,10 @@ fn row(account: &LockedAccount) -> Markup {
     let LockedAccount { person, account, finding: _, sentence: _, cause, devices } = account;
     html! {
         tr {
-            td { (link_to(person)) small { (words::shortened(&person.login)) } }
+            td { (with_login(person)) }
             td {
                 (cause.as_deref().unwrap_or("The account is disabled"))
-                @for device in devices.iter().take(FEW) { small { "From " (place(device)) } }
+                @for device in Offender::by_account(devices).iter().take(FEW) { small { "From " (place(device)) } }
             }
             td data-l="Opens" {
                 @match account.locked_for_seconds {

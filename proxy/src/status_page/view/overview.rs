@@ -65,8 +65,13 @@ pub(in crate::status_page) fn unknown(name: &str, unresolved: &Unresolved) -> (S
     let short = shortened(name);
     let (title, advice) = match unresolved {
         Unresolved::Several(people) => return ("Who is meant?".to_owned(), forms::choice(name, people)),
-        Unresolved::Nobody => {
-            (format!("No account has the name {short}."), "Check the spelling, or try the mail address.".to_owned())
+        Unresolved::Nobody { similar } => {
+            let title = format!("No account has the name {short}.");
+            if !similar.is_empty() {
+                let contents = forms::similar(&title, similar);
+                return (title, contents);
+            }
+            (title, "Check the spelling, or try the mail address.".to_owned())
         }
         Unresolved::UnknownShortHash { missing } => {
             let advice = match &missing[..] {

@@ -66,6 +66,7 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
     let (known, failures) = (Account::of(account.clone()), failures(&devices));
     let diagnosis = Diagnosis::of(&known, &failures);
     let entry = ExplainedEntry {
+        short_hash: None,
         age_seconds: 3 * DAY,
         remaining_seconds: DAY,
         failures: 1,

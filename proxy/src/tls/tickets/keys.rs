@@ -66,6 +66,19 @@ impl TicketKeys {
     }
 }
 
+/// The keys of one process. Each is erased when the last of its tickets has ended, and cannot be derived again.
+#[derive(Default)]
+pub(super) struct RandomKeys(Option<(u64, TicketKeys)>);
+
+impl RandomKeys {
+    pub(super) fn at(&mut self, now: Duration, random: impl FnOnce() -> [u8; 32]) -> &TicketKeys {
+        let now = period(now);
+        let ended = self.0.take_if(|(period, _)| *period != now);
+        let previous = ended.filter(|(period, _)| period + 1 == now).map(|(_, keys)| keys.current);
+        &self.0.get_or_insert_with(|| (now, TicketKeys { current: Zeroizing::new(random()), previous })).1
+    }
+}
+
 fn period(now: Duration) -> u64 {
     now.as_secs() / u64::from(PERIOD_SECONDS)
 }
@@ -129,6 +142,17 @@ mod tests {
             // At this time, the ticket's period and the next one are both accepted.
             assert_eq!(keys.open(&changed, BEGIN + PERIOD), None, "octet {at}");
             assert_eq!(keys.open(&ticket[..at], BEGIN), None, "{at} octets");
+        }
+    }
+
+    #[test]
+    fn a_random_key_is_gone_after_two_periods_however_seldom_it_was_used() {
+        let at = |periods: u32| Duration::from_secs((periods * PERIOD_SECONDS).into());
+        for (visits, is_kept) in [(&[0][..], true), (&[1], true), (&[1, 2], false), (&[2], false), (&[9], false)] {
+            let mut keys = RandomKeys::default();
+            let ticket = keys.at(at(0), || [0; 32]).seal(b"secret", at(0), [0; SALT_BYTES]).unwrap();
+            let opened = visits.iter().map(|&visit| keys.at(at(visit), || [visit as u8; 32]).open(&ticket, at(0)));
+            assert_eq!(opened.collect::<Vec<_>>().pop().unwrap().is_some(), is_kept, "{visits:?}");
         }
     }
 }

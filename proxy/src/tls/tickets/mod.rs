@@ -8,30 +8,32 @@ mod keys;
 mod session;
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::RngExt as _;
+use rustls::ServerConfig;
 use rustls::server::ProducesTickets;
 
+use self::keys::RandomKeys;
 pub(super) use self::keys::TicketKeys;
 use self::session::Session;
 use crate::clock::Clock;
 
 pub(super) struct Tickets {
     shared: Option<TicketKeys>,
-    own: Arc<dyn ProducesTickets>,
+    own: Mutex<RandomKeys>,
     clock: Clock,
 }
 
 impl Tickets {
-    pub(super) fn new(shared: Option<TicketKeys>) -> Result<Self, rustls::Error> {
-        Ok(Self { shared, own: rustls::crypto::aws_lc_rs::Ticketer::new()?, clock: Clock::start() })
+    pub(super) fn new(shared: Option<TicketKeys>) -> Self {
+        Self { shared, own: Mutex::default(), clock: Clock::start() }
     }
 
     fn open(&self, ticket: &[u8], now: Duration) -> Option<Vec<u8>> {
         let shared = self.shared.as_ref().and_then(|keys| keys.open(ticket, now));
-        let plain = shared.or_else(|| self.own.decrypt(ticket))?;
+        let plain = shared.or_else(|| self.own.lock().at(now, random).open(ticket, now))?;
         // Each resumption brings a new ticket and verifies nothing, so a certificate would otherwise never expire.
         Session::read(&plain)?.is_valid_at(now).then_some(plain)
     }
@@ -47,17 +49,25 @@ impl ProducesTickets for Tickets {
     }
 
     fn encrypt(&self, plain: &[u8]) -> Option<Vec<u8>> {
+        let now = self.clock.since_1970();
         match &self.shared {
-            Some(keys) if Session::read(plain)?.is_tls_1_3() => {
-                keys.seal(plain, self.clock.since_1970(), rand::rng().random())
-            }
-            Some(_) | None => self.own.encrypt(plain),
+            Some(keys) if Session::read(plain)?.is_tls_1_3() => keys.seal(plain, now, rand::rng().random()),
+            Some(_) | None => self.own.lock().at(now, random).seal(plain, now, rand::rng().random()),
         }
     }
 
     fn decrypt(&self, ticket: &[u8]) -> Option<Vec<u8>> {
         self.open(ticket, self.clock.since_1970())
     }
+}
+
+/// Erases the keys whose time is over. rustls gives access to them only through a ticket.
+pub fn erase_old_ticket_keys(config: &ServerConfig) {
+    config.ticketer.decrypt(&[]);
+}
+
+fn random() -> [u8; 32] {
+    rand::rng().random()
 }
 
 impl fmt::Debug for Tickets {

@@ -14,7 +14,7 @@ use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{CheckLogin, Reader};
 use crate::upstream::target::sickness::{BaseAnswer, Bases, ReaderView, Sickness, View, is_server_fault};
 
-const MAX_BASES: usize = 4;
+pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";
 
 pub(super) struct Inspection<'a> {

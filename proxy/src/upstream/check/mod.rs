@@ -9,6 +9,7 @@ pub(crate) mod refresh;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::survey;
 use bindproxy_core::time::Tick;
 use thiserror::Error;
 
@@ -21,7 +22,7 @@ use super::target::addresses::Address;
 use super::target::mark::CheckMark;
 use super::target::permits::Permit;
 use super::targets::Targets;
-use crate::codec::search::Entry;
+use crate::codec::search::{Entry, Filter, Scope, Search};
 use crate::codec::{build, code, oid};
 use crate::config::HealthCheck;
 use crate::metrics::ConnectFailure;
@@ -126,6 +127,24 @@ pub async fn read_root(
     let (mut connection, root) = found.map_err(|errors| CheckError::most_telling(errors, limit))?;
     say_goodbye(&mut connection).await;
     Ok(RootDse::of(root.as_ref()))
+}
+
+/// Returns true if a client that has not logged in finds a person.
+pub async fn shows_people(dialer: &Dialer, target: &Arc<Target>, mark: &CheckMark, limit: Duration) -> bool {
+    let Ok(addresses) = dialer.addresses(target, limit).await else { return false };
+    let attempt = |address| read_root_at(dialer, target, address, mark, limit);
+    let Ok((mut connection, root)) = race::first_success(addresses, limit, attempt).await else { return false };
+    let mut is_shown = false;
+    for base in root.iter().flat_map(survey::suffixes).take(bases::MAX_BASES) {
+        let filter = Filter::equals("objectClass", "person");
+        let search = Search { scope: Scope::Subtree, filter, ..Search::of_entry(base, &["1.1"]) };
+        let request = build::search(MESSAGE_ID, search, 2);
+        if connection.search(&request, MESSAGE_ID, limit, |_| is_shown = true).await.is_err() {
+            break;
+        }
+    }
+    say_goodbye(&mut connection).await;
+    is_shown
 }
 
 async fn read_root_at(

@@ -79,7 +79,7 @@ impl Inquiry<'_> {
             }
             let dns = values(&self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries);
             self.fetch_policies(&dns).await?;
-            if dns.iter().any(|dn| self.directory.policies.get(dn).is_none()) {
+            if !dns.iter().all(|dn| self.directory.policies.covers(dn)) {
                 Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::HiddenPolicy);
             }
         }

@@ -98,6 +98,7 @@ impl Reader {
             configured: Configured {
                 base_dns: directory.bases(),
                 lockout: loaded.config.lockout_policy.as_ref().map(Lockout::from),
+                covers_hidden: loaded.config.lockout_policy.as_ref().is_some_and(|policy| policy.covers_hidden),
             },
             soft_lockout: loaded.config.soft_lockout.clone(),
             people: People::from(&directory.people),

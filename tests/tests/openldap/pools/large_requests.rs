@@ -47,12 +47,21 @@ mod slow {
 
     const JUST_UNDER_16_MIB: usize = (16 << 20) - 200;
     const CLIENTS: u64 = 200;
-    /// The bound that the manual states.
-    const GROWTH_BYTES: u64 = CLIENTS * (96 << 10) + 3 * (32 << 20);
 
-    /// The entry does not exist, so slapd has little to do but read.
     #[test]
     fn two_hundred_clients_send_16_mib_at_once() {
+        send_at_once(CLIENTS, "");
+    }
+
+    #[test]
+    fn the_address_of_the_client_is_added_without_a_copy() {
+        send_at_once(40, "tellClientAddress: Always");
+    }
+
+    /// The entry does not exist, so slapd has little to do but read.
+    fn send_at_once(clients: u64, policy: &str) {
+        // The bound that the manual states.
+        let bound = clients * (96 << 10) + 3 * (32 << 20);
         let Some(slapd) = Slapd::start(&Settings::default()) else { return };
         let dn = slapd.add_user("application", "right");
         let message = request::message(2, &photo(&format!("cn=missing,ou=scratch,{SUFFIX}"), JUST_UNDER_16_MIB));
@@ -64,16 +73,16 @@ mod slow {
         let expected = send(crowd::log_in(&slapd.endpoint(), &dn, "right"));
         assert_eq!((expected.message_id(), expected.code()), (2, 32));
 
-        let proxy = fixture::proxy(&slapd.endpoint(), "");
+        let proxy = fixture::proxy(&slapd.endpoint(), policy);
         let idle = proxy.process().resident_bytes();
-        let clients: Vec<_> = (0..CLIENTS).map(|_| crowd::log_in(&proxy.endpoint(), &dn, "right")).collect();
+        let clients: Vec<_> = (0..clients).map(|_| crowd::log_in(&proxy.endpoint(), &dn, "right")).collect();
         let answers: Vec<_> = thread::scope(|scope| {
             let senders: Vec<_> = clients.into_iter().map(|client| scope.spawn(|| send(client))).collect();
             senders.into_iter().map(|sender| sender.join().unwrap()).collect()
         });
         answers.iter().for_each(|answer| assert_eq!(*answer, expected));
         let growth = proxy.process().peak_resident_bytes().saturating_sub(idle);
-        println!("grew by {growth} bytes of {GROWTH_BYTES}");
-        assert!(growth < GROWTH_BYTES);
+        println!("grew by {growth} bytes of {bound}");
+        assert!(growth < bound);
     }
 }

@@ -1,0 +1,71 @@
+//! What clients and directories say about accounts: login names, attributes and times.
+
+use bindproxy_codec::search::{Entry, Filter};
+use bindproxy_codec::{build, frame, well_formed};
+use bindproxy_core::account::directory::Domain;
+use bindproxy_core::account::lookup::Lookup;
+use bindproxy_core::account::people::{People, bind_names, login_of};
+use bindproxy_core::account::survey::{self, Configured};
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, Lock, read};
+
+const NOW: DirectoryTime = DirectoryTime(1_800_000_000_000_000);
+const KINDS: [(Kind, bool); 5] = [
+    (Kind::OpenLdap, false),
+    (Kind::DirectoryServer389, false),
+    (Kind::FreeIpa, false),
+    (Kind::ActiveDirectory, false),
+    (Kind::ActiveDirectory, true),
+];
+
+/// The first line is a bind name, and each further one is `attribute: value`. The entry is read as an account, as its
+/// policy and as a rootDSE. Every search that follows from it is one that a directory can decode.
+pub fn account(data: &[u8]) {
+    let mut lines = data.split(|octet| *octet == b'\n');
+    let name = lines.next().unwrap_or_default();
+    let entry = entry(&String::from_utf8_lossy(name), lines);
+    let people = People::from(&bindproxy::config::People::default());
+    assert!(login_of(&entry.dn).chars().count() <= entry.dn.chars().count());
+    drop(survey::begin(&entry, &Configured { base_dns: Vec::new(), lockout: None, covers_hidden: false }, NOW));
+    for (kind, is_samba) in KINDS {
+        let domain = Domain { dns: "corp.example".into(), netbios: "CORP".into(), is_samba, ..Domain::default() };
+        let mut directory = Directory { base_dns: vec!["dc=corp".into()], domain, ..Directory::new(kind, None) };
+        for (question, _) in survey::questions(&directory, &entry) {
+            survey::learn(&mut directory, question, std::slice::from_ref(&entry), NOW);
+        }
+        directory.policies.add(&entry.dn, read::policy(&entry, kind));
+        survey::settle_policies(&mut directory, &[]);
+        let mut searches = people.locked(&directory, NOW);
+        match Lookup::of(name, &directory) {
+            Some(Lookup::Entry(search)) => searches.push(search),
+            Some(Lookup::Name { searches: more, name }) => {
+                let _ = name.owner_among_matches(std::slice::from_ref(&entry));
+                searches.extend(more);
+            }
+            None => {}
+        }
+        for search in searches {
+            let message = build::search(1, search, 0);
+            let peek = frame::peek(&message, usize::MAX).unwrap().unwrap();
+            assert!(well_formed::is_search(&message[peek.op_offset..]));
+        }
+        assert_eq!(bind_names(&entry, &directory)[0], people.person(&entry).dn);
+        if let Ok(state) = read::state(&entry, &directory, NOW) {
+            assert_eq!(Ok(&state), read::state(&entry, &directory, NOW).as_ref());
+            assert!(state.lock != Lock::ForGood || state.lock.is_in_force());
+        }
+    }
+    drop(Filter::parse(&entry.dn));
+}
+
+fn entry<'a>(dn: &str, lines: impl Iterator<Item = &'a [u8]>) -> Entry {
+    let mut entry = Entry { dn: dn.to_owned(), attributes: Vec::new() };
+    for line in lines {
+        let Some(colon) = line.iter().position(|octet| *octet == b':') else { continue };
+        let (name, value) = (String::from_utf8_lossy(&line[..colon]), line[colon + 1..].trim_ascii_start().to_vec());
+        match entry.attributes.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, values)) => values.push(value),
+            None => entry.attributes.push((name.into_owned(), vec![value])),
+        }
+    }
+    entry
+}

@@ -1,0 +1,58 @@
+//! What arrives at the admin port and at the status page.
+
+use std::time::Duration;
+
+use axum::extract::Query;
+use axum::http::{HeaderMap, HeaderValue, Uri, header};
+use bindproxy::admin::answers::pasted::Pasted;
+use bindproxy::admin::{flush_body, query, search_explanation};
+use bindproxy::status_page::cookie::{self, LoginCookie, Role, Signer};
+use bindproxy::status_page::login::{LogIn, own_path};
+
+/// The input is a query, a body, and a name that somebody has pasted. A name survives its encoding, and no spelling of it
+/// is empty, which in a filter would match everybody.
+pub fn api_query(data: &[u8]) {
+    drop(flush_body::parse(data));
+    let text = String::from_utf8_lossy(data);
+    drop(query::parameter(Some(&text), "name"));
+    let encoded: String = text.bytes().map(|octet| format!("%{octet:02x}")).collect();
+    assert_eq!(query::parameter(Some(&format!("name={encoded}")), "name"), Ok(Some(text.to_string())));
+    if let Some(Query(search)) = with_query(&text).and_then(|uri| Query::try_from_uri(&uri).ok()) {
+        drop(search_explanation::explain(search, &[]));
+    }
+    if !text.is_empty() {
+        let pasted = Pasted::new(&text);
+        let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat()].concat();
+        assert!(all.iter().all(|spelling| !spelling.is_empty()), "{all:?}");
+    }
+}
+
+/// The input is a `Cookie` header, a form, and a login. Only what was signed here is believed, and a form leads to the
+/// page's own paths only.
+pub fn status_page(data: &[u8]) {
+    let (signer, now) = (Signer(vec![[7; 32].into()]), Duration::ZERO);
+    let text = String::from_utf8_lossy(data);
+    if let Ok(value) = HeaderValue::from_bytes(data) {
+        let headers = HeaderMap::from_iter([(header::COOKIE, value)]);
+        assert_eq!(cookie::find(&headers).and_then(|cookie| signer.verified(cookie, now)), None);
+    }
+    let login = LoginCookie { login: text.to_string(), dn: text.to_string(), role: Role::Viewer, ends: 1 };
+    let signed = signer.signed(&login);
+    assert_eq!(signer.verified(&signed, now), Some(login));
+    if let [place, octet, ..] = data {
+        let mut changed = signed.clone().into_bytes();
+        changed[usize::from(*place) % signed.len()] = *octet;
+        let changed = String::from_utf8_lossy(&changed);
+        assert!(changed == signed || signer.verified(&changed, now).is_none());
+    }
+    // A form has the encoding and the parser of a query.
+    if let Some(Query(form)) = with_query(&text).and_then(|uri| Query::<LogIn>::try_from_uri(&uri).ok()) {
+        let next = own_path(&form.next);
+        assert!(next.starts_with("/status") && HeaderValue::from_str(next).is_ok());
+        assert!(!signer.is_token_of(&form.name, &form.token));
+    }
+}
+
+fn with_query(text: &str) -> Option<Uri> {
+    format!("/?{text}").parse().ok()
+}

@@ -1,0 +1,21 @@
+//! The state file.
+
+use bindproxy::server::state_file::format::{facts_in, open, seal};
+use bindproxy_core::time::Tick;
+
+const KEY: &[u8; 32] = &[7; 32];
+const NOW: Tick = Tick(1_800_000_000_000);
+
+/// The input is a file, which no stranger can have sealed, and the plain text of one. What can be read is written and
+/// read again without a change, and a file with a changed or missing octet is refused.
+pub fn state_file(data: &[u8]) {
+    assert!(open(data, &[KEY], NOW).is_err());
+    assert!(open(&[b"bindproxy state 1\n", data].concat(), &[KEY], NOW).is_err());
+    let Ok(facts) = facts_in(data, KEY, NOW) else { return };
+    let mut file = seal(&facts, KEY, [0; 12], NOW).unwrap();
+    assert_eq!(open(&file, &[KEY], NOW), Ok(facts));
+    let place = data.iter().fold(0, |place, octet| (place * 31 + usize::from(*octet)) % file.len());
+    assert!(open(&file[..place], &[KEY], NOW).is_err());
+    file[place] ^= 1;
+    assert!(open(&file, &[KEY], NOW).is_err());
+}

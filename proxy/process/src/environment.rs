@@ -1,0 +1,24 @@
+//! Reads variables of the environment. An empty one counts as unset, because templates write those that have no value.
+
+use std::ffi::{OsStr, OsString};
+
+use clap::{Command, Parser};
+
+#[must_use]
+pub fn value(name: impl AsRef<OsStr>) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.as_encoded_bytes().trim_ascii().is_empty())
+}
+
+/// Parses the command line of this process.
+pub fn parse<T: Parser>() -> Result<T, clap::Error> {
+    let mut command = without_empty_variables(T::command());
+    let matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    T::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+}
+
+fn without_empty_variables(command: Command) -> Command {
+    let is_empty = |name: &OsStr| std::env::var_os(name).is_some() && value(name).is_none();
+    command
+        .mut_args(|argument| if argument.get_env().is_some_and(is_empty) { argument.env(None) } else { argument })
+        .mut_subcommands(without_empty_variables)
+}

@@ -1,0 +1,61 @@
+//! Files and environments as people and templates leave them.
+
+use bindproxy::config::{self, Overrides};
+
+use super::folder::Folder;
+
+const BASE: &str = "listeners: [{name: a, address: \"127.0.0.1:3389\"}]\nupstreams: [{name: b, host: localhost}]\n";
+
+#[test]
+fn a_section_that_is_named_and_off_gets_a_warning_unless_it_ends_an_earlier_one() {
+    let folder = Folder::new();
+    for (section, field) in [("softLockout", "reserve: 2"), ("spraying", "names: 20"), ("directory", "checkSeconds: 2")]
+    {
+        let warnings = folder.load(&format!("{BASE}{section}:\n  # {field}\n")).unwrap().warnings;
+        let expected = format!(
+            "{section}: it is off, because it has no value; write `{section}: {{}}` to turn it on, or remove the line"
+        );
+        assert_eq!(warnings.iter().map(ToString::to_string).collect::<Vec<_>>(), [expected]);
+    }
+    assert_eq!(folder.load(&format!("{BASE}cache:\n  # ttlSeconds: 60\n")).unwrap().warnings, []);
+
+    folder.write("first.yaml", format!("{BASE}spraying: {{}}\n"));
+    folder.write("second.yaml", "spraying:\n");
+    let files = ["first.yaml", "second.yaml"].map(|name| folder.path().join(name));
+    let loaded = config::load_with(&files, &Overrides::default()).unwrap();
+    assert_eq!((loaded.config.spraying, loaded.warnings), (None, Vec::new()));
+}
+
+#[test]
+fn advice_leads_to_what_was_meant() {
+    for (written, advice) in [
+        ("directory: {}\nsoftLockout: {enabled: true}", "write `softLockout: {}`"),
+        ("spraying: {enabled: false}", "remove the whole of `spraying` to turn it off"),
+        ("cache: {enabled: false}", "write `mode` with one of"),
+        ("upstreamPolicy: {enabled: false}", "move it to `upstreamPolicy.healthCheck.enabled`"),
+        ("cache: {reserve: 2}", "if you mean `softLockout.reserve`, move it there; else remove it"),
+        ("limits: {maxConnections: 20.000}", "write 20000 if the point separates thousands, and else 20"),
+        ("limits: {maxConnections: 1.500}", "write 1500 if the point separates thousands, and else a whole number"),
+        ("cache: {maxEntries: 1.000.000}", "write 1000000"),
+        ("limits: {maxConnections: 20,000}", "without a comma"),
+        ("cache:\n  ttlSeconds:600", "write a space after `ttlSeconds:`"),
+        ("cache: {ttlSeconds:600}", "write a space after `ttlSeconds:`"),
+        ("cache:\n  ttlSeconds:600\n  mode: Enforce", "write a space after `ttlSeconds:` in line 4"),
+        ("cache:\n  mode: Enforce\n  ttlSeconds:600\n\ndrain: {}", "write a space after `ttlSeconds:` in line 5"),
+        ("cache:\n  mode: Enforce\n  ttlSeconds:600", "write a space after `ttlSeconds:` in line 5"),
+        ("cache: {mode: Enforce,\u{a0}ttlSeconds: 600}", "replace the no-break spaces"),
+    ] {
+        let problems = Folder::new().problems(&format!("{BASE}{written}\n"));
+        assert!(matches!(&problems[..], [problem] if problem.contains(advice)), "{written}: {problems:#?}");
+    }
+}
+
+#[test]
+fn no_break_spaces_in_the_layout_and_a_filter_in_a_block_are_read() {
+    let plain =
+        "listeners:\n  - name: a\n    address: '127.0.0.1:3389'\nupstreams:\n  - name: b\n    host: localhost\n";
+    let load = |text: &str| Folder::new().load(text).unwrap().config;
+    assert_eq!(load(&plain.replace(' ', "\u{a0}")), load(plain));
+    let filter = "directory:\n  people:\n    filter: |\n      (&\n        (objectClass=person)\n        (mail=*))\n";
+    assert!(load(&format!("{BASE}{filter}")).directory.is_some());
+}

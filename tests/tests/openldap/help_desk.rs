@@ -1,0 +1,76 @@
+//! The commands find their proxy, and say what they cannot know.
+
+use std::process::Command;
+
+use bindproxy_tests::proxy::{Configuration, binary};
+use bindproxy_tests::reading::check;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::test_directory::TestDirectory as _;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{front, process};
+
+use crate::every_directory::pasted_names::run;
+
+#[test]
+fn a_shortened_list_of_locks_never_says_nobody() {
+    let past = |number| {
+        let dn = Slapd::dn(&format!("past-{number}"));
+        format!("dn: {dn}\nobjectClass: inetOrgPerson\ncn: a\nsn: a\npwdAccountLockedTime: 20200101000000Z\n\n")
+    };
+    let Some(slapd) = Slapd::start(&Settings { entries: (0..250).map(past).collect(), ..Settings::default() }) else {
+        return;
+    };
+    let policy = "cn=default,ou=policies,dc=example,dc=org";
+    front::replace(&mut slapd.admin(), policy, &[("pwdLockoutDuration", "1800")]);
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
+    let said = run(&proxy, &["offenders", "--locked"]);
+    assert!(said.starts_with("Locks may be missing"), "{said}");
+    slapd.lock(&slapd.add_user("locked-now", "right"));
+    let said = run(&proxy, &["offenders", "--locked"]);
+    assert!(said.starts_with("locked-now is locked out"), "{said}");
+}
+
+#[test]
+fn the_commands_find_the_file_that_run_finds() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let files = Scratch::new("default-file");
+    let token = files.write("admin.token", "0123456789abcdef0123456789abcdef");
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    let text = std::fs::read_to_string(proxy.file()).unwrap();
+    let text = text.replace("admin: {", &format!("admin: {{tokenFile: {}, ", token.display()));
+    proxy.write_text(&text);
+    proxy.reload();
+    let status = |arguments: &[&str]| {
+        process::outcome(Command::new(binary()).arg("status").args(arguments).current_dir(files.path()))
+    };
+    wait::until_true("the token", PATIENCE, || !status(&["--admin", &proxy.admin_url()]).0.success());
+    files.write("bindproxy.yaml", text);
+    let (status, output) = status(&[]);
+    assert!(status.success(), "{output}");
+}
+
+#[test]
+fn check_warns_of_rights_that_the_address_of_the_proxy_has() {
+    const WARNING: &str = "every client of the proxy gets that right";
+    for (who, is_warned) in [("peername.ip=127.0.0.1", true), ("users", false)] {
+        let access = vec!["to dn.base=\"\" by * read".to_owned(), format!("to * by {who} read by * auth")];
+        let Some(slapd) = Slapd::start(&Settings { access, ..Settings::default() }) else { return };
+        slapd.add_user("somebody", "right");
+        let (status, output) = check(&Configuration::in_front_of(&slapd.endpoint()).start());
+        assert_eq!((status, output.contains(WARNING)), (Some(0), is_warned), "{output}");
+    }
+}
+
+#[test]
+fn check_misses_the_folder_of_the_state_file() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let files = Scratch::new("state");
+    let (key, state) = (files.write("hash.key", [7_u8, 8].repeat(16)), files.join("missing/state"));
+    let cache = format!("keyFile: {}, stateFile: {}", key.display(), state.display());
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", &cache).start();
+    let (status, output) = check(&proxy);
+    assert!(status == Some(1) && output.contains("FAIL  cache.stateFile: the folder"), "{output}");
+    std::fs::create_dir(files.join("missing")).unwrap();
+    assert_eq!(check(&proxy).0, Some(0));
+}
