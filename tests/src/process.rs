@@ -111,6 +111,11 @@ impl Process {
         self.memory_bytes("VmRSS:")
     }
 
+    /// The part of [`Process::resident_bytes`] that is not the program's file, of which more is read as more code runs.
+    pub fn data_bytes(&self) -> u64 {
+        self.memory_bytes("RssAnon:")
+    }
+
     /// The most that [`Process::resident_bytes`] ever was (`VmHWM`).
     pub fn peak_resident_bytes(&self) -> u64 {
         self.memory_bytes("VmHWM:")

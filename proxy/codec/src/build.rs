@@ -1,7 +1,7 @@
 //! Builds the messages that the proxy itself sends.
 
 use rasn_ldap::{
-    AuthenticationChoice, BindRequest, BindResponse, ExtendedResponse, LdapMessage, LdapString, ProtocolOp, ResultCode,
+    AuthenticationChoice, BindRequest, BindResponse, ExtendedResponse, LdapString, ProtocolOp, ResultCode,
 };
 
 use crate::search::Search;
@@ -22,7 +22,10 @@ pub fn unbind(message_id: u32) -> Vec<u8> {
 /// Builds an abandon of the operation with message ID `target`.
 #[must_use]
 pub fn abandon(message_id: u32, target: u32) -> Vec<u8> {
-    encode(message_id, ProtocolOp::AbandonRequest(rasn_ldap::AbandonRequest(target)))
+    // The start of a message has the integer, behind the two octets of its sequence.
+    let mut start = Vec::new();
+    edit::put_message_header(&mut start, target, 0);
+    edit::assemble(message_id, &[&[op::ABANDON_REQUEST], &start[3..]].concat(), std::iter::empty())
 }
 
 #[must_use]
@@ -133,7 +136,8 @@ fn known_code(result: u32) -> ResultCode {
 fn encode(message_id: u32, operation: ProtocolOp) -> Vec<u8> {
     // Encoding owned values that are in range cannot fail. The test below covers every message, and a peer would reject
     // an empty one.
-    rasn::ber::encode(&LdapMessage::new(message_id, operation)).unwrap_or_default()
+    // The library has no negative message IDs.
+    edit::assemble(message_id, &rasn::ber::encode(&operation).unwrap_or_default(), std::iter::empty())
 }
 
 #[cfg(test)]
@@ -184,7 +188,7 @@ mod tests {
             if let Some(code) = code {
                 assert_eq!(result::parse(&bytes, &peek).unwrap().code, code);
             }
-            rasn::ber::decode::<LdapMessage>(&bytes).unwrap();
+            rasn::ber::decode::<rasn_ldap::LdapMessage>(&bytes).unwrap();
         }
     }
 }

@@ -112,8 +112,9 @@ pub fn assemble_into<'a>(
 /// Appends the start of a message, up to its operation. `rest` is the length of the operation and the controls.
 #[inline]
 pub fn put_message_header(out: &mut Vec<u8>, message_id: u32, rest: usize) {
-    // The shortest encoding that stays positive: the top bit of the first octet is the sign.
-    let octets = ((u32::BITS - message_id.leading_zeros()) as usize / 8 + 1).min(4);
+    // The shortest encoding that keeps the sign, which is the top bit of the first octet.
+    let magnitude = message_id ^ (message_id.cast_signed() >> 31).cast_unsigned();
+    let octets = (u32::BITS - magnitude.leading_zeros()) as usize / 8 + 1;
     element::put_header(out, element::SEQUENCE, 2 + octets + rest);
     // A copy of a fixed length needs no call, and this runs three times for each search on a shared connection.
     let [a, b, c, d] = (message_id << (8 * (4 - octets))).to_be_bytes();
@@ -167,6 +168,17 @@ mod tests {
             with_control(frame, &peek, oid::SESSION_TRACKING, &control).unwrap()
         };
         assert_eq!(changed(&changed(&bytes, "192.0.2.1"), "192.0.2.7"), changed(&bytes, "192.0.2.7"));
+    }
+
+    #[test]
+    fn a_negative_message_id_is_written_as_it_came() {
+        for id in [&[0x80][..], &[0xFF], &[0x80, 0], &[0x80, 0, 0, 1]] {
+            let message = [&[0x30, 4 + id.len() as u8, 2, id.len() as u8], id, &[0x42, 0]].concat();
+            let id = frame::peek(&message, 100).unwrap().unwrap().message_id;
+            assert_eq!(assemble(id, &[0x42, 0], std::iter::empty()), message);
+            assert_eq!(frame::peek(&build::bind_response(id, 49, ""), 100).unwrap().unwrap().message_id, id);
+            assert!(build::abandon(1, id).ends_with(&message[3..message.len() - 2]));
+        }
     }
 
     #[test]

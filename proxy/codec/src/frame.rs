@@ -13,7 +13,8 @@ pub const PEEK_MAX_OCTETS: usize = 6 + 10 + 1;
 pub struct Peek {
     /// Size of the whole message, outer header included.
     pub total: usize,
-    /// 0 to 2^31-1. Only unsolicited notifications have 0.
+    /// RFC 4511 allows a request 1 to 2^31-1. Directories also take 0, and a negative one, which is here in two's
+    /// complement: some clients write 128 as one octet.
     pub message_id: u32,
     /// The tag of the operation ([`crate::op`]).
     pub op: u8,
@@ -29,7 +30,7 @@ pub enum FrameError {
     /// The message is longer than `maxMessageBytes`.
     #[error("a message of {total} bytes is over the limit of {limit}")]
     TooLong { total: usize, limit: usize },
-    #[error("the message ID is not an integer between 0 and 2147483647")]
+    #[error("the message ID is not an integer of at most four octets")]
     BadMessageId,
     #[error("the message ends before its operation")]
     NoOperation,
@@ -96,7 +97,7 @@ fn peek_any(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
         return Err(FrameError::BadMessageId);
     }
     let Some(id_length) = element::read_length(&bytes[start + 1..])? else { return Ok(None) };
-    if !(1..=4).contains(&id_length.value) {
+    if id_length.value > 4 {
         return Err(FrameError::BadMessageId);
     }
     let id_start = start + 1 + id_length.octets;
@@ -105,8 +106,7 @@ fn peek_any(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
         return Err(FrameError::NoOperation);
     }
     let (Some(id), Some(&op)) = (bytes.get(id_start..op_offset), bytes.get(op_offset)) else { return Ok(None) };
-    let message_id = element::integer(id).map_err(|_| FrameError::BadMessageId)?;
-    let message_id = u32::try_from(message_id).map_err(|_| FrameError::BadMessageId)?;
+    let message_id = element::integer(id).map_or(0, i32::cast_unsigned);
     Ok(Some(Peek { total, message_id, op, op_offset }))
 }
 
@@ -132,7 +132,7 @@ mod tests {
         assert_eq!(peek(b"GET / HTTP/1.1", 100), Err(FrameError::NotASequence { found: b'G' }));
         assert_eq!(peek(&[0x30, 0x82, 1, 0], 100), Err(FrameError::TooLong { total: 260, limit: 100 }));
         assert_eq!(peek(&[0x30, 0x80], 100), Err(FrameError::Element(ElementError::IndefiniteLength)));
-        assert_eq!(peek(&[0x30, 5, 2, 1, 0xFF, 0x42, 0], 100), Err(FrameError::BadMessageId));
+        assert_eq!(peek(&[0x30, 9, 2, 5, 0, 0, 0, 0, 1, 0x42, 0], 100), Err(FrameError::BadMessageId));
         assert_eq!(peek(&[0x30, 3, 2, 1, 1], 100), Err(FrameError::NoOperation));
         assert_eq!(peek(&[0x30, 4, 2, 2, 1, 1], 100), Err(FrameError::NoOperation));
     }

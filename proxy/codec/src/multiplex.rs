@@ -315,7 +315,7 @@ fn canceled_by(request: &[u8], peek: &Peek) -> Option<u32> {
 }
 
 fn message_id(integer: &[u8]) -> Option<u32> {
-    element::integer(integer).ok().and_then(|id| u32::try_from(id).ok())
+    element::integer(integer).ok().map(i32::cast_unsigned)
 }
 
 #[cfg(test)]

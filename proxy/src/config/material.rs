@@ -303,7 +303,7 @@ impl Loading<'_> {
             Ok(identity) => Some(identity),
             Err(error) => {
                 let path = match error {
-                    MaterialError::BadCertificate { .. } => certificate.0,
+                    MaterialError::BadCertificate { .. } | MaterialError::Version1 => certificate.0,
                     // After a renewal, the key is the file that is usually forgotten.
                     _ => key_path,
                 };

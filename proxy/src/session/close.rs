@@ -20,12 +20,12 @@ impl Session {
         self.detach();
         self.dedicated = None;
         self.large_request = None;
+        end.record(&self.listener.metrics, self.as_refused());
         // A client that disconnected or sent an unbind does not read any more.
         let nothing_to_say = end == End::Client && self.client.is_flushed();
         if !nothing_to_say {
             let _ = tokio::time::timeout(FAREWELL_TIMEOUT, self.farewell(notice.is_some())).await;
         }
-        end.record(&self.listener.metrics, self.as_refused());
     }
 
     async fn farewell(&mut self, has_last_word: bool) -> Result<(), ()> {

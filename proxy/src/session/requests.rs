@@ -109,10 +109,6 @@ impl Session {
         to_client: &mut Vec<u8>,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
-        if peek.message_id == 0 {
-            // RFC 4511 section 4.1.1.1 reserves zero for unsolicited notifications.
-            return Handled::Ends(malformed(request, "a request with message ID 0".to_owned()));
-        }
         if let Some(refusal) = self.refusal_in_clear_text(request, peek) {
             to_client.extend_from_slice(&refusal);
             return Handled::Done;
@@ -197,7 +193,7 @@ impl Session {
     fn take_abandon(&mut self, request: &[u8], peek: &Peek, to_upstream: &mut Vec<u8>) {
         let mut body = &request[peek.op_offset..];
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
-        let Some(target) = target.and_then(|target| u32::try_from(target).ok()) else { return };
+        let Some(target) = target.map(i32::cast_unsigned) else { return };
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
         if self.operations.abandon(target, peek.message_id)
             && let Some(attached) = &mut self.attached

@@ -133,7 +133,12 @@ impl Session {
         if peek.message_id == 0 {
             let notice = peek.op == op::EXTENDED_RESPONSE
                 && extended::response_name(message, peek) == Some(oid::NOTICE_OF_DISCONNECTION);
-            return if notice { Passing::Disconnected } else { Passing::Pass };
+            if notice {
+                return Passing::Disconnected;
+            }
+            if self.operations.find_mut(0).is_none() {
+                return Passing::Pass;
+            }
         }
         let Some(operation) = self.operations.find_mut(peek.message_id) else {
             let Some(attached) = &mut self.attached else { return Passing::Drop };

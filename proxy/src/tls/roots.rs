@@ -37,7 +37,7 @@ pub fn system_roots() -> Result<Arc<RootCertStore>, MaterialError> {
 
 fn roots_of(files: &[&Path]) -> Result<Arc<RootCertStore>, MaterialError> {
     for file in files {
-        let Ok(contents) = crate::config::read_limited(file) else { continue };
+        let Ok(contents) = bindproxy_config::read_limited(file) else { continue };
         let Ok(certificates) = certificates(&contents) else { continue };
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates);

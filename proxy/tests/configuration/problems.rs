@@ -138,7 +138,7 @@ drain: {timeoutSeconds: 4294967296}
             "upstreams[1].name: expected a text, found the number 5; put the value in quotes",
             "upstreams[1].host: expected a text, found a list; write one text",
             r#"upstreams[1].port: expected a number, found the text "636"; write 636 without quotes or leading zeros"#,
-            "upstreams[1].priority: expected a whole number, found the number 1.5; write a whole number from 0 to 1000000",
+            "upstreams[1].priority: expected a whole number, found one with a point; write 1500 if the point separates thousands, and else a whole number from 0 to 1000000",
             "upstreams[1].weight: -1 is out of range; write a whole number from 0 to 1000000",
             r#"upstreams[1].tls: expected fields, found the text "LDAPS"; write `tls: {mode: LDAPS}`"#,
             r#"upstreams[1].insecureAllowCleartext: the text "yes" is neither true nor false in YAML 1.2; write `true`"#,

@@ -59,11 +59,9 @@ fn a_bad_value_is_refused_by_the_name_of_its_variable() {
     let (folder, _) = furnished("0.0.0.0:7946", "{dns: peers.example}");
     let long = "n".repeat(256);
     for (variable, value, cause) in [
-        ("BINDPROXY_NODE_NAME", "", "\"\" cannot be the name of a member"),
         ("BINDPROXY_NODE_NAME", "a\nb", "cannot be the name of a member"),
         ("BINDPROXY_NODE_NAME", long.as_str(), "cannot be the name of a member"),
         ("BINDPROXY_PEERS_DNS", "10.0.0.7:7946", "\"10.0.0.7:7946\" is an address, not a name"),
-        ("BINDPROXY_PEERS_DNS", "", "\"\" is not a host name"),
         ("BINDPROXY_PEERS_DNS", "a b", "\"a b\" is not a host name"),
         ("BINDPROXY_PEERS_DNS", "peers.example:0", "the port of the other members is missing"),
     ] {

@@ -27,7 +27,6 @@ fn a_malformed_message_ends_only_its_own_connection() {
     let (directory, proxy) = fixture();
     let mut bystander = proxy.endpoint().connect();
     assert_eq!(bystander.bind(BOB, BOB_PASSWORD), 0);
-    let bind = request::bind(ALICE, ALICE_PASSWORD);
     let cases: Vec<(&str, Vec<u8>)> = vec![
         ("another protocol", b"GET / HTTP/1.1\r\nHost: x\r\n\r\n".to_vec()),
         ("TLS", vec![0x16, 3, 1, 2, 0, 1, 0, 1, 0xFC, 3, 3]),
@@ -37,12 +36,10 @@ fn a_malformed_message_ends_only_its_own_connection() {
         ("a length of 127 octets", [vec![0x30, 0xFF], vec![0xFF; 127]].concat()),
         ("nothing inside", vec![0x30, 0]),
         ("no message ID", vec![0x30, 5, 4, 1, 1, 0x42, 0]),
-        ("a negative message ID", vec![0x30, 5, 2, 1, 0xFF, 0x42, 0]),
         ("a message ID of five octets", vec![0x30, 9, 2, 5, 1, 0, 0, 0, 0, 0x42, 0]),
         ("no operation", vec![0x30, 3, 2, 1, 1]),
         ("a response", ber::sequence(&[&[2, 1, 1], &ber::element(0x61, &[10, 1, 0, 4, 0, 4, 0])])),
         ("an unknown operation", ber::sequence(&[&[2, 1, 1], &ber::element(0x7E, b"x")])),
-        ("a message ID of zero", request::message(0, &bind)),
     ];
     for (name, octets) in &cases {
         refused(&proxy.endpoint(), name, octets);

@@ -343,15 +343,16 @@ impl UpstreamConnection {
             self.transport.flush().await?;
             loop {
                 let (message, peek) = self.next_message().await?;
+                // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
+                if peek.message_id == 0
+                    && extended::response_name(&message, &peek) == Some(oid::NOTICE_OF_DISCONNECTION)
+                {
+                    return Err(ExchangeError::Disconnected);
+                }
                 if answers(&peek) {
                     self.target.state.count_answer();
                     self.note_answer();
                     return Ok(((message, peek), strays));
-                }
-                // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
-                let notice = extended::response_name(&message, &peek) == Some(oid::NOTICE_OF_DISCONNECTION);
-                if peek.message_id == 0 && notice {
-                    return Err(ExchangeError::Disconnected);
                 }
                 self.target.metrics.unexpected.inc();
                 strays = true;

@@ -30,10 +30,10 @@ fn a_hundred_thousand_refusals_from_as_many_addresses() {
     };
     let (watch, lines_before) = (Stopwatch::start(), proxy.log().lines().count());
     flood(0..10_000);
-    let warm = proxy.process().resident_bytes();
+    let warm = proxy.process().data_bytes();
     flood(10_000..100_000);
     let (lines, growth) =
-        (proxy.log().lines().count() - lines_before, proxy.process().resident_bytes().saturating_sub(warm));
+        (proxy.log().lines().count() - lines_before, proxy.process().data_bytes().saturating_sub(warm));
     let minutes = 1 + watch.elapsed().as_secs() / 60;
     println!("{lines} lines in {:?}, {growth} bytes more", watch.elapsed());
     assert!((2..=2 * minutes).contains(&(lines as u64)), "{}", proxy.log());
