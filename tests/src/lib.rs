@@ -45,5 +45,5 @@ pub mod test_directory;
 pub mod two_directories;
 
 pub use bindproxy_testkit::{
-    ber, certificates, ldap, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
+    ber, certificates, ldap, long_line, ports, probes, reaper, request, saved, scrape, scratch, socket, wait,
 };

@@ -10,7 +10,11 @@ use bindproxy_core::store::record::ServerTag;
 use super::Session;
 use crate::codec::bind::Bind;
 use crate::refusal::ErrorAnswer;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader};
+use crate::upstream::target::addresses::Address;
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);
@@ -24,9 +28,16 @@ impl Session {
     /// anonymous. The client chooses the entry, so a failure here must not affect any other bind: only the reader's own
     /// survey finds a server unreadable.
     ///
+    /// `refused_at` is the address that has refused the bind, if it was sent. No other can say why.
+    ///
     /// # Errors
     /// There is no connection to a directory.
-    pub(super) async fn read_account(&mut self, bind: &Bind, is_needed: bool) -> Result<Read, ErrorAnswer> {
+    pub(super) async fn read_account(
+        &mut self,
+        bind: &Bind,
+        is_needed: bool,
+        refused_at: Option<&Arc<Address>>,
+    ) -> Result<Read, ErrorAnswer> {
         let worker = self.worker.clone();
         let (reader, timeout, written) = worker.with_settings(|settings| {
             let written = settings.config.lockout_policy.as_ref().map(Lockout::from);
@@ -34,16 +45,18 @@ impl Session {
         });
         let Some(reader) = reader else {
             // A reload has removed `directory` since the bind began.
-            let server = ServerTag::of(&self.attach_for_bind(bind).await?.target().name);
+            let server = ServerTag::of(&self.attach_for_bind(bind, Need::SimpleBind).await?.target().name);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: written });
         };
         let began = worker.now();
         loop {
-            let (server, read) = self.read_once(bind, &reader, if is_needed { timeout } else { LIMIT }).await?;
+            let limit = if is_needed { timeout } else { LIMIT };
+            let (server, read) = self.read_once(bind, &reader, limit, refused_at).await?;
             let server_tag = ServerTag::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
                 Err(ReadError::NotFound) => Found::Nobody,
+                Err(ReadError::OtherServer) => Found::Late,
                 Err(error) if !error.is_temporary() => Found::Unreadable,
                 Err(_) if !is_needed || worker.now().since(began) >= timeout => Found::Late,
                 Err(_) => {
@@ -65,25 +78,53 @@ impl Session {
         }
     }
 
+    /// The client's last login is on the connection that it has kept, and that of the reading account takes a round trip.
+    fn leave_slower_connection(&mut self) {
+        if matches!(&self.attached, Some(Attachment::Own(own, _)) if self.worker.pool.reads_faster_than(own)) {
+            self.prepare_to_wait();
+        }
+    }
+
     async fn read_once(
         &mut self,
         bind: &Bind,
         reader: &Reader,
         limit: Duration,
+        refused_at: Option<&Arc<Address>>,
     ) -> Result<(Arc<str>, Result<AccountState, ReadError>), ErrorAnswer> {
         let (worker, is_dedicated) = (self.worker.clone(), self.dedicated.is_some());
-        let attached = self.attach_for_bind(bind).await?;
+        let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
+        if refused_at.is_none() && !is_dedicated {
+            self.leave_slower_connection();
+        }
+        // The refusal may have been the one for which its server is passed over.
+        let has_refusing_one =
+            matches!(&self.attached, Some(Attachment::Own(own, _)) if refused_at.is_some() && own.is_in_step());
+        if !has_refusing_one {
+            self.attach_for_bind(bind, Need::Read).await?;
+        }
+        let attached = self.attached.as_mut().and_then(Attachment::own).ok_or(CheckoutError::Unavailable)?;
         let server = attached.target().name.clone();
+        if is_other(attached) {
+            return Ok((server, Err(ReadError::OtherServer)));
+        }
         if is_dedicated {
             // The login of the reading account must not be among the binds of the client's connection.
             let Some(mut other) = worker.pool.checkout_for_reading(attached.target(), limit).await else {
                 return Ok((server, Err(ReadError::Busy)));
             };
-            let read = other.read_account(reader, bind.name(), limit).await;
+            let read = if is_other(&other) {
+                Err(ReadError::OtherServer)
+            } else {
+                other.read_account(reader, bind.name(), limit).await
+            };
             if !matches!(read, Err(ReadError::Exchange(_))) {
                 worker.pool.give_back(*other);
             }
             return Ok((server, read));
+        }
+        if refused_at.is_none() {
+            worker.pool.replace_reader(attached);
         }
         let read = attached.read_account(reader, bind.name(), limit).await;
         if matches!(read, Err(ReadError::Exchange(_))) {

@@ -1,6 +1,7 @@
 //! Decides what happens to a bind, without waiting.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_core::decision::step::{Protection, Request};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
@@ -15,6 +16,7 @@ use crate::config::CacheMode;
 use crate::gate::{Attempt, Presented, Step};
 use crate::metrics::{BindDecision, BindResult};
 use crate::refusal::Refusal;
+use crate::upstream::attachment::Attachment;
 
 pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
@@ -121,6 +123,16 @@ impl Session {
         if self.attached.as_ref().is_some_and(|attached| !attached.is_anonymous()) {
             self.detach();
         }
+    }
+
+    /// Gives the connection back, because the bind whose turn it is may need it. Returns the time limit for waiting.
+    pub(super) fn prepare_to_wait(&mut self) -> Duration {
+        self.account_for_requests();
+        // One with an unfinished search would only be closed, and the client may go on with that search after its bind.
+        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
+            self.become_anonymous();
+        }
+        self.worker.with_settings(|settings| settings.request_timeout)
     }
 
     /// Counts an answered bind. The metrics include it in the requests, so it must not be counted there again.

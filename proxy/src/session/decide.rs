@@ -1,6 +1,9 @@
 //! Performs the steps that the core's flow asks for, from a bind that the store could not answer to the client's answer.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::AccountLock;
@@ -18,16 +21,18 @@ use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equ
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{ErrorAnswer, Refusal};
-use crate::upstream::attachment::Attachment;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::target::Target;
 use crate::upstream::target::addresses::Address;
 
+/// Another member grants a lock that is free within this time.
+const FREE_LOCK: Duration = Duration::from_millis(10);
+
 impl Session {
     pub(super) async fn decide(&mut self, bind: &Bind, mut attempt: Attempt, mut step: Step) {
         let Some(simple) = bind.parsed().as_ref().and_then(SimpleBind::of) else { return };
-        let (mut lock, mut slot, mut answer, mut unanswered) = (None, None, None, None);
-        let mut doubtful = None;
+        let (mut lock, mut slot, mut answer, mut unanswered) = (None, None, None::<Answer>, None);
+        let (mut doubtful, mut has_read) = (None, false);
         loop {
             let counts_apart = |_: &_| self.worker.with_settings(|settings| settings.targets.counts_apart());
             self.counted_at = attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
@@ -37,7 +42,8 @@ impl Session {
                 Step::AskOwner => Box::pin(attempt.ask_owner(self.prepare_to_wait())).await,
                 Step::Lock(wanted) => {
                     slot = None;
-                    Box::pin(self.lock_account(wanted, &mut lock)).await
+                    let may_keep_read = has_read && self.has_connection_for(bind);
+                    Box::pin(self.lock_account(wanted, &mut lock, may_keep_read)).await
                 }
                 Step::TakeSlot(slots) => {
                     drop(slot);
@@ -49,10 +55,15 @@ impl Session {
                     Happened::Slot(result)
                 }
                 Step::Read { after, is_needed } => {
+                    if let Some(answer) = &mut answer {
+                        self.pass_refusal_ahead(answer).await;
+                    }
                     if !after.is_zero() {
                         Box::pin(tokio::time::sleep(after)).await;
                     }
-                    let read = Box::pin(self.read_account(bind, is_needed)).await;
+                    let refused_at = answer.as_ref().and_then(|answer| Some(&answer.refused_at.as_ref()?.1));
+                    let read = Box::pin(self.read_account(bind, is_needed, refused_at)).await;
+                    has_read = true;
                     Happened::Read(read.map_err(|error| unanswered = Some(error)).ok())
                 }
                 Step::Send { unprotected } => {
@@ -91,23 +102,33 @@ impl Session {
         }
     }
 
-    /// Gives the connection back, because the bind whose turn it is may need it. Returns the time limit for waiting.
-    fn prepare_to_wait(&mut self) -> Duration {
-        self.account_for_requests();
-        // One with an unfinished search would only be closed, and the client may go on with that search after its bind.
-        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
-            self.become_anonymous();
+    /// Answers before the read that follows a refusal, if that takes long. The next attempt for the account waits for it.
+    async fn pass_refusal_ahead(&mut self, answer: &mut Answer) {
+        if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.is_far()) {
+            let message = std::mem::take(&mut answer.message);
+            self.client.queue().extend_from_slice(&message);
+            // What the socket does not take now is sent after the read.
+            let _ = poll_fn(|cx| Poll::Ready(self.client.poll_flush(cx))).await;
         }
-        self.worker.with_settings(|settings| settings.request_timeout)
     }
 
-    async fn lock_account(&mut self, wanted: AccountLock, held: &mut Option<AccountGuard>) -> Happened {
+    async fn lock_account(
+        &mut self,
+        wanted: AccountLock,
+        held: &mut Option<AccountGuard>,
+        may_keep_read: bool,
+    ) -> Happened {
         *held = None;
+        let (gate, limit) =
+            (self.worker.shared.gate.clone(), self.worker.with_settings(|settings| settings.request_timeout));
+        let mut locking = pin!(async { gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)) });
+        if may_keep_read && let Ok(locked) = tokio::time::timeout(FREE_LOCK, &mut locking).await {
+            return if locked.is_ok() { Happened::LockedAtOnce } else { Happened::Locked(locked) };
+        }
         // A session that waits must not keep a connection, because the one that has the lock needs one.
         self.become_anonymous();
         self.detach();
-        let limit = self.worker.with_settings(|settings| settings.request_timeout);
-        Happened::Locked(self.worker.shared.gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)))
+        Happened::Locked(locking.await)
     }
 
     async fn await_slot(&mut self, queued: oneshot::Receiver<SlotGuard>) -> (Option<SlotGuard>, SlotResult) {

@@ -16,6 +16,7 @@ use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::select::affinity::NameHash;
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::shared::queue::Serial;
 use crate::upstream::target::Target;
@@ -49,7 +50,7 @@ impl Session {
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, ErrorAnswer> {
         let worker = self.worker.clone();
         let serial = worker.groups.next_serial();
-        self.attach_for_bind(bind).await?;
+        self.attach_for_bind(bind, Need::SimpleBind).await?;
         if let Some(dedicated) = &mut self.dedicated {
             dedicated.note_sent_bind();
         }
@@ -100,8 +101,12 @@ impl Session {
         }
     }
 
-    /// Returns a connection on which the bind may be sent.
-    pub(super) async fn attach_for_bind(&mut self, bind: &Bind) -> Result<&mut ExclusiveConnection, ErrorAnswer> {
+    /// Returns a connection on which the bind may be sent. `simple` is the need of a simple bind.
+    pub(super) async fn attach_for_bind(
+        &mut self,
+        bind: &Bind,
+        simple: fn(Option<NameHash>) -> Need,
+    ) -> Result<&mut ExclusiveConnection, ErrorAnswer> {
         let worker = self.worker.clone();
         self.leave_unfit_connection(bind)?;
         if !self.continues_login(bind)
@@ -112,13 +117,22 @@ impl Session {
             self.login = Login::Anonymous;
         }
         if self.attached.is_none() {
-            let need = self.need_of(bind);
+            let need = match self.need_of(bind) {
+                Need::SimpleBind(name) => simple(name),
+                other => other,
+            };
             self.attached = Some(match self.take_dedicated(need).await? {
                 Some(dedicated) => dedicated,
                 None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
             });
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
+    }
+
+    /// Returns true if the bind would be sent on the connection that the session has.
+    pub(super) fn has_connection_for(&self, bind: &Bind) -> bool {
+        let Some(Attachment::Own(own, _)) = &self.attached else { return false };
+        own.is_in_step() && self.worker.pool.is_right_server(own, self.need_of(bind))
     }
 
     fn need_of(&self, bind: &Bind) -> Need {
@@ -138,10 +152,8 @@ impl Session {
         }
         let Some(attached) = &self.attached else { return Ok(()) };
         let continues = self.continues_login(bind);
-        let takes_bind =
-            |own: &ExclusiveConnection| own.is_in_step() && self.worker.pool.is_right_server(own, self.need_of(bind));
         // No bind is sent on a connection that others use.
-        let is_fit = continues || matches!(attached, Attachment::Own(own, _) if takes_bind(own));
+        let is_fit = continues || self.has_connection_for(bind);
         // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
         let gone = match attached.liveness() {
             Liveness::Quiet => false,

@@ -300,6 +300,9 @@ impl Worker {
         self.heartbeat.beat(now);
         self.scratch.borrow_mut().wipe();
         self.pool.sweep();
+        if !self.is_draining() {
+            self.pool.stock_readers();
+        }
         self.groups.sweep();
         let workers = self.shared.workers.get().into_iter().flatten();
         let clients = workers.map(|worker| worker.sessions.load(Ordering::Relaxed)).sum();

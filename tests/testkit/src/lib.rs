@@ -10,6 +10,7 @@
 pub mod ber;
 pub mod certificates;
 pub mod ldap;
+pub mod long_line;
 pub mod ports;
 pub mod probes;
 pub mod reaper;

@@ -26,6 +26,7 @@ mod password_checker;
 mod pools;
 mod reading_account;
 mod replicas;
+mod round_trips;
 mod search_cache;
 mod search_cache_memory;
 mod second_factor;

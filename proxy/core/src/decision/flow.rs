@@ -54,11 +54,17 @@ enum Stage {
     AwaitingEqual,
     Rechecking(CachedFailure),
     AskingOwner,
-    Locking(AccountLock),
+    /// With the read that has led to the lock, if it shows no failure.
+    Locking(AccountLock, Option<Box<Read>>),
     TakingSlot,
     ReadingBefore,
     Sent(Forwarded),
-    ReadingAfter { forwarded: Forwarded, verdict: Verdict, upstream: Arc<str>, reads: usize },
+    ReadingAfter {
+        forwarded: Forwarded,
+        verdict: Verdict,
+        upstream: Arc<str>,
+        reads: usize,
+    },
     Ended,
 }
 
@@ -135,7 +141,10 @@ impl Flow {
             (Stage::AwaitingEqual, Happened::Released(release)) => self.released(driver, release, out),
             (Stage::Rechecking(remembered), Happened::Read(read)) => self.rechecked(driver, remembered, read, out),
             (Stage::AskingOwner, Happened::OwnerAnswered(permit)) => self.owner_answered(driver, permit, out),
-            (Stage::Locking(lock), Happened::Locked(result)) => self.locked(driver, lock, result, out),
+            (Stage::Locking(lock, _), Happened::Locked(result)) => self.locked(driver, lock, result, out),
+            (Stage::Locking(_, read), Happened::LockedAtOnce) => {
+                self.admit(driver, out, |admit| admit.locked_at_once(read))
+            }
             (Stage::TakingSlot, Happened::Slot(result)) => self.slot_taken(driver, result, out),
             (Stage::ReadingBefore, Happened::Read(Some(read))) => self.admit(driver, out, |admit| admit.read(read)),
             (Stage::ReadingBefore, Happened::Read(None)) => self.fail(driver, FlowError::NoDirectory, out),
@@ -373,8 +382,8 @@ impl Flow {
             effects: &mut out.effects,
         });
         match step {
-            AdmitStep::Lock(lock) => {
-                self.stage = Stage::Locking(lock);
+            AdmitStep::Lock(lock, read) => {
+                self.stage = Stage::Locking(lock, read);
                 Step::Lock(lock)
             }
             AdmitStep::Read { after } => {
@@ -490,7 +499,9 @@ impl Flow {
             Stage::Sent(forwarded) | Stage::ReadingAfter { forwarded, .. } => Some(forwarded),
             _ => None,
         };
-        let before = sent.and_then(|sent| sent.before.as_ref()?.state()).map(|it| (it.password_version, it.failures));
+        let kept = if let Stage::Locking(_, read) = &self.stage { read.as_ref() } else { None };
+        let before = kept.or(sent.and_then(|sent| sent.before.as_ref())).and_then(|read| read.state());
+        let before = before.map(|it| (it.password_version, it.failures));
         let lease = self.lease.as_ref().map(Lease::is_shared);
         let known = (mem::discriminant(&self.stage), format!("{:?}", self.admission), lease, before);
         (known, sent.map(|sent| sent.spent))

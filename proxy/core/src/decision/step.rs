@@ -97,8 +97,8 @@ pub enum Step<Ticket> {
     AwaitEqual(Ticket),
     /// Ask the owner of the name ([`super::ask_owner`]), and report [`Happened::OwnerAnswered`].
     AskOwner,
-    /// Give up an earlier lock and slot, wait for this lock, and report [`Happened::Locked`]. Keep it until the flow has
-    /// ended and its [`Output`] has been passed on.
+    /// Give up an earlier lock and slot, wait for this lock, and report [`Happened::Locked`] or
+    /// [`Happened::LockedAtOnce`]. Keep it until the flow has ended and its [`Output`] has been passed on.
     Lock(AccountLock),
     /// Give up an earlier slot, wait up to [`SLOT_WAIT`] for one of these, and report [`Happened::Slot`]. Keep it as a lock.
     TakeSlot(Slots),
@@ -147,6 +147,8 @@ pub enum Happened {
     Released(Option<Release>),
     OwnerAnswered(Permit),
     Locked(Result<(), FlowError>),
+    /// The lock was free, and the bind still has the connection of its last read.
+    LockedAtOnce,
     Slot(SlotResult),
     /// `None` if there is no connection to a directory.
     Read(Option<Read>),

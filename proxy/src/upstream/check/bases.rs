@@ -26,8 +26,8 @@ pub(super) struct Inspection<'a> {
 }
 
 impl Inspection<'_> {
-    /// Returns what the server shows on a new `connection`. `kept` is one of the reading account, so that it need not log
-    /// in for every check; afterwards it is the one to keep.
+    /// Returns what the server shows on a new `connection`. `kept` is one from the check before, so that the reading
+    /// account need not log in every time; afterwards it is the one to keep.
     pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
@@ -42,6 +42,9 @@ impl Inspection<'_> {
         if let Some(reader) = self.reader.filter(|_| has_bases) {
             self.view_as(reader, &mut view, &mut fresh, kept).await;
         }
+        if kept.is_none() {
+            *kept = fresh.take_if(|it| it.address.distance.is_far() && it.is_in_step());
+        }
         if let Some(mut connection) = fresh {
             super::say_goodbye(&mut connection).await;
         }
@@ -55,11 +58,6 @@ impl Inspection<'_> {
         fresh: &mut Option<UpstreamConnection>,
         kept: &mut Option<UpstreamConnection>,
     ) {
-        if let Some(connection) = kept
-            && connection.probe(self.limit).await.is_err()
-        {
-            *kept = None;
-        }
         let Some(mut connection) = kept.take().or_else(|| fresh.take_if(|it| it.is_in_step())) else { return };
         match reader.log_in_for_check(&mut connection, self.limit).await {
             CheckLogin::Accepted => {

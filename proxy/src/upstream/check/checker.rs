@@ -33,7 +33,7 @@ pub struct Round {
     pub dialer: Arc<Dialer>,
     pub targets: Arc<Targets>,
     pub policy: HealthCheck,
-    /// The connections of the reading account from the round before.
+    /// The connections from the round before.
     pub kept: Arc<Mutex<Vec<UpstreamConnection>>>,
 }
 
@@ -108,6 +108,11 @@ impl Round {
         }
         let (connection, root) = read.inspect_err(|error| error.note(target, &address, &self.policy, clock.now()))?;
         let mut kept = self.take_kept(target, address.socket);
+        if let Some(connection) = &mut kept
+            && !self.has_survived(connection).await
+        {
+            kept = None;
+        }
         let inspection = Inspection { root: root.as_ref(), reader: self.targets.reader.as_deref(), limit };
         let view = inspection.view(connection, &mut kept).await;
         self.kept.lock().extend(kept);
@@ -117,6 +122,20 @@ impl Round {
         });
         self.compare(target);
         Ok(())
+    }
+
+    /// At a server that is far away, the kept connection stands for the idle ones of clients, and saves their probes.
+    async fn has_survived(&self, kept: &mut UpstreamConnection) -> bool {
+        let is_alive = kept.probe(self.limit()).await.is_ok();
+        let (address, now) = (&kept.address, self.dialer.clock.now());
+        match (address.distance.is_far(), is_alive) {
+            (true, true) => {
+                address.safe_rest.lock().vouch_until(now.after(self.policy.interval_seconds.duration() * 3 / 2))
+            }
+            (true, false) => address.note_loss(now),
+            (false, _) => {}
+        }
+        is_alive
     }
 
     fn take_kept(&self, target: &Arc<Target>, socket: Option<SocketAddr>) -> Option<UpstreamConnection> {

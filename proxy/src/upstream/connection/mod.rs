@@ -19,6 +19,7 @@ use tokio::io::AsyncWriteExt;
 use self::bound_as::{BoundAs, ReaderId};
 use super::target::Target;
 use super::target::addresses::Address;
+use super::target::distance::SafeRest;
 use super::target::permits::Permit;
 use super::target::session_slots::SessionSlot;
 use crate::clock::Clock;
@@ -197,6 +198,17 @@ impl UpstreamConnection {
         now.since(self.last_answer)
     }
 
+    /// Returns whether so long a rest may have let a firewall forget the connection.
+    pub(super) fn has_rested_too_long(&self, now: Tick) -> bool {
+        let rest = self.idle_for(now);
+        rest >= PROBE_AFTER_IDLE && !self.address.safe_rest.lock().covers(rest, now)
+    }
+
+    /// Returns whether an account can be read without a login. `reader` is `None` if accounts are read anonymously.
+    pub(super) fn can_read(&self, reader: Option<ReaderId>) -> bool {
+        self.bound_as == reader.map_or(BoundAs::Anonymous, BoundAs::Reader)
+    }
+
     /// Returns whether another connection to the same address has broken since this one last answered.
     pub(super) fn has_seen_loss(&self) -> bool {
         self.address.has_loss_since(self.last_answer)
@@ -214,7 +226,13 @@ impl UpstreamConnection {
     /// Finds out whether the connection still leads to the directory. Any result proves that.
     pub(super) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
         let request = build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0);
-        self.search(&request, OWN_MESSAGE_ID, limit, |_| {}).await.map(drop)
+        let rest = self.idle_for(self.clock.now());
+        let probed = self.search(&request, OWN_MESSAGE_ID, limit, |_| {}).await.map(drop);
+        match probed {
+            Ok(()) => self.address.safe_rest.lock().survived(rest),
+            Err(_) => *self.address.safe_rest.lock() = SafeRest::default(),
+        }
+        probed
     }
 
     /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer
@@ -338,6 +356,7 @@ impl UpstreamConnection {
         answers: impl Fn(&Peek) -> bool,
     ) -> Result<((Vec<u8>, Peek), bool), ExchangeError> {
         let mut strays = false;
+        let sent_at = (!request.is_empty() && !self.address.distance.is_near()).then(|| self.clock.now());
         let exchange = async {
             self.transport.write_all(request).await?;
             self.transport.flush().await?;
@@ -352,6 +371,9 @@ impl UpstreamConnection {
                 if answers(&peek) {
                     self.target.state.count_answer();
                     self.note_answer();
+                    if let Some(sent_at) = sent_at {
+                        self.address.distance.note_answer(self.last_answer.since(sent_at));
+                    }
                     return Ok(((message, peek), strays));
                 }
                 self.target.metrics.unexpected.inc();

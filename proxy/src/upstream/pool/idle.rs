@@ -51,7 +51,7 @@ impl Pool {
         }
     }
 
-    fn take_back(&self, mut connection: UpstreamConnection) {
+    pub(super) fn take_back(&self, mut connection: UpstreamConnection) {
         let targets = self.targets();
         if !connection.is_reusable() || !targets.is_current(&connection.target) {
             return;
@@ -147,13 +147,14 @@ impl Pool {
             let mut connection = {
                 let mut idle = self.idle.borrow_mut();
                 let idle = idle.get_mut(&target.name)?;
-                let clean = match need {
-                    Need::SimpleBind(_) => None,
+                let best = match need {
+                    Need::SimpleBind(_) => self.latest_far(idle, false),
+                    Need::Read(_) => self.latest_far(idle, true),
                     Need::Unused | Need::Dedicated(_) => return None,
                     Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
                 };
-                match clean {
-                    Some(index) => idle.swap_remove(index),
+                match best {
+                    Some(index) => idle.remove(index),
                     None => idle.pop()?,
                 }
             };

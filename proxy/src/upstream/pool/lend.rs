@@ -8,7 +8,7 @@ use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::target::Target;
 use crate::upstream::target::permits::{Grant, Permit};
 use crate::upstream::target::session_slots::SessionSlot;
@@ -75,9 +75,14 @@ impl Pool {
 
     /// Returns whether the connection has answered lately, or does now: a bind that is lost on it cannot be sent again.
     /// If it is silent, all that have been idle as long are closed, and their times are added to `silent`.
-    async fn answers(&self, connection: &mut UpstreamConnection, left: Duration, silent: &mut Vec<Duration>) -> bool {
+    pub(super) async fn answers(
+        &self,
+        connection: &mut UpstreamConnection,
+        left: Duration,
+        silent: &mut Vec<Duration>,
+    ) -> bool {
         let idle = connection.idle_for(self.now());
-        if idle < PROBE_AFTER_IDLE {
+        if !connection.has_rested_too_long(self.now()) {
             // A failure here says nothing about how long a connection may rest.
             let limit = LONGEST_PROBE.min(left / 2);
             return !connection.has_seen_loss() || (connection.probe(limit).await.is_ok() && connection.is_in_step());
@@ -99,7 +104,7 @@ impl Pool {
         false
     }
 
-    async fn open(
+    pub(super) async fn open(
         &self,
         target: &Arc<Target>,
         permit: Permit,

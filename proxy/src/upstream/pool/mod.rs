@@ -3,6 +3,7 @@
 pub(crate) mod exclusive;
 mod idle;
 mod lend;
+mod readers;
 mod slots;
 
 use std::cell::{Cell, RefCell};
@@ -33,6 +34,8 @@ pub enum Need {
     /// A simple bind is sent first, so the connection may have any identity before it. If the strategy sends all binds
     /// of one name to one server, this is the name.
     SimpleBind(Option<NameHash>),
+    /// The same, after a read of its account.
+    Read(Option<NameHash>),
     /// A bind of several steps. Between the steps, Samba serves the client as the previous user, so the connection must
     /// be anonymous.
     OpaqueBind,
@@ -47,7 +50,7 @@ pub enum Need {
 impl Need {
     fn slot_kind(self) -> SlotKind {
         match self {
-            Self::SimpleBind(_) | Self::OpaqueBind => SlotKind::Bind,
+            Self::SimpleBind(_) | Self::Read(_) | Self::OpaqueBind => SlotKind::Bind,
             Self::Anonymous | Self::Unused => SlotKind::Unauthenticated,
             Self::Dedicated(_) => SlotKind::Login,
         }
@@ -56,14 +59,14 @@ impl Need {
     #[must_use]
     pub fn name(self) -> Option<NameHash> {
         match self {
-            Self::SimpleBind(name) | Self::Dedicated(name) => name,
+            Self::SimpleBind(name) | Self::Read(name) | Self::Dedicated(name) => name,
             Self::OpaqueBind | Self::Anonymous | Self::Unused => None,
         }
     }
 
     fn is_met_by(self, connection: &UpstreamConnection) -> bool {
         match self {
-            Self::SimpleBind(_) | Self::Dedicated(_) => true,
+            Self::SimpleBind(_) | Self::Read(_) | Self::Dedicated(_) => true,
             Self::OpaqueBind | Self::Anonymous | Self::Unused => connection.is_anonymous(),
         }
     }
@@ -108,6 +111,8 @@ pub struct Pool {
     /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
     closes_surplus: Cell<bool>,
+    /// The connections on which the reading account is logging in for later reads.
+    readers_under_way: Cell<usize>,
     /// Notified when a server may be short of connections.
     pub(super) shortage: Notify,
 }
@@ -131,6 +136,7 @@ impl Pool {
             idle: RefCell::default(),
             set_aside: RefCell::default(),
             closes_surplus: Cell::new(false),
+            readers_under_way: Cell::new(0),
             shortage: Notify::new(),
         }
     }
@@ -204,7 +210,7 @@ impl Pool {
         target: &Arc<Target>,
         limit: Duration,
     ) -> Option<Box<ExclusiveConnection>> {
-        self.lend(target, Need::SimpleBind(None), None, limit, limit).await.ok().map(ExclusiveConnection::new)
+        self.lend(target, Need::Read(None), None, limit, limit).await.ok().map(ExclusiveConnection::new)
     }
 
     pub(super) async fn find(
@@ -251,7 +257,7 @@ impl Pool {
         }
         let Some(first) = full.first() else { return Err(CheckoutError::Unavailable) };
         let lent = match need {
-            Need::SimpleBind(_) | Need::OpaqueBind => {
+            Need::SimpleBind(_) | Need::Read(_) | Need::OpaqueBind => {
                 // A login works even if the client cannot keep the connection afterwards.
                 for target in &full {
                     if let Ok(connection) = self.lend(target, need, None, Duration::ZERO, left()).await {

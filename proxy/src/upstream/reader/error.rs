@@ -35,6 +35,8 @@ pub enum ReadError {
     NotSurveyed,
     #[error("other reads took all of the time")]
     Busy,
+    #[error("the connection to the server that has answered the bind is gone")]
+    OtherServer,
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
 }
@@ -46,6 +48,7 @@ impl ReadError {
         match self {
             Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) => true,
             Self::NotFound
+            | Self::OtherServer
             | Self::CredentialsRefused(_)
             | Self::MustChange
             | Self::NoRights { .. }
@@ -64,7 +67,7 @@ impl ReadError {
             Self::NotFound | Self::UnknownDirectory | Self::Lightweight | Self::Failed(_) => {
                 (AccessReason::Failed, self.to_string())
             }
-            Self::NotSurveyed | Self::Busy | Self::Exchange(_) => {
+            Self::NotSurveyed | Self::Busy | Self::OtherServer | Self::Exchange(_) => {
                 (AccessReason::Failed, "the directory did not answer a search for accounts".to_owned())
             }
         };

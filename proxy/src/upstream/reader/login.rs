@@ -96,6 +96,21 @@ fn answerer(connection: &UpstreamConnection) -> Arc<str> {
 }
 
 impl Reader {
+    /// Returns `None` if accounts are read anonymously.
+    pub(in crate::upstream) fn id(&self) -> Option<ReaderId> {
+        self.login.as_ref().map(|login| login.id)
+    }
+
+    /// Returns true if the last survey of this server has found accounts.
+    pub(in crate::upstream) fn can_read_at(&self, server: &str) -> bool {
+        self.directory(server).is_some_and(|directory| directory.readable.is_ok())
+    }
+
+    /// Prepares a connection for a read. If that fails, the read tries again, and reports the error.
+    pub(in crate::upstream) async fn log_in_ahead(&self, connection: &mut UpstreamConnection, limit: Duration) {
+        let _ = self.begin_read(connection, self.deadline(limit)).await;
+    }
+
     pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
         // The first survey waits for the other members, which may know that the password is wrong.
         let Some(login) = self.login.as_ref().filter(|_| !self.surveys.lock().is_empty()) else {

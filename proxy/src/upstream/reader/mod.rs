@@ -157,12 +157,7 @@ impl Reader {
         name: &[u8],
         deadline: Tick,
     ) -> Result<AccountState, ReadError> {
-        let directory = self.begin(connection, deadline).await?;
-        let controller = if self.soft_lockout.is_some() && directory.kind.counts_apart() {
-            Some(self.controller(connection, deadline).await?)
-        } else {
-            None
-        };
+        let (directory, controller) = self.begin_read(connection, deadline).await?;
         let server = connection.target.name.clone();
         // Taken before the answer, so that a change just now never looks old.
         let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
@@ -192,6 +187,19 @@ impl Reader {
             self.to_recheck.note(&server, Finding::StricterPolicy, &state.dn);
         }
         Ok(state)
+    }
+
+    /// Does what a connection needs once before its reads. Also returns the name of a domain controller, if it matters.
+    async fn begin_read(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: Tick,
+    ) -> Result<(Arc<Directory>, Option<Arc<str>>), ReadError> {
+        let directory = self.begin(connection, deadline).await?;
+        if self.soft_lockout.is_none() || !directory.kind.counts_apart() {
+            return Ok((directory, None));
+        }
+        Ok((directory, Some(self.controller(connection, deadline).await?)))
     }
 
     /// Logs in and returns what is known about the directory.

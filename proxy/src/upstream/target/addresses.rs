@@ -8,6 +8,7 @@ use bindproxy_core::time::Tick;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::address_health::AddressHealth;
+use super::distance::{Distance, SafeRest};
 use super::sickness::Sickness;
 use crate::codec::bind::{Bind, Method};
 
@@ -28,6 +29,8 @@ pub struct Address {
     last_heard: AtomicU64,
     /// When a connection last broke under a request. Whatever broke it may have taken the idle ones too.
     last_loss: AtomicU64,
+    pub distance: Distance,
+    pub safe_rest: Mutex<SafeRest>,
     /// The name of a bind that the server could not look up, for the next check.
     pub suspect_name: Mutex<Option<Box<[u8]>>>,
     /// The end of the certificates in the last full handshake, in seconds since 1970.
@@ -57,6 +60,8 @@ impl Address {
             connections: AtomicU32::new(0),
             last_heard: AtomicU64::new(0),
             last_loss: AtomicU64::new(0),
+            distance: Distance::default(),
+            safe_rest: Mutex::default(),
             suspect_name: Mutex::default(),
             certificate_end: Mutex::default(),
         })
@@ -117,6 +122,7 @@ impl Address {
 
     pub fn note_loss(&self, now: Tick) {
         self.last_loss.store(now.0, Ordering::Relaxed);
+        *self.safe_rest.lock() = SafeRest::default();
     }
 
     /// Returns true if it has failed, or if a connection has broken and no client has heard from it since.

@@ -3,6 +3,7 @@
 pub(crate) mod address_health;
 pub(crate) mod addresses;
 pub(crate) mod candidates;
+pub(crate) mod distance;
 pub(crate) mod fault;
 pub(crate) mod health;
 pub(crate) mod idle_limit;

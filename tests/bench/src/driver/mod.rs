@@ -5,6 +5,7 @@
 //! measured), [`figure`] (ratios and the table).
 
 mod cluster;
+mod far_away;
 pub mod figure;
 mod neighbours;
 mod relay;
@@ -25,11 +26,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
-use rustix::process::{Resource, Rlimit, getrlimit, setpriority_process, setrlimit};
-use serde::Serialize;
-
 use figure::{Figure, number, table};
 use rounds::{DISTURBED_CORES, Window};
+use rustix::process::{Resource, Rlimit, getrlimit, setpriority_process, setrlimit};
+use serde::Serialize;
 use works::Bench;
 use yard::Yard;
 
@@ -46,6 +46,8 @@ pub enum Work {
     Neighbours,
     /// Connect, bind, unbind with TLS.
     Login,
+    /// Logins at a directory that is far away: their round trips, what the directory pays, and a Monday morning.
+    FarAway,
     /// Thousands of clients that connect and log in at once.
     Storm,
     /// Connections that do nothing.
@@ -139,6 +141,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Sharing => bench.sharing(),
             Work::Neighbours => bench.neighbours(),
             Work::Login => bench.login(),
+            Work::FarAway => bench.far_away(),
             Work::Storm => bench.storm(*storm_clients),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),

@@ -280,28 +280,46 @@ pub const USERS: usize = 10_000;
 
 /// OpenLDAP with [`USERS`] users and no overlay; clients reach it by `scheme`, which is `ldap` or `ldaps`.
 pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
-    start_slapd(yard, scheme, "")
+    start_slapd(yard, scheme, "", false)
 }
 
 /// The same in clear text, and without passwords in its answers.
 pub fn slapd_for_searches(yard: &Yard) -> Result<Running> {
-    start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n")
+    start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n", false)
 }
 
-fn start_slapd(yard: &Yard, scheme: &str, access: &str) -> Result<Running> {
+/// The same with LDAPS and a lockout after five failures. It logs every operation to `slapd.log`.
+pub fn slapd_with_lockout(yard: &Yard) -> Result<Running> {
+    start_slapd(yard, "ldaps", "access to attrs=userPassword by * auth\n", true)
+}
+
+const POLICY: &str = "dn: cn=policy,dc=example,dc=org\nobjectClass: device\nobjectClass: pwdPolicy\ncn: policy\n\
+                      pwdAttribute: userPassword\npwdLockout: TRUE\npwdMaxFailure: 5\npwdLockoutDuration: 1800\n\n";
+
+fn start_slapd(yard: &Yard, scheme: &str, access: &str, locks: bool) -> Result<Running> {
+    let [module, overlay, policy, changed, log] = match locks {
+        true => [
+            "moduleload ppolicy\n",
+            "overlay ppolicy\nppolicy_default cn=policy,dc=example,dc=org\n",
+            POLICY,
+            "pwdChangedTime: 20200101000000Z\n",
+            "stats",
+        ],
+        false => ["", "", "", "", "0"],
+    };
     let address = free_address();
     let database = yard.file(&format!("slapd-db-{}", address.port()));
     fs::create_dir_all(&database)?;
     let config = yard.write(
         "slapd.conf",
         &format!(
-            "modulepath /usr/lib/ldap\nmoduleload back_mdb\n\
+            "modulepath /usr/lib/ldap\nmoduleload back_mdb\n{module}\
              include /etc/ldap/schema/core.schema\ninclude /etc/ldap/schema/cosine.schema\n\
              include /etc/ldap/schema/inetorgperson.schema\npidfile {pid}\nloglevel none\n\
              TLSCACertificateFile {authority}\nTLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}\n\
              TLSVerifyClient never\n\
              database mdb\nmaxsize 1073741824\nsuffix dc=example,dc=org\nrootdn cn=admin,dc=example,dc=org\n\
-             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\n{access}access to * by * read\n",
+             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\n{access}access to * by * read\n{overlay}",
             pid = yard.file("slapd.pid").display(),
             authority = yard.authority().display(),
             certificate = yard.certificate().display(),
@@ -309,7 +327,7 @@ fn start_slapd(yard: &Yard, scheme: &str, access: &str) -> Result<Running> {
             database = database.display(),
         ),
     )?;
-    let ldif = yard.write("users.ldif", &users()?)?;
+    let ldif = yard.write("users.ldif", &(users(changed)? + policy))?;
     let added = Command::new("/usr/sbin/slapadd")
         .args(["-q", "-f"])
         .arg(&config)
@@ -319,12 +337,12 @@ fn start_slapd(yard: &Yard, scheme: &str, access: &str) -> Result<Running> {
         .context("slapadd")?;
     ensure!(added.status.success(), "slapadd: {}", String::from_utf8_lossy(&added.stderr));
     let mut command = Command::new("/usr/sbin/slapd");
-    command.arg("-f").arg(config).args(["-h", &format!("{scheme}://{address}"), "-d", "0"]);
+    command.arg("-f").arg(config).args(["-h", &format!("{scheme}://{address}"), "-d", log]);
     Running::start(yard, "slapd", address, &mut command)
 }
 
-/// The users as LDIF, with salted SHA-1 passwords as OpenLDAP stores them by default.
-fn users() -> Result<String> {
+/// The users as LDIF, with salted SHA-1 passwords as OpenLDAP stores them by default. `more` are further lines of each.
+fn users(more: &str) -> Result<String> {
     let mut ldif = "dn: dc=example,dc=org\nobjectClass: domain\ndc: example\n\n\
                     dn: ou=people,dc=example,dc=org\nobjectClass: organizationalUnit\nou: people\n\n"
         .to_owned();
@@ -338,7 +356,7 @@ fn users() -> Result<String> {
              cn: User Number {number:05}\nsn: Number{number:05}\nmail: u{number:05}@example.org\n\
              telephoneNumber: +49 30 1234567\ntitle: Engineer\nl: Berlin\nou: Engineering\n\
              description: a synthetic user entry with a description of moderate length, like real ones\n\
-             userPassword: {{SSHA}}{}\n\n",
+             userPassword: {{SSHA}}{}\n{more}\n",
             STANDARD.encode(hash)
         )?;
     }

@@ -28,7 +28,7 @@ use crate::time::Tick;
 
 #[derive(Debug)]
 pub(super) enum AdmitStep {
-    Lock(AccountLock),
+    Lock(AccountLock, Option<Box<Read>>),
     TakeSlot(Slots),
     Read {
         after: Duration,
@@ -111,6 +111,17 @@ impl<W> Admit<'_, W> {
         self.judge_unread()
     }
 
+    /// Continues with a lock that was free. The read before it still holds if no member has met the account: whoever had
+    /// the lock meanwhile has left something in its record.
+    pub(super) fn locked_at_once(&mut self, read: Option<Box<Read>>) -> AdmitStep {
+        let is_unmet =
+            self.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
+        match read {
+            Some(read) if is_unmet && !self.cache.is_last_good(self.credential) => self.read(*read),
+            Some(_) | None => self.locked(),
+        }
+    }
+
     /// Continues after the wait for a slot.
     pub(super) fn slot_taken(&mut self, result: SlotResult) -> AdmitStep {
         self.admission.is_out_of_turn |= result == SlotResult::Missed;
@@ -139,8 +150,12 @@ impl<W> Admit<'_, W> {
         }
         self.admission.is_good = self.is_known_good(&record, password, state.map(|state| state.password_version))
             && !state.is_some_and(|state| is_superseded(&record, password, state));
-        if let Some(step) = self.wait_for_turn(record_key, &record, password, &read) {
-            return step;
+        match self.wait_for_turn(record_key, &record, password, &read) {
+            Some(AdmitStep::Lock(lock, _)) if state.is_some_and(|state| state.failures == Some(0)) => {
+                return AdmitStep::Lock(lock, Some(Box::new(read)));
+            }
+            Some(step) => return step,
+            None => {}
         }
         match read.policy() {
             _ if self.admission.is_good || self.protection.is_shadow => self.send_read(&record, read),

@@ -146,7 +146,7 @@ impl<W> Admit<'_, W> {
     fn wait_for(&mut self, lock: AccountLock) -> AdmitStep {
         (self.admission.lock, self.admission.slots) = (Some(lock), None);
         self.admission.locks_taken += 1;
-        if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock) }
+        if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock, None) }
     }
 
     /// Returns the slots of which the bind needs one. `share` gets the threshold; until that is read, there is one.

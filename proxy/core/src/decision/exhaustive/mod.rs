@@ -120,6 +120,15 @@ fn promises_hold_for_parallel_binds_at_two_members() {
     });
 }
 
+#[test]
+fn promises_hold_for_parallel_binds_of_an_account_that_nobody_has_met() {
+    check("first binds", |world| {
+        let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
+        let cast = guesses.chain([(Owner { name: 1, source: 1 }, 1)]).collect();
+        Some(World { members: times(1, 2).into(), parallel: times(2, 3) as usize, prologue: Vec::new(), cast, ..world })
+    });
+}
+
 /// Each member may have one login in flight. With more members than room, the product says that it cannot be sure.
 fn has_room(world: &World) -> bool {
     world.members + 2 <= world.threshold.into()

@@ -34,6 +34,8 @@ pub(super) struct History {
     standings: BTreeMap<Password, ExpectedStanding>,
     /// By password, member and name.
     tries: BTreeMap<(Password, usize, usize), u32>,
+    /// The passwords that were wrong at a change which members may not have read yet.
+    wrong_at_unread_change: BTreeSet<Password>,
     /// The new passwords that have failed since the last success, change or flush, after their sources.
     failing: BTreeSet<(u8, Password)>,
     /// True if a change or a flush has come that no login and no failure beyond the budget has followed.
@@ -68,8 +70,24 @@ impl History {
         *tries = threshold.min(*tries + 1);
     }
 
+    /// A try that is answered from memory leaves no trace of the side of a change on which it came.
+    pub(super) fn not_sent(&mut self, login: ModelLogin, threshold: u32) {
+        let tries: u32 = self.tries.iter().filter(|((of, ..), _)| *of == login.password).map(|(_, tries)| tries).sum();
+        if self.wrong_at_unread_change.contains(&login.password)
+            && tries >= threshold
+            && self.may_be_new(login.password)
+        {
+            self.standings.insert(login.password, ExpectedStanding::Doubtful);
+        }
+    }
+
+    pub(super) fn paused(&mut self) {
+        self.wrong_at_unread_change.clear();
+    }
+
     pub(super) fn sent(&mut self, sent: Sent, site: &ModelSite) {
         let Sent { login, is_right, is_unprotected } = sent;
+        self.wrong_at_unread_change.remove(&login.password);
         self.was_unprotected = !is_right && (self.was_unprotected || is_unprotected);
         if is_right {
             self.failing.clear();
@@ -85,6 +103,8 @@ impl History {
     }
 
     pub(super) fn changed(&mut self, threshold: u32) {
+        let wrong = self.standings.iter().filter(|(_, standing)| **standing == ExpectedStanding::Wrong);
+        self.wrong_at_unread_change.extend(wrong.map(|(password, _)| *password));
         self.second_chance(threshold, ExpectedStanding::Stale);
         for standing in self.standings.values_mut().filter(|standing| **standing == ExpectedStanding::Good) {
             *standing = ExpectedStanding::Former;
@@ -118,6 +138,7 @@ impl History {
     /// The attempt after a flush or a change is not kept for ever, and neither is a failure.
     pub(super) fn waited_long(&mut self) {
         self.has_extra_attempt = false;
+        self.paused();
     }
 
     /// A: nothing that passes a member locks the account, unless the member has said that it cannot be sure.

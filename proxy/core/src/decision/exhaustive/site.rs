@@ -202,7 +202,8 @@ impl ModelSite {
             }
             Step::Lock(lock) => {
                 bind.lock = Some(lock);
-                Happened::Locked(Ok(()))
+                // The flow must be safe whatever has happened between its read and its lock.
+                Happened::LockedAtOnce
             }
             Step::TakeSlot(_) => {
                 bind.has_slot = true;

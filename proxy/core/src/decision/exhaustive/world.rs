@@ -182,7 +182,10 @@ impl StoryState {
                 self.history.flushed(self.site.directory.threshold);
                 return self.everywhere(ModelSite::flush);
             }
-            Action::Pause => return self.everywhere(|site| site.wait(PAUSE)),
+            Action::Pause => {
+                self.history.paused();
+                return self.everywhere(|site| site.wait(PAUSE));
+            }
             Action::LongPause => {
                 self.history.waited_long();
                 return self.everywhere(|site| site.wait(WINDOW + PAUSE));
@@ -210,8 +213,9 @@ impl StoryState {
         history.presented(login, threshold);
         let was_open = !site.directory.is_locked;
         let sent = site.bind(login);
-        if let Some(sent) = sent {
-            history.sent(sent, site);
+        match sent {
+            Some(sent) => history.sent(sent, site),
+            None => history.not_sent(login, threshold),
         }
         if let Some(other) = without_directory {
             let is_kept_back_there = other.bind(login).is_none();

@@ -43,6 +43,11 @@ pub struct HeldPassword {
 }
 
 impl Record {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
     /// Returns false if the record has this event, or later ones in its place.
     fn add(&mut self, new: AccountEvent) -> bool {
         let part =

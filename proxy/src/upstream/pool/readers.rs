@@ -1,0 +1,85 @@
+//! Keeps a few idle connections to a server that is far away logged in as the reading account.
+//!
+//! A read then takes one round trip. The bind follows on the same connection and ends that login, so each is replaced.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::exclusive::ExclusiveConnection;
+use super::{Need, Pool};
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::reader::Reader;
+use crate::upstream::target::Target;
+
+/// For each worker and server.
+const STOCK: usize = 4;
+
+impl Pool {
+    /// Returns the place of the idle connection to a far server that came back last, among those that can or cannot read.
+    pub(super) fn latest_far(&self, idle: &[UpstreamConnection], can_read: bool) -> Option<usize> {
+        if !idle.last()?.address.distance.is_far() {
+            return None;
+        }
+        let reader = self.targets.borrow().reader.as_ref()?.id();
+        idle.iter().rposition(|connection| connection.can_read(reader) == can_read)
+    }
+
+    /// Returns true if a read would be faster on a connection of the pool than on this one.
+    #[must_use]
+    pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
+        let Some(reader) = self.targets().reader.clone().filter(|_| own.address().distance.is_far()) else {
+            return false;
+        };
+        !own.connection.can_read(reader.id()) && self.idle_readers(own.target(), &reader) > 0
+    }
+
+    /// Replaces the connection on which a session reads. Under load, the stock so grows by what is under way.
+    pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
+        if let Some(reader) = self.targets().reader.clone().filter(|_| own.address().distance.is_far())
+            && self.idle_readers(own.target(), &reader) < STOCK
+        {
+            self.add_reader(own.target(), &reader);
+        }
+    }
+
+    /// Fills the stock for the servers that get new clients. Called every second.
+    pub fn stock_readers(self: &Rc<Self>) {
+        let targets = self.targets();
+        let Some(reader) = targets.reader.as_ref().filter(|_| self.readers_under_way.get() == 0) else { return };
+        let is_far = |target: &Target| target.state.addresses.listed().iter().all(|address| address.distance.is_far());
+        for target in targets.iter().filter(|target| is_far(target) && targets.takes_new_clients(target)) {
+            (self.idle_readers(target, reader)..STOCK).for_each(|_| self.add_reader(target, reader));
+        }
+    }
+
+    fn idle_readers(&self, target: &Target, reader: &Reader) -> usize {
+        let idle = self.idle.borrow();
+        idle.get(&target.name).into_iter().flatten().filter(|connection| connection.can_read(reader.id())).count()
+    }
+
+    fn add_reader(self: &Rc<Self>, target: &Arc<Target>, reader: &Arc<Reader>) {
+        if !target.state.is_first_choice() || !reader.can_read_at(&target.name) || self.queued() > 0 {
+            return;
+        }
+        let (pool, target, reader) = (self.clone(), target.clone(), reader.clone());
+        self.readers_under_way.set(self.readers_under_way.get() + 1);
+        tokio::task::spawn_local(async move {
+            pool.log_reader_in(&target, &reader).await;
+            pool.readers_under_way.set(pool.readers_under_way.get() - 1);
+        });
+    }
+
+    async fn log_reader_in(&self, target: &Arc<Target>, reader: &Reader) -> Option<()> {
+        let limit = self.targets().policy.connect_timeout_seconds.duration();
+        // The last one stays, or the usual login would take a connection of the stock.
+        let others = self.idle.borrow().get(&target.name).map_or(0, Vec::len) - self.idle_readers(target, reader);
+        let idle = (others > 1).then(|| self.take_idle(target, Need::SimpleBind(None), self.now())).flatten();
+        let mut connection = match idle {
+            Some(mut idle) => self.answers(&mut idle, limit, &mut Vec::new()).await.then_some(idle)?,
+            None => self.open(target, target.state.permits.try_take()?, false, limit).await.ok()?,
+        };
+        reader.log_in_ahead(&mut connection, limit).await;
+        self.take_back(connection);
+        Some(())
+    }
+}

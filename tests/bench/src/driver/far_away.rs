@@ -1,0 +1,241 @@
+//! Logins at an OpenLDAP that is far away, with LDAPS on both sides and a new connection for each login.
+
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use anyhow::{Result, anyhow, ensure};
+use bindproxy_testkit::ldap::{Endpoint, Security};
+use bindproxy_testkit::long_line::LongLine;
+use bindproxy_testkit::request;
+
+use super::figure::{Figure, Target};
+use super::running::Running;
+use super::systems::{self, Behind, USERS};
+use super::works::Bench;
+use super::yard::Yard;
+
+const ROUND_TRIP: Duration = Duration::from_millis(100);
+/// Three health checks.
+const WARM_UP: Duration = Duration::from_secs(11);
+const REST: Duration = Duration::from_secs(4);
+/// Longer than `directory.checkSeconds`, so that no read serves two tries of a device.
+const DEVICE_PAUSE: Duration = Duration::from_millis(2_500);
+const MORNING: Duration = Duration::from_secs(40);
+const PEOPLE: usize = 200;
+const MONDAY_ROUND_TRIP: Duration = Duration::from_millis(40);
+const MONDAY: Duration = Duration::from_secs(10);
+const MONDAY_LOGINS: usize = 3_000;
+const WRONG: u32 = 49;
+const BUSY: u32 = 51;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Way {
+    Directly,
+    Haproxy,
+    Defaults,
+    SoftLockout,
+}
+
+const WAYS: [Way; 4] = [Way::Directly, Way::Haproxy, Way::Defaults, Way::SoftLockout];
+
+/// Each kind of login, with the round trips that are wanted with the defaults and with the soft lockout.
+const KINDS: [(&str, [f64; 2]); 5] = [
+    ("first login", [1.0, 2.0]),
+    ("usual password", [1.0, 1.0]),
+    ("typing error", [1.0, 2.0]),
+    ("usual password after 4 s", [1.0, 1.0]),
+    ("old password", [0.0, 1.0]),
+];
+
+/// A directory of its own, and one way to it.
+struct Site {
+    yard: Yard,
+    front: Endpoint,
+    _programs: (Option<Running>, LongLine, Running),
+}
+
+#[derive(Clone, Copy)]
+struct Login {
+    due: Duration,
+    user: usize,
+    is_right: bool,
+}
+
+/// What the directory has logged.
+#[derive(Clone, Copy)]
+struct Paid {
+    operations: f64,
+    connections: f64,
+}
+
+impl Bench {
+    pub fn far_away(&mut self) -> Result<()> {
+        let rounds = self.rounds;
+        let measure = |way: Way| {
+            let site = Site::start(&self.yard, way, ROUND_TRIP)?;
+            sleep(WARM_UP);
+            let trips = (0..rounds).map(|round| site.round_trips(PEOPLE + round)).collect::<Result<Vec<_>>>()?;
+            Ok((trips, site.paid_for(&morning(), MORNING)?, site.paid_for(&[], MORNING)?))
+        };
+        // They mostly wait, so they can be measured side by side.
+        let seen = thread::scope(|scope| {
+            WAYS.map(|way| scope.spawn(move || measure(way))).map(thread::ScopedJoinHandle::join)
+        });
+        let seen =
+            seen.into_iter().map(|seen| seen.map_err(|_| anyhow!("a client failed"))?).collect::<Result<Vec<_>>>()?;
+        for (place, (kind, wanted)) in KINDS.into_iter().enumerate() {
+            for (way, (trips, ..)) in WAYS.into_iter().zip(&seen) {
+                let samples = trips.iter().map(|trips| trips[place]).collect();
+                let target = way.choose(wanted).map_or(Target::Shown, |wanted| Target::AtMost(wanted + 0.3));
+                let what = format!("round trips, {way:?}");
+                self.figures.push(Figure { work: format!("far: {kind}"), what, target, samples, seen: String::new() });
+            }
+        }
+        let direct = seen[0].1;
+        for (way, (_, paid, idle)) in WAYS.into_iter().zip(seen) {
+            let of = |paid: Paid| [("operations", paid.operations), ("connections", paid.connections)];
+            for (((what, paid), (_, idle)), (_, direct)) in of(paid).into_iter().zip(of(idle)).zip(of(direct)) {
+                let target = way.choose([direct; 2]).map_or(Target::Shown, Target::AtMost);
+                let idle = format!("{idle} in as many seconds without clients");
+                self.figures.push(Figure::single("far: a morning", &format!("{what}, {way:?}"), target, paid, idle));
+            }
+        }
+        self.monday()
+    }
+
+    fn monday(&mut self) -> Result<()> {
+        let due = |user: usize| MONDAY.mul_f64(user as f64 / MONDAY_LOGINS as f64);
+        let logins: Vec<_> = (0..MONDAY_LOGINS).map(|user| Login { due: due(user), user, is_right: true }).collect();
+        let mut direct = None;
+        for way in WAYS {
+            let site = Site::start(&self.yard, way, MONDAY_ROUND_TRIP)?;
+            let mut ends = site.play(&logins)?;
+            ends.sort_by_key(|(_, taken)| *taken);
+            ensure!(ends.iter().all(|(code, _)| [0, BUSY].contains(code)), "a right password was refused");
+            let [p50, p99] = [50, 99].map(|percent| ends[ends.len() * percent / 100].1.as_secs_f64() * 1e3);
+            let target = way.choose([*direct.get_or_insert(p99); 2]).map_or(Target::Shown, Target::AtMost);
+            self.figures.push(Figure::single(
+                "far: Monday",
+                &format!("p99 ms, {way:?}"),
+                target,
+                p99,
+                format!("p50 {p50:.0} ms"),
+            ));
+            let busy = ends.iter().filter(|(code, _)| *code == BUSY).count() as f64;
+            self.figures.push(Figure::single(
+                "far: Monday",
+                &format!("busy, {way:?}"),
+                Target::AtMost(0.0),
+                busy,
+                String::new(),
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Each person logs in five times, 3 % of the logins follow a typing error, and 5 % of the people have a stale device.
+fn morning() -> Vec<Login> {
+    let mut logins = Vec::new();
+    for number in 0..5 * PEOPLE {
+        let login =
+            Login { due: MORNING.mul_f64(number as f64 / (5 * PEOPLE) as f64), user: number % PEOPLE, is_right: true };
+        logins.push(login);
+        if number % 33 == 32 {
+            logins.push(Login { due: login.due.saturating_sub(Duration::from_secs(1)), is_right: false, ..login });
+        }
+    }
+    for user in (0..PEOPLE).step_by(20) {
+        let tries = (0..).map(|number| DEVICE_PAUSE * number + Duration::from_millis(10 * user as u64));
+        logins.extend(tries.take_while(|due| *due < MORNING).map(|due| Login { due, user, is_right: false }));
+    }
+    logins.sort_by_key(|login| login.due);
+    logins
+}
+
+impl Way {
+    /// Returns the one of two values that is for this configuration of the proxy, or `None` for its peers.
+    fn choose(self, [defaults, soft_lockout]: [f64; 2]) -> Option<f64> {
+        match self {
+            Self::Directly | Self::Haproxy => None,
+            Self::Defaults => Some(defaults),
+            Self::SoftLockout => Some(soft_lockout),
+        }
+    }
+}
+
+impl Site {
+    fn start(yard: &Yard, way: Way, round_trip: Duration) -> Result<Self> {
+        let yard = Yard::new(&yard.file(&format!("far-{way:?}-{}", round_trip.as_millis())))?;
+        let slapd = systems::slapd_with_lockout(&yard)?;
+        let line = LongLine::start(slapd.address, round_trip);
+        let behind = Behind { address: line.address, tls: true };
+        let (reader, password) = account(USERS - 1);
+        let file = yard.write("directory.password", &password)?;
+        let reading = format!("directory: {{bindDN: {reader:?}, passwordFile: {file:?}}}\nsoftLockout: {{}}");
+        let program = match way {
+            Way::Directly => None,
+            Way::Haproxy => Some(systems::haproxy(&yard, true, behind)?),
+            Way::Defaults => Some(systems::bindproxy_with(&yard, "bindproxy", true, behind, "")?),
+            Way::SoftLockout => Some(systems::bindproxy_with(&yard, "bindproxy", true, behind, &reading)?),
+        };
+        let address = program.as_ref().map_or(line.address, |program| program.address);
+        let front = Endpoint::tcp(address).secured(Security::Ldaps, &yard.authority());
+        Ok(Self { yard, front, _programs: (program, line, slapd) })
+    }
+
+    /// Returns the result code, and the time from connecting until it has come.
+    fn log_in(&self, user: usize, is_right: bool) -> io::Result<(u32, Duration)> {
+        let ((name, password), began) = (account(user), Instant::now());
+        let mut client = self.front.try_connect()?;
+        let code = client.bind(&name, if is_right { &password } else { "wrong" });
+        let taken = began.elapsed();
+        client.try_send(&request::message(2, &request::unbind()))?;
+        Ok((code, taken))
+    }
+
+    /// Returns the round trips of each of [`KINDS`].
+    fn round_trips(&self, user: usize) -> Result<Vec<f64>> {
+        let pause = 5 * ROUND_TRIP;
+        let mut trips = Vec::new();
+        for (rest, is_right) in [(pause, true), (pause, true), (pause, false), (REST, true), (DEVICE_PAUSE, false)] {
+            sleep(rest);
+            let (code, taken) = self.log_in(user, is_right)?;
+            ensure!(code == if is_right { 0 } else { WRONG }, "a login got {code}");
+            trips.push(taken.div_duration_f64(ROUND_TRIP));
+        }
+        Ok(trips)
+    }
+
+    /// Begins each login when it is due, whether or not the earlier ones have ended.
+    fn play(&self, logins: &[Login]) -> Result<Vec<(u32, Duration)>> {
+        let began = Instant::now();
+        thread::scope(|scope| {
+            let start = |login: &Login| {
+                sleep(login.due.saturating_sub(began.elapsed()));
+                let Login { due: _, user, is_right } = *login;
+                scope.spawn(move || self.log_in(user, is_right))
+            };
+            let clients: Vec<_> = logins.iter().map(start).collect();
+            clients.into_iter().map(|client| Ok(client.join().map_err(|_| anyhow!("a client failed"))??)).collect()
+        })
+    }
+
+    fn paid_for(&self, logins: &[Login], time: Duration) -> Result<Paid> {
+        let log = || fs::read_to_string(self.yard.file("slapd.log"));
+        let (before, began) = (log()?.len(), Instant::now());
+        self.play(logins)?;
+        sleep((time + 5 * ROUND_TRIP).saturating_sub(began.elapsed()));
+        let log = log()?;
+        let count = |words: &[&str]| words.iter().map(|word| log[before..].matches(word).count()).sum::<usize>() as f64;
+        Ok(Paid {
+            operations: count(&["\" method=", " SRCH base=", " UNBIND", " EXT oid="]),
+            connections: count(&[" ACCEPT "]),
+        })
+    }
+}
+
+fn account(user: usize) -> (String, String) {
+    (format!("uid=u{user:05},ou=people,dc=example,dc=org"), format!("pw{user:05}"))
+}

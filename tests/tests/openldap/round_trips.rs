@@ -1,0 +1,152 @@
+//! What each kind of login costs the directory, and how many round trips its client waits.
+
+use std::collections::HashSet;
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::reading::Reading;
+use bindproxy_tests::request::Change;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+/// Longer than `checkSeconds`, and than any connection may rest without a probe.
+const REST: Duration = Duration::from_millis(2_200);
+
+fn slapd() -> Option<Slapd> {
+    let slapd = Slapd::start(&Settings::default())?;
+    slapd.add_user("reader", "reader-password");
+    // OpenLDAP shows that changes can be read only if there was one.
+    slapd.modify(&slapd.add_user("changed", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
+    Some(slapd)
+}
+
+fn with_soft_lockout(configuration: Configuration) -> Reading {
+    let configuration = configuration.section("softLockout", "").argument("--workers=1");
+    let reading = Reading::configured(configuration, &Slapd::dn("reader"), "reader-password");
+    reading.safety();
+    reading
+}
+
+/// Returns the operations in the log from `start` on, without the reads of the rootDSE and the connections of surveys.
+fn operations(slapd: &Slapd, start: usize) -> Vec<String> {
+    let log = slapd.log();
+    let connection = |line: &str| line.split(' ').find(|word| word.starts_with("conn=")).map(str::to_owned);
+    let surveys: HashSet<_> =
+        log.lines().filter(|line| line.contains("SRCH attr=objectClass vendorName")).map(connection).collect();
+    let operation = |line: &str| {
+        let (before, rest) =
+            line.split_once(" dn=\"").filter(|_| line.contains("method=")).or_else(|| line.split_once(" base=\""))?;
+        let (name, _) = rest.strip_prefix("uid=")?.split_once(',')?;
+        Some(format!("{} {name}", before.rsplit(' ').next()?))
+    };
+    log[start..].lines().filter(|line| !surveys.contains(&connection(line))).filter_map(operation).collect()
+}
+
+#[test]
+fn the_operations_of_each_kind_of_login() {
+    let Some(slapd) = slapd() else { return };
+    let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {enabled: false}";
+    let plain = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy);
+    let (defaults, protected) = (plain.start(), with_soft_lockout(plain));
+    let first = ["BIND reader", "SRCH b", "BIND b"];
+    let typing_error = [&first[..], &["BIND reader", "SRCH b"]].concat();
+    let cases: [(_, _, [&[&str]; 4]); 2] = [
+        (&defaults, "a", [&["BIND a"], &["BIND a"], &["BIND a"], &[]]),
+        (&protected.proxy, "b", [&first, &["BIND b"], &typing_error, &["SRCH b"]]),
+    ];
+    for (proxy, user, expected) in cases {
+        let dn = slapd.add_user(user, "right");
+        let logins = [
+            ("first", "right", 0),
+            ("usual", "right", 0),
+            ("typing error", "wrong", 49),
+            ("old password", "wrong", 49),
+        ];
+        for ((kind, password, code), expected) in logins.into_iter().zip(expected) {
+            if kind == "old password" {
+                sleep(REST);
+            }
+            let start = slapd.log().len();
+            assert_eq!(login(&proxy.endpoint(), &dn, password), code);
+            wait::until_true("the log", PATIENCE, || operations(&slapd, start).len() >= expected.len());
+            assert_eq!(operations(&slapd, start), expected, "{kind}");
+        }
+    }
+}
+
+mod slow {
+    use bindproxy_tests::balancer::{Balancer, Forgotten};
+    use bindproxy_tests::ldap::Endpoint;
+    use bindproxy_tests::long_line::LongLine;
+
+    use super::*;
+
+    const ROUND_TRIP: Duration = Duration::from_millis(40);
+
+    /// Waits for the health check to find, so many times, that the connection which it keeps is alive.
+    fn checks(slapd: &Slapd, count: usize) {
+        let probes = || slapd.logged("SRCH attr=1.1");
+        let before = probes();
+        wait::until_true("health checks", 2 * PATIENCE, || probes() >= before + count);
+    }
+
+    #[test]
+    fn the_round_trips_of_each_kind_of_login_at_a_server_that_is_far_away() {
+        let Some(slapd) = slapd() else { return };
+        let line = LongLine::start(slapd.endpoint().socket_address(), ROUND_TRIP);
+        let reading = with_soft_lockout(Configuration::in_front_of(&Endpoint::tcp(line.address)));
+        let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("far", "right"));
+        let mut staying = front.connect();
+        checks(&slapd, 2);
+        // The stock has rested for longer than the check's connection, so this first login shows that this is safe.
+        assert_eq!(staying.bind(&slapd.add_user("first-of-all", "right"), "right"), 0);
+        let (other, stale) = (slapd.add_user("other", "right"), slapd.add_user("stale", "right"));
+        assert_eq!(line.within(3, || login(&front, &dn, "right")), 0, "a first login, perhaps with a probe");
+        for round in 0..6 {
+            assert_eq!(login(&front, &slapd.add_user(&format!("warm-{round}"), "right"), "right"), 0);
+        }
+        assert_eq!(line.within(2, || login(&front, &stale, "right")), 0, "a first login");
+        assert_eq!(line.within(1, || login(&front, &dn, "right")), 0, "the usual password");
+        assert_eq!(line.within(2, || login(&front, &stale, "wrong")), 49, "a typing error");
+        assert_eq!(login(&front, &stale, "wrong"), 49);
+        assert_eq!(line.within(2, || staying.bind(&other, "right")), 0, "a first login of a client that stays");
+        sleep(REST);
+        assert_eq!(line.within(1, || login(&front, &dn, "right")), 0, "the usual password after a rest");
+        assert_eq!(line.within(1, || login(&front, &stale, "wrong")), 49, "an old password");
+        assert_eq!(slapd.failures(&stale), 1);
+    }
+
+    #[test]
+    fn guesses_that_are_answered_before_their_count_lock_nobody() {
+        let Some(slapd) = slapd() else { return };
+        let line = LongLine::start(slapd.endpoint().socket_address(), ROUND_TRIP);
+        let reading = with_soft_lockout(Configuration::in_front_of(&Endpoint::tcp(line.address)));
+        let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("guessed", "right"));
+        std::thread::scope(|scope| {
+            for client in 0..4 {
+                let (front, dn) = (&front, &dn);
+                scope.spawn(move || {
+                    (0..3).for_each(|guess| assert_eq!(login(front, dn, &format!("{client}-{guess}")), 49))
+                });
+            }
+        });
+        assert!((1..=2).contains(&slapd.failures(&dn)) && !slapd.locked(&dn));
+    }
+
+    #[test]
+    fn a_connection_that_a_firewall_has_forgotten_costs_no_login() {
+        let Some(slapd) = slapd() else { return };
+        let dn = slapd.add_user("forgotten", "right");
+        let firewall = Balancer::start(slapd.endpoint().socket_address());
+        firewall.forget_after(Duration::from_secs(7), Forgotten::Dropped);
+        let line = LongLine::start(firewall.address(), ROUND_TRIP);
+        let proxy = Configuration::in_front_of(&Endpoint::tcp(line.address)).argument("--workers=1").start();
+        checks(&slapd, 1);
+        for rest in [0, 4, 8, 6, 8] {
+            sleep(Duration::from_secs(rest));
+            assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0, "after {rest} s");
+        }
+    }
+}
