@@ -153,6 +153,19 @@ groups:
         First: read the condition UpstreamsHealthy in `kubectl -n {{ $labels.namespace }} describe bp {{ $labels.bindproxy }}`.
       runbook_url: $runbookBaseURL/BindProxyUpstreamSick.md
 
+  - alert: BindProxyUpstreamDistrusted
+    # Each pod judges by its own clients, so one pod is enough.
+    expr: max by (namespace, bindproxy, upstream) (bindproxy_upstream_distrusted{$selector}) == 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Directory server {{ $labels.upstream }} refuses passwords that were right
+      description: >-
+        {{ $labels.upstream }} of {{ $labels.namespace }}/{{ $labels.bindproxy }} refuses the passwords of many accounts at once. Its failures are remembered
+        only briefly, so old passwords reach it and may lock accounts. First: check its password backend, such as saslauthd.
+      runbook_url: $runbookBaseURL/BindProxyUpstreamDistrusted.md
+
   - alert: BindProxyUpstreamCertificateExpiring
     expr: |-
       min by (namespace, bindproxy, upstream) (bindproxy_upstream_certificate_not_after_timestamp_seconds{$selector} - time()) < 7 * 86400

@@ -3,7 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::rules;
+use bindproxy_tests::scratch::Scratch;
+use regex::Regex;
+use serde_json::{Value, json};
+
+use crate::exported::Exported;
+use crate::expression::Expression;
+use crate::{promtool, rules};
 
 /// Where the files of this repository are read.
 const SOURCES: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/");
@@ -68,6 +74,53 @@ fn pages_have_the_same_form_and_the_severity_of_the_rule() {
         }
         let sections: Vec<&str> = text.lines().filter(|line| line.starts_with("## ")).collect();
         assert_eq!(sections, SECTIONS, "{name}");
+    }
+}
+
+/// Returns each query with the name of its page. Every page has one.
+fn queries() -> Vec<(String, String)> {
+    let mut queries = Vec::new();
+    for (name, text) in pages().into_iter().filter(|(name, _)| name != "README") {
+        assert!(text.contains("```promql\n"), "{name} has no query");
+        let blocks = text.split("```promql\n").skip(1).map(|rest| rest.split_once("```").expect("its end").0);
+        queries.extend(blocks.map(|query| (name.clone(), query.to_owned())));
+    }
+    queries
+}
+
+#[test]
+fn prometheus_parses_every_query() {
+    if !promtool::installed() {
+        return;
+    }
+    let rules: Vec<Value> = queries().into_iter().map(|(name, query)| json!({"alert": name, "expr": query})).collect();
+    let scratch = Scratch::new("runbooks");
+    scratch.write("queries.yaml", json!({"groups": [{"name": "runbooks", "rules": rules}]}).to_string());
+    promtool::check_rules(scratch.path(), "queries.yaml");
+}
+
+#[test]
+fn queries_ask_only_for_what_is_exported() {
+    let exported = Exported::by_everybody();
+    let without_braces = Regex::new(r"\b((?:bindproxy|kube|process)_\w+)([^\w{])").expect("a pattern");
+    for (name, query) in queries() {
+        let checked = Expression::parse(&without_braces.replace_all(&query, "$1{}$2"));
+        checked.and_then(|expression| exported.check(&expression)).unwrap_or_else(|error| panic!("{name}: {error}"));
+    }
+}
+
+#[test]
+fn each_page_names_the_metric_of_its_alert_and_labels_that_it_has() {
+    let (exported, pages) = (Exported::by_everybody(), pages());
+    for rules::Rule { alert, expr, .. } in rules::all() {
+        let (_, rest) = pages[&alert].split_once("**Metric**: ").unwrap_or_else(|| panic!("{alert} names no metric"));
+        let mut named = rest.lines().next().expect("a line").split('`').skip(1).step_by(2);
+        let metric = &Expression::parse(&expr).expect("an expression").selectors[0].metric;
+        assert_eq!(named.next(), Some(metric.trim_end_matches("_bucket")), "{alert}");
+        for label in named {
+            let grouped = Expression::parse(&format!("sum by ({label}) ({metric}{{}})")).expect("an expression");
+            exported.check(&grouped).unwrap_or_else(|error| panic!("{alert}: {error}"));
+        }
     }
 }
 

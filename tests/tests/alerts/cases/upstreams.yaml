@@ -144,6 +144,19 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1, reason: entries_missing}
 
+- name: a server whose password backend stays down, as one pod of two has seen, and one that is back in time
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_upstream_distrusted{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc1"}', values: '1+0x10'}
+  - {series: 'bindproxy_upstream_distrusted{namespace="mail",bindproxy="corp",pod="corp-1",upstream="dc1"}', values: '0+0x10'}
+  - {series: 'bindproxy_upstream_distrusted{namespace="mail",bindproxy="corp",pod="corp-0",upstream="dc2"}', values: '1+0x3 0+0x7'}
+  alert_rule_test:
+  - {alertname: BindProxyUpstreamDistrusted, eval_time: 3m, exp_alerts: []}
+  - alertname: BindProxyUpstreamDistrusted
+    eval_time: 8m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, upstream: dc1}
+
 - name: a server whose certificate ends after 27 hours, and one that gets a new one in time
   interval: 1m
   input_series:

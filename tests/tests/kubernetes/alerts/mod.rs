@@ -21,8 +21,9 @@ const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 14] = [
+const LEFT_OUT: [(&str, &str); 15] = [
     ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `sick` shows its gauge"),
+    ("BindProxyUpstreamDistrusted", "needs a password backend that fails; the suite `openldap` shows its gauge"),
     (
         "BindProxyUpstreamCertificateExpiring",
         "needs a directory whose certificate ends; the suite `sick` shows its gauge",
