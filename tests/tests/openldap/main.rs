@@ -17,6 +17,7 @@ mod every_directory;
 mod first_sentence;
 mod hanging;
 mod key_exchange;
+mod manual;
 mod mistakes;
 mod not_poisoned;
 mod outage;
