@@ -47,6 +47,7 @@ fn every_metric_that_a_document_names_exists() {
         let words = text.split(|c: char| !(c.is_ascii_lowercase() || c == '_'));
         // A word that ends with `_` is the beginning of several names.
         for word in words.filter(|word| word.starts_with("bindproxy_") && !word.ends_with('_')) {
+            let word = word.trim_end_matches("_bucket");
             let exists = metrics.contains(&format!("`{word}`")) || operator.contains(&format!("\"{word}\""));
             assert!(exists, "{}: {word}", page.display());
         }
@@ -63,6 +64,14 @@ fn the_reference_of_the_configuration_is_current() {
         assert!(page.contains(told), "{told:?} is missing");
     }
     assert!(!page.lines().any(|row| row.split(" | ").nth(1) == Some("")), "a type is missing");
+}
+
+#[test]
+fn the_configuration_of_the_readme_is_good() {
+    let text = document("README.md");
+    let (_, rest) = text.split_once("```yaml\n").expect("the configuration on the page");
+    let (yaml, _) = rest.split_once("```").expect("its end");
+    config::load_text(yaml, Path::new(".")).expect("a good configuration");
 }
 
 #[test]
@@ -131,7 +140,27 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
         None => document.with_file_name(file),
     };
     let is_heading = |line: &str| line.starts_with('#') && anchor_of(line.trim_start_matches('#').trim()) == anchor;
-    path.exists() && (anchor.is_empty() || prose(&path).lines().any(is_heading))
+    let is_target = |line: &str| is_heading(line) || line.contains(&format!("<a id=\"{anchor}\">"));
+    path.exists() && (anchor.is_empty() || prose(&path).lines().any(is_target))
+}
+
+#[test]
+fn the_addresses_of_sections_that_have_moved_still_work() {
+    for link in [
+        "failed-binds.md#reading-the-state-of-accounts",
+        "failed-binds.md#the-reading-account",
+        "failed-binds.md#the-lockout-policy",
+        "failed-binds.md#soft-lockout",
+        "failed-binds.md#the-rules",
+        "failed-binds.md#which-password-is-sent",
+        "failed-binds.md#for-how-long-a-password-is-wrong",
+        "failed-binds.md#what-the-soft-lockout-counts",
+        "failed-binds.md#limits-of-the-soft-lockout",
+        "failed-binds.md#spraying",
+        "operations.md#commands",
+    ] {
+        assert!(leads_somewhere(&root().join("docs/how-it-works.md"), link), "{link}");
+    }
 }
 
 #[test]
