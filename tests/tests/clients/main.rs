@@ -10,5 +10,6 @@ mod jndi;
 mod ldap_utils;
 mod page;
 mod postfix;
+mod postgresql;
 mod python;
 mod sssd;

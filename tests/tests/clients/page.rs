@@ -10,9 +10,9 @@ use bindproxy_tests::slapd::Slapd;
 use serde_json::Value;
 
 /// The address of the proxy on the pages.
-const PROXY: &str = "ldaps://bindproxy.example.org";
+pub const PROXY: &str = "ldaps://bindproxy.example.org";
 /// The authority of its certificate.
-const AUTHORITY: &str = "/etc/ssl/certs/example-ca.pem";
+pub const AUTHORITY: &str = "/etc/ssl/certs/example-ca.pem";
 /// The password of the service accounts.
 pub const SERVICE_PASSWORD: &str = "SERVICE-PASSWORD";
 
