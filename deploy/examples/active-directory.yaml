@@ -18,6 +18,7 @@ serverTLS:
 upstreams:
 # Domain controllers forward failed logins to the PDC emulator, so it does not matter which one is used.
 # For a fixed server, write `host: dc1.corp.example` instead of `discover`.
+# The certificate that Samba makes for itself fails with caFile: see "Pinning a certificate" in docs/upstreams.md.
 - name: corp
   discover: {srv: _ldap._tcp.dc._msdcs.corp.example}
   port: 636

@@ -17,7 +17,7 @@ spec:
   - name: dc1
     host: dc1.corp.example
   limits:
-    maxConnectionAgeSeconds: 3600   # moves clients from old pods to new ones
+    maxConnectionAgeSeconds: 3600   # moves clients to new pods; one with a pool, such as Keycloak, can fail a login
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

@@ -1,5 +1,5 @@
 # Guesses are held back before they lock an account, and an old password costs one failed bind. For this the
-# pods read the state of accounts with an account of their own. docs/failed-binds.md lists the rights that it needs.
+# pods read the state of accounts with an account of their own. docs/account-state.md lists the rights that it needs.
 #
 #   kubectl apply -n mail -f soft-lockout.yaml
 #   kubectl wait -n mail bindproxy/corp --for=condition=AccountStateReadable --for=condition=LockoutSafe --timeout=2m

@@ -99,8 +99,7 @@ pub const ALLOWED: &[Allowed] = &[
             *case.step == Step::StartTls
                 && match difference {
                     Difference::Answers(..) => true,
-                    Difference::Identity([_, proxied]) => proxied.is_empty(),
-                    Difference::Others(_) | Difference::State(_) => false,
+                    Difference::Identity(_) | Difference::Others(_) | Difference::State(_) => false,
                 }
         },
     },
@@ -194,6 +193,8 @@ pub const ALLOWED: &[Allowed] = &[
     },
     // The generated steps leave it out, because it cannot be told from a password that is wrongly refused.
     Allowed { heading: "A password changed after a SASL login", applies: Applies::Always, explains: |_, _| false },
+    // The generated steps cannot seal. `samba/differences.rs` shows it with Samba's own client.
+    Allowed { heading: "Kerberos or NTLM with signing or sealing", applies: Applies::Always, explains: |_, _| false },
     Allowed {
         heading: "SASL EXTERNAL",
         applies: Applies::WithOwnIdentity,
