@@ -58,7 +58,7 @@ fn serve(mut client: TcpStream, server: &Endpoint, script: &dyn Script) -> io::R
     let (mut unread, mut chunk) = (Vec::new(), [0; 4096]);
     while let length @ 1.. = socket::read(&mut client, &mut chunk)? {
         unread.extend_from_slice(&chunk[..length]);
-        while let Some(peek) = frame::peek(&unread, MESSAGE_LIMIT).map_err(io::Error::other)?
+        while let Some(peek) = frame::peek_tolerant(&unread, MESSAGE_LIMIT).map_err(io::Error::other)?
             && peek.total <= unread.len()
         {
             let request = Request { octets: unread.drain(..peek.total).collect(), peek };
@@ -118,7 +118,7 @@ impl Request {
         let mut controls = &self.octets[self.peek.op_offset..];
         element::take(&mut controls).expect("the operation");
         let octets = request::message(self.message_id(), &[&request::bind(name, password), controls].concat());
-        Self { peek: frame::peek(&octets, MESSAGE_LIMIT).expect("a message").expect("a whole one"), octets }
+        Self { peek: frame::peek_tolerant(&octets, MESSAGE_LIMIT).expect("a message").expect("a whole one"), octets }
     }
 }
 

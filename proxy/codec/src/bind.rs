@@ -110,7 +110,7 @@ impl Bind {
 
     #[must_use]
     pub fn parsed(&self) -> Option<BindRequest<'_>> {
-        let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
+        let peek = frame::peek_tolerant(&self.octets, self.octets.len()).ok().flatten()?;
         bind_request::parse(&self.octets, &peek).ok()
     }
 
@@ -150,7 +150,7 @@ impl Bind {
     }
 
     fn changed(&self, change: impl FnOnce(&[u8], &Peek) -> Result<Vec<u8>, ElementError>) -> Option<Vec<u8>> {
-        let peek = frame::peek(&self.octets, self.octets.len()).ok().flatten()?;
+        let peek = frame::peek_tolerant(&self.octets, self.octets.len()).ok().flatten()?;
         change(&self.octets, &peek).ok()
     }
 

@@ -135,8 +135,7 @@ fn known_code(result: u32) -> ResultCode {
 
 fn encode(message_id: u32, operation: ProtocolOp) -> Vec<u8> {
     // Encoding owned values that are in range cannot fail. The test below covers every message, and a peer would reject
-    // an empty one.
-    // The library has no negative message IDs.
+    // an empty one. The library has no negative message IDs, so it encodes only the operation.
     edit::assemble(message_id, &rasn::ber::encode(&operation).unwrap_or_default(), std::iter::empty())
 }
 

@@ -174,9 +174,9 @@ mod tests {
     fn a_negative_message_id_is_written_as_it_came() {
         for id in [&[0x80][..], &[0xFF], &[0x80, 0], &[0x80, 0, 0, 1]] {
             let message = [&[0x30, 4 + id.len() as u8, 2, id.len() as u8], id, &[0x42, 0]].concat();
-            let id = frame::peek(&message, 100).unwrap().unwrap().message_id;
+            let id = frame::peek_tolerant(&message, 100).unwrap().unwrap().message_id;
             assert_eq!(assemble(id, &[0x42, 0], std::iter::empty()), message);
-            assert_eq!(frame::peek(&build::bind_response(id, 49, ""), 100).unwrap().unwrap().message_id, id);
+            assert_eq!(frame::peek_tolerant(&build::bind_response(id, 49, ""), 100).unwrap().unwrap().message_id, id);
             assert!(build::abandon(1, id).ends_with(&message[3..message.len() - 2]));
         }
     }

@@ -13,8 +13,7 @@ pub const PEEK_MAX_OCTETS: usize = 6 + 10 + 1;
 pub struct Peek {
     /// Size of the whole message, outer header included.
     pub total: usize,
-    /// RFC 4511 allows a request 1 to 2^31-1. Directories also take 0, and a negative one, which is here in two's
-    /// complement: some clients write 128 as one octet.
+    /// 0 to 2^31-1. [`peek_tolerant`] also returns a negative one, in two's complement.
     pub message_id: u32,
     /// The tag of the operation ([`crate::op`]).
     pub op: u8,
@@ -30,7 +29,7 @@ pub enum FrameError {
     /// The message is longer than `maxMessageBytes`.
     #[error("a message of {total} bytes is over the limit of {limit}")]
     TooLong { total: usize, limit: usize },
-    #[error("the message ID is not an integer of at most four octets")]
+    #[error("the message ID is not an integer between 0 and 2147483647")]
     BadMessageId,
     #[error("the message ends before its operation")]
     NoOperation,
@@ -44,13 +43,31 @@ pub enum FrameError {
 /// incomplete.
 #[inline]
 pub fn peek(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
+    peek_with(bytes, limit, MessageIds::OfTheRfc)
+}
+
+/// Like [`peek`], but also takes the message IDs that directories take against RFC 4511: an empty one, which is 0, and
+/// a negative one, as from a client that writes 128 as one octet.
+#[inline]
+pub fn peek_tolerant(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
+    peek_with(bytes, limit, MessageIds::OfDirectories)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MessageIds {
+    OfTheRfc,
+    OfDirectories,
+}
+
+#[inline]
+fn peek_with(bytes: &[u8], limit: usize, ids: MessageIds) -> Result<Option<Peek>, FrameError> {
     if let Some(window) = bytes.first_chunk::<PEEK_MAX_OCTETS>()
         && let Some(peek) = peek_usual(window)
         && peek.total <= limit
     {
         return Ok(Some(peek));
     }
-    peek_any(bytes, limit)
+    peek_any(bytes, limit, ids)
 }
 
 /// Fast path for the usual header: completely available, and the length of the message ID takes one octet. `None`
@@ -77,7 +94,7 @@ fn peek_usual(window: &[u8; PEEK_MAX_OCTETS]) -> Option<Peek> {
     (op_offset < total).then(|| Peek { total, message_id, op: window[op_offset], op_offset })
 }
 
-fn peek_any(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
+fn peek_any(bytes: &[u8], limit: usize, ids: MessageIds) -> Result<Option<Peek>, FrameError> {
     let Some(&tag) = bytes.first() else { return Ok(None) };
     if tag != element::SEQUENCE {
         return Err(FrameError::NotASequence { found: tag });
@@ -97,7 +114,7 @@ fn peek_any(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
         return Err(FrameError::BadMessageId);
     }
     let Some(id_length) = element::read_length(&bytes[start + 1..])? else { return Ok(None) };
-    if id_length.value > 4 {
+    if id_length.value > 4 || (id_length.value == 0 && ids == MessageIds::OfTheRfc) {
         return Err(FrameError::BadMessageId);
     }
     let id_start = start + 1 + id_length.octets;
@@ -106,8 +123,11 @@ fn peek_any(bytes: &[u8], limit: usize) -> Result<Option<Peek>, FrameError> {
         return Err(FrameError::NoOperation);
     }
     let (Some(id), Some(&op)) = (bytes.get(id_start..op_offset), bytes.get(op_offset)) else { return Ok(None) };
-    let message_id = element::integer(id).map_or(0, i32::cast_unsigned);
-    Ok(Some(Peek { total, message_id, op, op_offset }))
+    let message_id = element::integer(id).unwrap_or(0);
+    if message_id < 0 && ids == MessageIds::OfTheRfc {
+        return Err(FrameError::BadMessageId);
+    }
+    Ok(Some(Peek { total, message_id: message_id.cast_unsigned(), op, op_offset }))
 }
 
 #[cfg(test)]
@@ -132,7 +152,8 @@ mod tests {
         assert_eq!(peek(b"GET / HTTP/1.1", 100), Err(FrameError::NotASequence { found: b'G' }));
         assert_eq!(peek(&[0x30, 0x82, 1, 0], 100), Err(FrameError::TooLong { total: 260, limit: 100 }));
         assert_eq!(peek(&[0x30, 0x80], 100), Err(FrameError::Element(ElementError::IndefiniteLength)));
-        assert_eq!(peek(&[0x30, 9, 2, 5, 0, 0, 0, 0, 1, 0x42, 0], 100), Err(FrameError::BadMessageId));
+        assert_eq!(peek(&[0x30, 5, 2, 1, 0xFF, 0x42, 0], 100), Err(FrameError::BadMessageId));
+        assert_eq!(peek_tolerant(&[0x30, 9, 2, 5, 0, 0, 0, 0, 1, 0x42, 0], 100), Err(FrameError::BadMessageId));
         assert_eq!(peek(&[0x30, 3, 2, 1, 1], 100), Err(FrameError::NoOperation));
         assert_eq!(peek(&[0x30, 4, 2, 2, 1, 1], 100), Err(FrameError::NoOperation));
     }
@@ -155,8 +176,8 @@ mod tests {
         ];
         for (length, id) in lengths.iter().flat_map(|length| ids.iter().map(move |id| (length, id))) {
             let message = [&[0x30], *length, *id, &tail].concat();
-            assert_eq!(peek(&message, 1_000), peek_any(&message, 1_000), "{length:x?} {id:x?}");
-            assert_eq!(peek(&message, 30), peek_any(&message, 30), "{length:x?} {id:x?}");
+            assert_eq!(peek(&message, 1_000), peek_any(&message, 1_000, MessageIds::OfTheRfc), "{length:x?} {id:x?}");
+            assert_eq!(peek(&message, 30), peek_any(&message, 30, MessageIds::OfTheRfc), "{length:x?} {id:x?}");
         }
     }
 

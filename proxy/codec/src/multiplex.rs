@@ -169,7 +169,7 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
 
     /// Appends a request whose answer no client wants. It counts as an abandon until it is answered.
     pub fn clean_up(&mut self, request: &[u8], out: &mut Vec<u8>) {
-        let Ok(Some(peek)) = frame::peek(request, usize::MAX) else { return };
+        let Ok(Some(peek)) = frame::peek_tolerant(request, usize::MAX) else { return };
         let Some(rest) = request.get(peek.op_offset..peek.total) else { return };
         let id = self.next_id();
         edit::put_message_header(out, id, rest.len());
@@ -236,7 +236,7 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
             }
             self.passing.take_if(|passing| passing.left == 0);
         }
-        while let Some(peek) = frame::peek(rest, usize::MAX)? {
+        while let Some(peek) = frame::peek_tolerant(rest, usize::MAX)? {
             if rest.len() < peek.total && peek.total <= WHOLE_ANSWER_BYTES {
                 break;
             }

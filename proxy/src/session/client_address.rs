@@ -42,7 +42,7 @@ impl Session {
     pub(super) fn put_client_address(&mut self, request: &mut Vec<u8>) {
         let tells = self.tells_address();
         if let Some(client) = self.address.as_mut().filter(|client| tells && !client.speaks_v2)
-            && let Ok(Some(peek)) = frame::peek(request, usize::MAX)
+            && let Ok(Some(peek)) = frame::peek_tolerant(request, usize::MAX)
         {
             // The directory answers a request whose controls cannot be read.
             let _ = edit::put_control(request, &peek, oid::SESSION_TRACKING, client.control(&self.listener.name));

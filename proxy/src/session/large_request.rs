@@ -38,7 +38,7 @@ enum Room {
 impl Session {
     /// Returns the length of the next request if it is a large one.
     pub(super) fn large_request_length(&self) -> Option<usize> {
-        let peek = frame::peek(&self.client.unread, usize::MAX).ok().flatten()?;
+        let peek = frame::peek_tolerant(&self.client.unread, usize::MAX).ok().flatten()?;
         Some(peek.total).filter(|&total| total > READ_BYTES)
     }
 

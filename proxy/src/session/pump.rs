@@ -223,7 +223,7 @@ impl Session {
     /// Returns the deadline for the rest of the request at the start of `unread`. A long request gets more time,
     /// because it may come over a slow line.
     fn rest_deadline(&self) -> Tick {
-        let total = frame::peek(&self.client.unread, usize::MAX).ok().flatten().map_or(0, |peek| peek.total);
+        let total = frame::peek_tolerant(&self.client.unread, usize::MAX).ok().flatten().map_or(0, |peek| peek.total);
         let parts = 1 + u32::try_from(total / READ_BYTES).unwrap_or(u32::MAX);
         let timeout = self.worker.with_settings(|settings| settings.config.limits.message_timeout_seconds.duration());
         self.worker.now().after(timeout.saturating_mul(parts))

@@ -70,7 +70,7 @@ impl Session {
         let mut saw_bind = false;
         while self.operations.len() < max_pipelined && to_client.len() < MAX_OWN_ANSWER_BYTES {
             let rest = &octets[at..];
-            let peek = match frame::peek(rest, limit) {
+            let peek = match frame::peek_tolerant(rest, limit) {
                 Ok(None) => break,
                 Ok(Some(peek)) if rest.len() < peek.total => break,
                 Ok(Some(peek)) => peek,

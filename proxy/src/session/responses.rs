@@ -37,7 +37,7 @@ impl Session {
                 continue;
             }
             let rest = &octets[at..];
-            let peek = match frame::peek(rest, usize::MAX) {
+            let peek = match frame::peek_tolerant(rest, usize::MAX) {
                 Ok(Some(peek)) => peek,
                 Ok(None) => {
                     attached.hold_back(rest);

@@ -307,7 +307,7 @@ impl Connection {
     /// The next message; `None` when the server closed the connection in an orderly way.
     pub fn try_frame(&mut self) -> io::Result<Option<Frame>> {
         loop {
-            let peek = frame::peek(&self.pending, MESSAGE_LIMIT).map_err(io::Error::other)?;
+            let peek = frame::peek_tolerant(&self.pending, MESSAGE_LIMIT).map_err(io::Error::other)?;
             if let Some(peek) = peek
                 && self.pending.len() >= peek.total
             {

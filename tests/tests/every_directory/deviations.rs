@@ -20,7 +20,7 @@ fn a_message_id_that_is_not_positive() {
     let (wrong, right) = (request::bind(&dn, "wrong"), request::bind(&dn, "right"));
     let answers = |front: Endpoint, id: &[u8]| {
         let (mut client, mut answers) = (front.connect(), Vec::new());
-        client.send(&ber::sequence(&[&ber::element(2, id), &request::abandon(9)]));
+        client.send(&ber::sequence(&[&ber::element(2, id), &request::abandon(900)]));
         for operation in [&wrong, &right, &search, &search] {
             client.send(&ber::sequence(&[&ber::element(2, id), operation]));
             let result = std::iter::repeat_with(|| client.frame()).find(|frame| frame.is_final()).unwrap();

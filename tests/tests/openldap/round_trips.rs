@@ -17,8 +17,10 @@ const REST: Duration = Duration::from_millis(2_200);
 fn slapd() -> Option<Slapd> {
     let slapd = Slapd::start(&Settings::default())?;
     slapd.add_user("reader", "reader-password");
-    // OpenLDAP shows that changes can be read only if there was one.
-    slapd.modify(&slapd.add_user("changed", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);
+    // OpenLDAP shows that changes and failures can be read only if there was one.
+    let changed = slapd.add_user("changed", "former");
+    slapd.modify(&changed, &[(Change::Replace, "userPassword", &[b"present"])]);
+    assert_eq!(login(&slapd.endpoint(), &changed, "former"), 49);
     Some(slapd)
 }
 
@@ -56,8 +58,8 @@ fn the_operations_of_each_kind_of_login() {
         (&defaults, "a", [&["BIND a"], &["BIND a"], &["BIND a"], &[]]),
         (&protected.proxy, "b", [&first, &["BIND b"], &typing_error, &["SRCH b"]]),
     ];
-    for (proxy, user, expected) in cases {
-        let dn = slapd.add_user(user, "right");
+    // All are added first, because a failure just after a change is remembered only briefly, and without reads.
+    for (proxy, dn, expected) in cases.map(|(proxy, user, expected)| (proxy, slapd.add_user(user, "right"), expected)) {
         let logins = [
             ("first", "right", 0),
             ("usual", "right", 0),

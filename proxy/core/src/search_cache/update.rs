@@ -65,7 +65,7 @@ impl Answer {
     pub fn messages(&self) -> impl Iterator<Item = (&[u8], Peek)> {
         let mut rest = &*self.octets;
         std::iter::from_fn(move || {
-            let peek = frame::peek(rest, rest.len()).ok()??;
+            let peek = frame::peek_tolerant(rest, rest.len()).ok()??;
             Some((rest.split_off(..peek.total)?, peek))
         })
     }

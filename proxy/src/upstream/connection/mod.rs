@@ -277,7 +277,7 @@ impl UpstreamConnection {
     /// Returns the next complete message from the directory.
     async fn next_message(&mut self) -> Result<(Vec<u8>, Peek), ExchangeError> {
         loop {
-            if let Some(peek) = frame::peek(&self.unread, MAX_WHOLE_ANSWER_BYTES)?
+            if let Some(peek) = frame::peek_tolerant(&self.unread, MAX_WHOLE_ANSWER_BYTES)?
                 && self.unread.len() >= peek.total
             {
                 let rest = self.unread.split_off(peek.total);

@@ -189,7 +189,7 @@ impl SharedConnection {
             // A client may leave while its first page is on the way.
             open.connection.server_state = ServerState::Lasting;
             let search = build::base_search(1, "", &["1.1"], 0);
-            let Ok(Some(peek)) = frame::peek(&search, usize::MAX) else { return false };
+            let Ok(Some(peek)) = frame::peek_tolerant(&search, usize::MAX) else { return false };
             open.multiplexer.clean_up(&paged::ending(&search, &peek, b"").unwrap_or_default(), &mut open.requests);
             open.wake();
             true
@@ -366,7 +366,7 @@ impl Open {
         let mut at = 0;
         for _ in 0..most {
             // The session has checked that these are whole requests.
-            let Ok(Some(peek)) = frame::peek(&octets[at..], usize::MAX) else { return octets.len() };
+            let Ok(Some(peek)) = frame::peek_tolerant(&octets[at..], usize::MAX) else { return octets.len() };
             let request = &octets[at..at + peek.total];
             if peek.op == op::ABANDON_REQUEST {
                 let abandoned = self.multiplexer.abandon(queue, request, &peek);

@@ -40,12 +40,13 @@ enum Way {
 const WAYS: [Way; 4] = [Way::Directly, Way::Haproxy, Way::Defaults, Way::SoftLockout];
 
 /// Each kind of login, with the round trips that are wanted with the defaults and with the soft lockout.
-const KINDS: [(&str, [f64; 2]); 5] = [
+const KINDS: [(&str, [f64; 2]); 6] = [
     ("first login", [1.0, 2.0]),
     ("usual password", [1.0, 1.0]),
-    ("typing error", [1.0, 2.0]),
     ("usual password after 4 s", [1.0, 1.0]),
+    ("typing error", [1.0, 2.0]),
     ("old password", [0.0, 1.0]),
+    ("usual password after a failure", [1.0, 2.0]),
 ];
 
 /// A directory of its own, and one way to it.
@@ -107,10 +108,13 @@ impl Bench {
     fn monday(&mut self) -> Result<()> {
         let due = |user: usize| MONDAY.mul_f64(user as f64 / MONDAY_LOGINS as f64);
         let logins: Vec<_> = (0..MONDAY_LOGINS).map(|user| Login { due: due(user), user, is_right: true }).collect();
-        let mut direct = None;
+        let mut direct: Option<f64> = None;
         for way in WAYS {
             let site = Site::start(&self.yard, way, MONDAY_ROUND_TRIP)?;
             let mut ends = site.play(&logins)?;
+            let is_slow = |(_, taken): &(u32, Duration)| direct.is_some_and(|p99| taken.as_secs_f64() * 1e3 > p99);
+            let slow = ends.iter().filter(|end| is_slow(end)).count();
+            let last_slow = ends.iter().rposition(is_slow).map_or(Duration::ZERO, due);
             ends.sort_by_key(|(_, taken)| *taken);
             ensure!(ends.iter().all(|(code, _)| [0, BUSY].contains(code)), "a right password was refused");
             let [p50, p99] = [50, 99].map(|percent| ends[ends.len() * percent / 100].1.as_secs_f64() * 1e3);
@@ -120,7 +124,7 @@ impl Bench {
                 &format!("p99 ms, {way:?}"),
                 target,
                 p99,
-                format!("p50 {p50:.0} ms"),
+                format!("p50 {p50:.0} ms; {slow} above the direct p99, the last due at {last_slow:.1?}"),
             ));
             let busy = ends.iter().filter(|(code, _)| *code == BUSY).count() as f64;
             self.figures.push(Figure::single(
@@ -199,7 +203,8 @@ impl Site {
     fn round_trips(&self, user: usize) -> Result<Vec<f64>> {
         let pause = 5 * ROUND_TRIP;
         let mut trips = Vec::new();
-        for (rest, is_right) in [(pause, true), (pause, true), (pause, false), (REST, true), (DEVICE_PAUSE, false)] {
+        let logins = [(pause, true), (pause, true), (REST, true), (pause, false), (DEVICE_PAUSE, false), (pause, true)];
+        for (rest, is_right) in logins {
             sleep(rest);
             let (code, taken) = self.log_in(user, is_right)?;
             ensure!(code == if is_right { 0 } else { WRONG }, "a login got {code}");

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::ops::Range;
 use std::thread;
 
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::fixture::fixture;
 
@@ -28,6 +28,7 @@ fn a_hundred_thousand_refusals_from_as_many_addresses() {
             }
         });
     };
+    wait::until_true("the last line of the start", PATIENCE, || proxy.log().contains("bindproxy is ready"));
     let (watch, lines_before) = (Stopwatch::start(), proxy.log().lines().count());
     flood(0..10_000);
     let warm = proxy.process().data_bytes();
