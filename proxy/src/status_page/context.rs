@@ -11,9 +11,9 @@ use maud::{Markup, html};
 
 use super::Connect;
 use super::view::forms;
-use super::view::frame::Frame;
+use super::view::frame::{Frame, Logins};
 use super::visitor::{Entrance, Visitor};
-use crate::admin::api::AdminApi;
+use crate::admin::api::{AdminApi, UpstreamReport};
 use crate::config::StatusPage;
 use crate::logged_name::LoggedName;
 use crate::worker::settings::Settings;
@@ -47,10 +47,20 @@ impl Page {
         let report = self.api.status();
         let frame = Frame {
             cluster: report.cluster.map(|cluster| cluster.name),
-            logins_work: report.upstreams.is_empty() || report.upstreams.iter().any(|upstream| upstream.up),
+            logins: self.logins(&report.upstreams),
             now: i64::try_from(self.now().as_secs()).unwrap_or(i64::MAX),
         };
         (status, frame.around(title, visitor, contents)).into_response()
+    }
+
+    fn logins(&self, upstreams: &[UpstreamReport]) -> Logins {
+        let settings = self.settings.load();
+        let serves =
+            settings.targets.iter().any(|target| target.state.is_first_choice() && !target.state.is_in_doubt());
+        if serves || upstreams.is_empty() {
+            return Logins::Work;
+        }
+        if upstreams.iter().any(|upstream| upstream.up) { Logins::MayFail } else { Logins::Fail }
     }
 
     pub(super) fn found(&self, title: &str, visitor: &Visitor, contents: &Markup) -> Response {

@@ -6,9 +6,10 @@ use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::reading::check;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory as _;
 use bindproxy_tests::wait::{self, PATIENCE};
-use bindproxy_tests::{front, process};
+use bindproxy_tests::{front, ports, process};
 
 use crate::every_directory::pasted_names::run;
 
@@ -29,6 +30,36 @@ fn a_shortened_list_of_locks_never_says_nobody() {
     slapd.lock(&slapd.add_user("locked-now", "right"));
     let said = run(&proxy, &["offenders", "--locked"]);
     assert!(said.starts_with("locked-now is locked out"), "{said}");
+}
+
+#[test]
+fn all_spellings_of_a_dn_are_one_person() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let dn = slapd.add_user("spelled", "right");
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
+    for attribute in ["uid=", "userid=", "0.9.2342.19200300.100.1.1="] {
+        (0..3).for_each(|_| assert_eq!(login(&proxy.endpoint(), &dn.replace("uid=", attribute), "stale"), 49));
+    }
+    let offenders = run(&proxy, &["offenders"]);
+    assert!(offenders.contains("\nspelled ") && offenders.matches("spelled").count() == 1, "{offenders}");
+}
+
+#[test]
+fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let (dn, address) = (slapd.add_user("somebody", "right"), ports::free_address());
+    let configuration = Configuration::in_front_of(&slapd.endpoint());
+    let proxy = configuration.section("statusPage", &format!("address: '{address}'")).start();
+    let says_work = || {
+        let mut curl = Command::new("curl");
+        let page =
+            process::run(curl.arg("--cacert").arg(&proxy.authority().ca_file).arg(format!("https://{address}/status")));
+        page.contains(">work<")
+    };
+    wait::until_true("the first check", PATIENCE, says_work);
+    drop(slapd);
+    assert_eq!(login(&proxy.endpoint(), &dn, "right"), 52);
+    assert!(!says_work());
 }
 
 #[test]

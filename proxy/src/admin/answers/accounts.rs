@@ -92,7 +92,7 @@ pub(super) struct LockedEntry {
 pub(super) async fn locked(lookup: &DirectoryLookup) -> Result<Locked, String> {
     let own_time = DirectoryTime::of_unix(lookup.dialer.clock.since_1970());
     let asked = lookup.ask(|people, directory| people.locked(directory, own_time)).await?;
-    let (upstream, Found { directory, now, mut entries, truncated }) = asked;
+    let (upstream, Found { directory, now, mut entries, counts: _, truncated }) = asked;
     let mut seen = HashSet::new();
     entries.retain(|entry| seen.insert(entry.dn.clone()));
     if let Err(cause) = directory.readable

@@ -78,19 +78,26 @@ impl DirectoryLookup {
     }
 
     fn matches(&self, found: Found) -> Matches {
-        let Found { directory, now: _, entries, truncated } = found;
+        let Found { directory, now: _, entries, counts: _, truncated } = found;
         Matches { people: self.with_persons(entries), directory, truncated }
     }
 
-    /// Returns the people behind bind names, each with all of their names.
+    /// Returns the people behind bind names, each with the name that led to them and their usual ones.
     pub(crate) async fn owners(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
         let searches = |people: &People, directory: &Directory| {
             let owners = names.iter().filter_map(|name| people.owner_of(name, directory));
             owners.flat_map(|owner| owner.searches).collect()
         };
-        let (_, Found { directory, entries, .. }) = self.ask(searches).await?;
-        let people = self.with_persons(entries);
-        Ok(people.into_iter().map(|(entry, person)| (bind_names(&entry, &directory), person)).collect())
+        let (_, Found { directory, entries, counts, .. }) = self.ask(searches).await?;
+        let Some(reader) = &self.targets.reader else { return Ok(Vec::new()) };
+        let (mut entries, mut counts) = (entries.into_iter(), counts.into_iter());
+        let with_owner = |name: &String| {
+            let search = reader.people.owner_of(name, &directory)?;
+            let found: Vec<Entry> = entries.by_ref().take(counts.by_ref().take(search.searches.len()).sum()).collect();
+            let entry = search.owner(&found)?;
+            Some(([bind_names(entry, &directory), vec![name.clone()]].concat(), reader.people.person(entry)))
+        };
+        Ok(names.iter().filter_map(with_owner).collect())
     }
 
     pub(crate) fn with_persons(&self, entries: Vec<Entry>) -> Vec<(Entry, Person)> {

@@ -22,15 +22,22 @@ pub(in crate::status_page) fn content_security_policy() -> String {
 pub(in crate::status_page) struct Frame {
     /// The name of the cluster, if there is one.
     pub cluster: Option<String>,
-    /// True if a directory server answers.
-    pub logins_work: bool,
+    pub logins: Logins,
     /// In seconds since 1970.
     pub now: i64,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::status_page) enum Logins {
+    Work,
+    /// Every server that is in use is sick, or has just failed and does not count as down yet.
+    MayFail,
+    Fail,
+}
+
 impl Frame {
     pub(in crate::status_page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Markup) -> Markup {
-        let Self { cluster, logins_work, now } = self;
+        let Self { cluster, logins, now } = self;
         let cluster = cluster.as_deref();
         let body = html! {
             a.skip href="#answer" { "Skip to the answer" }
@@ -39,7 +46,7 @@ impl Frame {
                     a.brand href="/status" {
                         (SHIELD) "bindproxy" @if let Some(cluster) = cluster { " " small { (cluster) } }
                     }
-                    @if let Some(visitor) = visitor { (session(visitor, *logins_work)) }
+                    @if let Some(visitor) = visitor { (session(visitor, *logins)) }
                 }
             }
             main.wrap {
@@ -78,11 +85,15 @@ fn readable(unix_seconds: i64) -> String {
     rfc3339(unix_seconds).replace('T', " ").replace('Z', " UTC")
 }
 
-fn session(visitor: &Visitor, logins_work: bool) -> Markup {
+fn session(visitor: &Visitor, logins: Logins) -> Markup {
     html! {
         div.session {
             span.health {
-                @if logins_work { "Logins " b.good { "work" } } @else { b.bad { "No directory answers" } }
+                @match logins {
+                    Logins::Work => { "Logins " b.good { "work" } }
+                    Logins::MayFail => { "Logins " b.bad { "may fail" } }
+                    Logins::Fail => { b.bad { "No directory answers" } }
+                }
             }
             @if let Some(login) = &visitor.login { span { (login) } }
             @if visitor.can_sign_out {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth, UpstreamReason};
 
-use super::frame::Frame;
+use super::frame::{Frame, Logins};
 use super::overview::Overview;
 use crate::admin::api::{
     AccountReport, DayReport, DirectoryReport, ExplainedEntry, Explanation, LockedAccount, LockedAccounts, Offender,
@@ -222,7 +222,7 @@ fn shown_beside(
         can_sign_out: true,
     };
     let (title, contents) = overview.page(&visitor);
-    let frame = Frame { cluster: Some("mail/corp".to_owned()), logins_work: true, now: 1_797_516_501 };
+    let frame = Frame { cluster: Some("mail/corp".to_owned()), logins: Logins::Work, now: 1_797_516_501 };
     let html = frame.around(&title, Some(&visitor), &contents).into_string();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/status-page");
     std::fs::create_dir_all(&folder).unwrap();

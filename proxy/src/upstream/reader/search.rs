@@ -13,6 +13,7 @@ use crate::upstream::connection::UpstreamConnection;
 const TIME_LIMIT_EXCEEDED: u32 = 3;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 const ADMIN_LIMIT_EXCEEDED: u32 = 11;
+const INVALID_DN: u32 = 34;
 
 /// The answers of a directory to several searches.
 pub struct Found {
@@ -20,6 +21,8 @@ pub struct Found {
     /// The time of the searches, by the directory's clock.
     pub now: DirectoryTime,
     pub entries: Vec<Entry>,
+    /// How many of them each search has returned.
+    pub counts: Vec<usize>,
     /// True if the directory has more entries than it returned.
     pub truncated: bool,
 }
@@ -38,16 +41,17 @@ impl Reader {
         let deadline = self.deadline(limit);
         let directory = self.begin(connection, deadline).await?;
         let now = self.time_of(&connection.target.name, &directory);
-        let mut found = Found { now, entries: Vec::new(), truncated: false, directory };
+        let mut found = Found { now, entries: Vec::new(), counts: Vec::new(), truncated: false, directory };
         for search in searches(&found.directory) {
             let answer = self.search(connection, search, deadline).await?;
             match answer.code {
-                code::SUCCESS | code::NO_SUCH_OBJECT => {}
+                code::SUCCESS | code::NO_SUCH_OBJECT | INVALID_DN => {}
                 SIZE_LIMIT_EXCEEDED | TIME_LIMIT_EXCEEDED | ADMIN_LIMIT_EXCEEDED => found.truncated = true,
-                // A referral to another part of the directory, or a DN that is none.
+                // A referral to another part of the directory.
                 _ if !answer.entries.is_empty() => {}
                 code => return Err(ReadError::Failed(code)),
             }
+            found.counts.push(answer.entries.len());
             found.entries.extend(answer.entries);
         }
         Ok(found)
