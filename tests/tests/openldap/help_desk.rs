@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use bindproxy_tests::proxy::{Configuration, binary};
-use bindproxy_tests::reading::check;
+use bindproxy_tests::reading::{ask, check};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -34,7 +34,7 @@ fn a_shortened_list_of_locks_never_says_nobody() {
 
 #[test]
 fn all_spellings_of_a_dn_are_one_person() {
-    let Some(slapd) = Slapd::shared() else { return };
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let dn = slapd.add_user("spelled", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
     for attribute in ["uid=", "userid=", "0.9.2342.19200300.100.1.1="] {
@@ -42,6 +42,9 @@ fn all_spellings_of_a_dn_are_one_person() {
     }
     let offenders = run(&proxy, &["offenders"]);
     assert!(offenders.contains("\nspelled ") && offenders.matches("spelled").count() == 1, "{offenders}");
+    drop(slapd);
+    let (status, explained) = ask(&proxy, "spelled");
+    assert_eq!((status, explained["person"]["dn"].as_str()), (200, Some(&*dn)), "{explained}");
 }
 
 #[test]

@@ -45,6 +45,11 @@ impl Owners {
         }
     }
 
+    /// Returns the owner that was last found for a name, without asking a directory.
+    pub(super) fn remembered(&self, name: &NameKey) -> Option<Person> {
+        self.0.lock().get(name)?.1.clone()
+    }
+
     fn unknown(&self, devices: &[Offender], key_of: impl Fn(&[u8]) -> NameKey, now: Tick) -> Vec<String> {
         let mut known = self.0.lock();
         known.retain(|_, (at, _)| now.since(*at) < KEPT);

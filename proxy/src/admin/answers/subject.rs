@@ -78,11 +78,21 @@ impl Api {
             ([name], _) => named(vec![(*name).clone()], Fit::Exact),
             ([], []) => named(literal, Fit::Literal { similar: Vec::new() }),
             ([], [name]) => named(vec![name.clone()], Fit::Partial),
-            _ => {
-                let person = |dn: String| Person { login: login_of(&dn).into_owned(), dn, ..Person::default() };
-                Err(several(failed.into_iter().map(person).collect(), false))
-            }
+            _ => self.among_failed(failed, &part),
         }
+    }
+
+    /// Several names have failed that contain `part`. They are one person if a directory has said so earlier.
+    fn among_failed(&self, names: Vec<String>, part: &str) -> Result<Subject, Unresolved> {
+        let owner = |name: &String| {
+            let unknown = || Person { login: login_of(name).into_owned(), dn: name.clone(), ..Person::default() };
+            self.owners.remembered(&self.shared.gate.cache.name_key(name.as_bytes())).unwrap_or_else(unknown)
+        };
+        let mut seen = HashSet::new();
+        let people: Vec<Person> = names.iter().map(owner).filter(|person| seen.insert(person.dn.clone())).collect();
+        let [person] = &people[..] else { return Err(several(people, false)) };
+        let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
+        Ok(Subject { names, person: Some(person.clone()), fit, was_searched: false })
     }
 
     /// Returns the pasted name as a bind name, with its other spellings if clients have sent them.

@@ -43,10 +43,10 @@ pub(super) fn similar(title: &str, people: &[Person]) -> Markup {
 fn list(people: &[Person]) -> Markup {
     html! {
         table {
-            thead { tr { th { "Person" } th { "E-mail" } } }
+            thead { tr { th { "Person" } th { "E-mail or name in the directory" } } }
             tbody {
                 @for person in people {
-                    tr { td { (with_login(person)) } td { (shortened(person.mail.as_deref().unwrap_or_default())) } }
+                    tr { td { (with_login(person)) } td { (shortened(person.mail.as_deref().unwrap_or(&person.dn))) } }
                 }
             }
         }
