@@ -230,7 +230,7 @@ mod slow {
                 }
             };
             thread::scope(|scope| (0..4).for_each(|first| _ = scope.spawn(move || client(first))));
-            proxy.process().data_bytes()
+            proxy.process().resident_bytes()
         };
         let (before, after) = (flood(0..2_000), flood(2_000..passwords));
         println!("resident memory: {before} octets before the flood, {after} after it");

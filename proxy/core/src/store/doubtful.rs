@@ -2,7 +2,6 @@
 //!
 //! Such a server counts nothing, so withdrawing them costs an account no attempt that it would not have cost anyway.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::cache::BindCache;
@@ -28,9 +27,9 @@ pub struct DoubtfulFailure {
     in_record: Option<Box<AccountFact>>,
 }
 
-/// The doubtful failures of one server.
+/// The doubtful failures of one server. Any client can fill this with unknown names, and a map takes several times the memory.
 #[derive(Debug, Default)]
-pub struct DoubtfulFailures(HashMap<(NameKey, Digest), DoubtfulFailure>);
+pub struct DoubtfulFailures(Vec<DoubtfulFailure>);
 
 impl DoubtfulFailure {
     /// Returns the failure among the effects of one answer, unless the server has shown that it has the account.
@@ -61,15 +60,32 @@ impl DoubtfulFailure {
 
 impl DoubtfulFailures {
     pub fn add(&mut self, failure: DoubtfulFailure) {
-        let key = (failure.name, failure.digest);
-        let first_level = self.0.get(&key).map(|earlier| earlier.level);
-        if first_level.is_some() || (failure.level <= MAX_LEVEL && self.0.len() < MAX_FAILURES) {
-            self.0.insert(key, DoubtfulFailure { level: first_level.unwrap_or(failure.level), ..failure });
+        if self.0.len() < MAX_FAILURES {
+            self.0.push(failure);
         }
     }
 
-    pub fn append(&mut self, later: Self) {
-        later.0.into_values().for_each(|failure| self.add(failure));
+    pub fn append(&mut self, mut later: Self) {
+        if self.is_empty() {
+            *self = later;
+        } else {
+            self.0.append(&mut later.0);
+        }
+        self.keep_latest();
+    }
+
+    /// Keeps the latest failure of each password, with the level of its first.
+    fn keep_latest(&mut self) {
+        self.0.sort_unstable_by_key(|failure| (failure.name, failure.digest.0, failure.stamp));
+        self.0.dedup_by(|later, first| {
+            let is_same = (later.name, later.digest) == (first.name, first.digest);
+            if is_same {
+                (first.stamp, first.in_record) = (later.stamp, later.in_record.take());
+            }
+            is_same
+        });
+        self.0.retain(|failure| failure.level <= MAX_LEVEL);
+        self.0.truncate(MAX_FAILURES);
     }
 
     #[must_use]
@@ -80,10 +96,11 @@ impl DoubtfulFailures {
 
 impl<W> BindCache<W> {
     /// Ends the failures that `server` has caused without having their accounts, and the distrust that came of them.
-    pub fn withdraw_failures(&self, server: &Arc<str>, failures: DoubtfulFailures, now: Tick) -> Vec<StoreEffect> {
+    pub fn withdraw_failures(&self, server: &Arc<str>, mut failures: DoubtfulFailures, now: Tick) -> Vec<StoreEffect> {
+        failures.keep_latest();
         let max_ttl = self.policy.load().max_ttl;
         let mut effects = Vec::new();
-        for DoubtfulFailure { name, digest, stamp, level: _, in_record } in failures.0.into_values() {
+        for DoubtfulFailure { name, digest, stamp, level: _, in_record } in failures.0 {
             let stored = self.shard(&name).entries.fact(&name, &digest, max_ttl, now);
             // Another server may have refused the password since.
             let Some(stored) = stored.filter(|stored| stored.stamp == stamp) else { continue };
