@@ -117,6 +117,7 @@ fn a_computer_is_no_person() {
     samba.add_user("ottilie.k", "right");
     let attributes: [(&str, &[&[u8]]); 2] = [("objectClass", &[b"computer"]), ("sAMAccountName", &[b"OTTILIE-PC$"])];
     assert_eq!(samba.admin().ask(&request::add(&Samba::dn("OTTILIE-PC"), &attributes)).code(), 0);
-    assert!(sentence(&reading.proxy, "ottilie").starts_with("ottilie.k can log in."));
+    let said = sentence(&reading.proxy, "ottilie");
+    assert!(said.contains("Did you mean ottilie.k? ottilie.k can log in."), "{said}");
     assert_eq!(ask(&reading.proxy, "OTTILIE-PC$").1["person"]["login"], "OTTILIE-PC$");
 }
