@@ -15,7 +15,9 @@ use super::refusal::Refusal;
 pub(super) const ADDRESS_SEPARATOR: char = ' ';
 /// An administrator, or the replication, may remove the cause of a refusal at any time.
 const UNCOUNTED_RETRY: Duration = Duration::from_secs(5);
-/// Logins leave their turns only for this long after a success, and after one of them has waited in vain.
+/// Half the time that a bind waits for a read that it can do without.
+pub(super) const TURN_WAIT: Duration = Duration::from_millis(250);
+/// Logins leave their turns only for this long after a success, and after one of them has missed its turn.
 const PROVEN_FOR: Duration = Duration::from_secs(1);
 /// See [`Attempts::may_lack_account`].
 const FILLED_RETRY: Duration = Duration::from_secs(60);
@@ -49,8 +51,10 @@ enum Answer {
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, Tick)>,
-    /// When a login last gave up waiting for its turn.
+    /// When a login last gave up waiting for its turn, or would have.
     missed_turn_at: Option<Tick>,
+    /// When the logins that went without turns would have ended with them.
+    turns_end_at: Tick,
     /// True once any server has accepted it.
     is_known_good: bool,
     /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
@@ -77,6 +81,14 @@ impl Attempts {
 
     pub(super) fn missed_turn(&mut self, now: Tick) {
         self.missed_turn_at = Some(now);
+    }
+
+    /// Notes a login that went without its turn. While turns could not keep up, nobody has to find that out by waiting.
+    pub(super) fn skipped_turn(&mut self, taken: Duration, now: Tick) {
+        if now.until(self.turns_end_at) >= TURN_WAIT {
+            return self.missed_turn(now);
+        }
+        self.turns_end_at = self.turns_end_at.max(now).after(taken);
     }
 
     /// A password that was never right is not tried again. One that was may have met a lock or a replica that was behind.
@@ -186,6 +198,20 @@ mod tests {
         assert_eq!(attempts.permit("b", Others, Tick(501)), Permit::InTurn);
         attempts.accepted(&"a".into(), Tick(1_400));
         assert_eq!([1_499, 1_500].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
+    }
+
+    #[test]
+    fn turns_return_when_they_can_keep_up_and_not_before() {
+        let free_until = |every_ms: usize| {
+            let mut attempts = Attempts::default();
+            attempts.missed_turn(Tick(0));
+            (0..10_000).step_by(every_ms).map(Tick).find(|now| {
+                attempts.accepted(&"a".into(), *now);
+                attempts.skipped_turn(Duration::from_millis(40), *now);
+                attempts.permit("a", Preferred, *now) == Permit::InTurn
+            })
+        };
+        assert_eq!([4, 20, 40, 100].map(free_until), [None, None, Some(Tick(1_000)), Some(Tick(1_000))]);
     }
 
     #[test]

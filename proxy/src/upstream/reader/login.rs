@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
-use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, Permit};
+use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, Permit, TURN_WAIT};
 use super::coordinator::{Refused, Report};
 use super::refusal::Refusal;
 use super::surveys::Survey;
@@ -28,8 +28,6 @@ use crate::upstream::target::TargetAddress;
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.
 const REFUSAL_LIMIT: Duration = Duration::from_secs(3);
-/// Half the time that a bind waits for a read that it can do without.
-const TURN_WAIT: Duration = Duration::from_millis(250);
 
 /// The reading account with one password. A reload that changes neither keeps it.
 pub(super) struct Login {
@@ -141,8 +139,14 @@ impl Reader {
             return Ok(());
         }
         let (server, group) = (answerer(connection), self.group_of(&connection.target.name));
-        let (_turn, report) = self.take_turn(login, &server, group, deadline).await?.unzip();
-        self.send_login(connection, login, group, report.flatten(), deadline).await
+        let (turn, report) = self.take_turn(login, &server, group, deadline).await?.unzip();
+        let sent_at = login.clock.now();
+        self.send_login(connection, login, group, report.flatten(), deadline).await?;
+        if turn.is_none() {
+            let now = login.clock.now();
+            login.attempts.lock().skipped_turn(now.since(sent_at), now);
+        }
+        Ok(())
     }
 
     /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None` if
