@@ -276,12 +276,11 @@ impl Forwarded {
         }
         // A success that was sent in the same tick must not look like the later one.
         let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
-        let unseen = state.filter(|state| was_counted && was_changed_unseen(subject, state));
-        let unseen = unseen.map(|state| EventKind::ChangedUnseen(state.password_version));
+        let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(subject, state, at));
         // The next password must wait for the logins in flight, also if only this read shows the change.
         let has_logins = is_former || record.last_success().is_some();
         let changed = version.filter(|_| has_logins && record.last_version() != version).map(EventKind::Changed);
-        unseen.into_iter().chain(changed).chain([EventKind::Failed(failed)]).map(|kind| (kind, at)).collect()
+        unseen.into_iter().chain(changed.map(|kind| (kind, at))).chain([(EventKind::Failed(failed), at)]).collect()
     }
 
     /// Returns the failures of the account with this one, or 0 if the directory is known not to have counted it.
@@ -315,10 +314,14 @@ fn validity(
     if is_former && decide::is_settling(state) { Validity::Settling } else { Validity::ForTtl }
 }
 
-/// Returns true if a password that has failed was good under this same version, and nothing explains that.
-fn was_changed_unseen(Subject { record_key: _, record, password }: &Subject, state: &AccountState) -> bool {
-    let Some(good) = record.good_password(*password) else { return false };
-    !state.directory.spares_former_password()
-        && good.version == Some(state.password_version)
-        && record.failures_forgotten_at() < Some(good.at)
+/// Returns the change that a password shows by failing under the version under which it was good. If another one has
+/// succeeded since, the change came before that, and leaves the other one good.
+fn unseen_change(subject: &Subject, state: &AccountState, failed_at: Tick) -> Option<(EventKind, Tick)> {
+    let (record, version) = (&subject.record, state.password_version);
+    let good = record.good_password(subject.password).filter(|good| good.version == Some(version))?;
+    if state.directory.spares_former_password() || record.failures_forgotten_at() >= Some(good.at) {
+        return None;
+    }
+    let followed_at = record.last_success().filter(|at| *at > good.at);
+    Some((EventKind::ChangedUnseen(version), followed_at.unwrap_or(failed_at)))
 }

@@ -267,3 +267,15 @@ fn a_password_that_succeeds_under_the_version_that_refused_it_shows_that_changes
         assert_eq!(site.record().changed_unseen(site.state.password_version).is_some(), is_unseen);
     }
 }
+
+#[test]
+fn the_failure_of_a_password_that_another_has_followed_leaves_the_other_one_good() {
+    let mut site = Site::soft(OpenLdap, 2);
+    site.state.changed = PasswordChange::Hidden;
+    assert!(site.sends(1, "right"));
+    site.right = "next";
+    assert!(site.sends(1, "next"));
+    assert!(site.sends(2, "right"));
+    assert!(site.record().changed_unseen(site.state.password_version).is_some());
+    assert!(site.sends(1, "next"));
+}
