@@ -126,12 +126,23 @@ impl<'d> Fixture<'d> {
         }
     }
 
+    /// A proxy that takes a starved directory for one that is far away refuses before it reads the account. It takes the
+    /// client's next request after that.
+    fn login_and_read(&self, way: Way, name: &str, password: &str) -> (u32, Span) {
+        self.tap.timed(|| {
+            let mut client = self.connect(way);
+            let code = client.bind(name, password);
+            client.bind("", "");
+            code
+        })
+    }
+
     /// Tries a password under the DN while the account has another. Returns how long that took. The tap forgets it.
     pub(crate) fn login_while_renamed(&self, way: Way, password: &str) -> Span {
         let (rdn, parent) = self.dn().split_once(',').unwrap();
         let (other, mut admin) = (format!("{rdn}-x"), self.admin.lock());
         assert_eq!(admin.ask(&request::modify_dn(self.dn(), &other)).code(), 0);
-        let (code, span) = self.tap.timed(|| self.login(Way { name: 0, ..way }, password));
+        let (code, span) = self.login_and_read(way, self.name(Way { name: 0, ..way }), password);
         assert_ne!(code, 0);
         assert_eq!(admin.ask(&request::modify_dn(&format!("{other},{parent}"), rdn)).code(), 0);
         self.tap.take();
@@ -142,7 +153,7 @@ impl<'d> Fixture<'d> {
     /// see why they fail. The tap forgets them.
     pub(crate) fn let_others_leave(&self, way: Way) -> bool {
         let (users, mut admin) = (["a", "b", "c"].map(|letter| format!("{}{letter}x", self.user)), self.admin.lock());
-        let login = |user: &String| self.tap.timed(|| self.connect(way).bind(&self.directory.dn(user), user));
+        let login = |user: &String| self.login_and_read(way, &self.directory.dn(user), user);
         for user in &users {
             self.directory.add_user(&mut admin, user, user, None);
             login(user);

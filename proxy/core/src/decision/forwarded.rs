@@ -77,7 +77,11 @@ impl Forwarded {
     /// Returns true if the account must be read again, on the connection that has brought this answer.
     #[must_use]
     pub(super) fn needs_read(&self, verdict: &Verdict) -> bool {
-        let is_readable = if self.before.is_some() { self.before().is_some() } else { self.was_last_good };
+        let is_readable = match self.before.as_ref().map(|before| &before.found) {
+            Some(Found::Account(_)) => true,
+            Some(Found::Nobody | Found::Unreadable) => false,
+            Some(Found::Late) | None => self.was_last_good || self.was_good,
+        };
         self.reads_accounts && verdict.code() == code::INVALID_CREDENTIALS && is_readable
     }
 

@@ -1,7 +1,7 @@
 //! Promise A: nothing that passes the proxies locks the account. Where they cannot make sure, they do not say "safe".
 
 use super::Said;
-use super::history::{Event, History};
+use super::history::{Event, Failure, History};
 use crate::fixture::Place;
 use crate::setup::Rights;
 
@@ -19,7 +19,7 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     }
     // With a hidden counter, the proxies have only their own count, and a flush or a new password overrules it.
     let overruled = history.last(|event| matches!(event, Event::Flush | Event::Change(Place::Proxy)));
-    let before = history.failures.iter().rev().nth(1).map_or(0.0, |failure| failure.span.began);
+    let before = before_the_lock(history).map_or(0.0, |failure| failure.span.began);
     let lost_count = setup.rights == Rights::NoCounter && (history.forgot() > 0.0 || overruled > before);
     if setup.reserve.is_some() && history.knows_policy() && !lost_count {
         return Err("A: the account is locked".to_owned());
@@ -36,4 +36,13 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
         return Err("the account is locked, and bindproxy_lockout_safe was 1".to_owned());
     }
     Ok(())
+}
+
+/// Returns the last failure that left the account open. Of logins that were sent together, some may have met the lock.
+fn before_the_lock(history: &History) -> Option<&Failure> {
+    let mut failures = history.failures.iter().rev().skip(1);
+    match history.readings.last() {
+        Some((_, read)) if history.is_close_to_lock(1) => failures.find(|failure| failure.span.began < read.began),
+        Some(_) | None => failures.next(),
+    }
 }

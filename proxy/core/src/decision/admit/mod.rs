@@ -213,9 +213,11 @@ impl<W> Admit<'_, W> {
     fn note_change(&mut self, record_key: RecordKey, read: &Read) {
         let Some(version) = read.state().map(|state| state.password_version) else { return };
         let known =
-            Some(self.cache.record(record_key)).and_then(|record| record.last_success().and(record.last_version()));
-        if known.is_some_and(|known| known != version) {
-            self.effects.extend(self.cache.add_event(record_key, EventKind::Changed(version), self.now));
+            Some(self.cache.record(record_key)).and_then(|record| record.last_success().zip(record.last_version()));
+        if let Some((succeeded_at, _)) = known.filter(|(_, known)| *known != version) {
+            // The member that has seen the success may have a clock that is ahead.
+            let at = self.now.max(succeeded_at.after(ONE_TICK));
+            self.effects.extend(self.cache.add_event(record_key, EventKind::Changed(version), at));
         }
     }
 

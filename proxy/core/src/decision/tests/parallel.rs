@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::site::Site;
 use crate::account::Kind::{FreeIpa, OpenLdap};
+use crate::decision::Found;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
 use crate::decision::step::{FlowError, Happened, Output, Protection, RefusalReason, SlotResult, Step};
@@ -206,6 +207,21 @@ fn a_failure_that_a_flush_has_overtaken_still_makes_its_password_stale_to_the_bu
     assert!(bind.out.effects.iter().all(|effect| !matches!(effect, StoreEffect::Learned { .. })));
     site.fail_elsewhere(1);
     assert!(!site.sends(2, "old"));
+}
+
+#[test]
+fn the_refusal_of_a_good_password_is_followed_by_a_read_although_the_one_before_it_was_late() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.bind("a", "right");
+    site.bind("a", "guess");
+    site.found = Some(Found::Late);
+    let login = Bind::begin(&mut site, "a", "right").prepare(&mut site);
+    (site.found, site.right, site.counts) = (Some(Found::Nobody), "nobody has this name", false);
+    login.send(&mut site);
+    (site.found, site.right, site.counts) = (None, "right", true);
+    site.wait(3.0);
+    assert_eq!(site.scattered_guesses(), 2);
+    assert!(site.sends(1, "right"));
 }
 
 #[test]

@@ -148,6 +148,14 @@ fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
 }
 
 #[test]
+fn a_change_comes_after_the_login_before_it_even_by_a_clock_that_is_behind() {
+    let mut site = after_login(Site::reading(OpenLdap, 5));
+    site.change("new");
+    site.now.0 -= 3_100;
+    assert_eq!(site.bind("b", "right"), "read password read wait read send");
+}
+
+#[test]
 fn a_counter_that_is_late_is_read_twice_more() {
     for (site, reads) in [
         (Site { counts: false, ..Site::soft(DirectoryServer389, 5) }, &[0, 30, 120][..]),
