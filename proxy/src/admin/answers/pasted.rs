@@ -39,7 +39,9 @@ impl Pasted {
     /// Returns the ways in which a directory may have stored this name, the pasted one first.
     #[must_use]
     pub fn spellings(&self) -> Vec<String> {
-        spellings(&self.name)
+        // Active Directory takes a line feed for the last `/` of `corp.example/Users/alice`.
+        let is_path = !self.is_bind_name() && self.name.contains('/') && self.raw.trim().contains('\n');
+        spellings(&self.name).into_iter().chain(is_path.then(|| self.raw.trim().to_owned())).collect()
     }
 
     /// Returns the other ways to write the same person: `Alice Moreau` for `Moreau, Alice` and the reverse, and `alice`
@@ -139,6 +141,12 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_line_feed_in_a_path_may_be_part_of_the_name() {
+        assert_eq!(Pasted::new("a.test/Users\nalice\n").spellings(), ["a.test/Users alice", "a.test/Users\nalice"]);
+        assert_eq!(Pasted::new("Alice\nMoreau").spellings(), ["Alice Moreau"]);
+    }
 
     #[test]
     fn what_stands_around_a_name_is_removed() {
