@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::account_lock::AccountLock;
-use super::accounts::Read;
+use super::accounts::{LastRead, Read};
 use super::admit::{Admission, Admit, AdmitStep};
 use super::ask_owner::Permit;
 use super::forwarded::{Answered, Forwarded};
@@ -86,10 +86,10 @@ impl Flow {
     ) -> Begun<D::Ticket> {
         let (cache, now) = (driver.cache(), driver.now());
         out.effects = cache.align_twins(credential, now);
-        let mut reached_threshold = None;
+        let (last, mut reached_threshold) = (protection.check_after.and_then(|_| last_read(driver, credential)), None);
         let holds = |version: Option<_>, hits: u32| {
             let within = protection.check_after?;
-            let Some(last) = driver.accounts().last_read(&credential.name) else { return version.map(|_| false) };
+            let Some(last) = &last else { return version.map(|_| false) };
             // With its failure and with this try.
             reached_threshold = last.threshold.filter(|threshold| *threshold == hits.saturating_add(2));
             last.holds(version?, within, now)
@@ -473,6 +473,18 @@ impl Flow {
         self.abandon(driver.cache(), driver.now(), out);
         Step::Fail(error)
     }
+}
+
+/// Returns the last read of the name. It holds no password back that has succeeded under another name since it failed.
+fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead> {
+    let (cache, mut last) = (driver.cache(), driver.accounts().last_read(&credential.name)?);
+    if last.holds_stale_back
+        && let Some((record_key, record)) = cache.record_of(credential)
+    {
+        let password = cache.password_tags(record_key, driver.request().secret);
+        last.holds_stale_back = record.good_password(password).is_none();
+    }
+    Some(last)
 }
 
 fn waiter<D: Driver>(driver: &D, ticket: &mut Option<D::Ticket>) -> D::Waiter {

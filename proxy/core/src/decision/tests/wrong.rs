@@ -128,6 +128,20 @@ fn a_stale_password_without_room_causes_no_read_for_each_try() {
 }
 
 #[test]
+fn a_stale_password_that_has_succeeded_under_another_name_is_no_longer_held_back() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.change_just_now("new");
+    site.bind("a", "early");
+    site.fail_elsewhere(2);
+    site.wait(11.0);
+    assert_eq!([site.bind("a", "early"), site.bind("a", "early")], ["password read wrong", "remembered"]);
+    site.unlock();
+    site.right = "early";
+    assert!(site.bind("b", "early").ends_with("send"));
+    assert!(site.sends(1, "early"));
+}
+
+#[test]
 fn a_password_that_has_failed_for_days_is_tried_once_it_is_set_again() {
     let mut site = Site::soft(OpenLdap, 5);
     for _ in 0..10 {
