@@ -263,6 +263,13 @@ impl Slapd {
         self.process.log().lines().filter(|logged| logged.ends_with(&line)).count()
     }
 
+    /// Those of [`Self::binds`] that got 49. Unlike [`Self::failures`], no success clears them.
+    pub fn refused_binds(&self, dn: &str) -> usize {
+        let (log, bind) = (self.log(), format!(" BIND dn=\"{dn}\" method=128"));
+        let operations = log.lines().filter_map(|line| Some(line.strip_suffix(&bind)?.split_once("conn=")?.1));
+        operations.filter(|operation| log.contains(&format!("conn={operation} RESULT tag=97 err=49 "))).count()
+    }
+
     /// How many lines of the log contain `text`.
     pub fn logged(&self, text: &str) -> usize {
         self.process.log().lines().filter(|line| line.contains(text)).count()

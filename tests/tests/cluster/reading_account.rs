@@ -26,19 +26,18 @@ fn one_member_tries_a_wrong_password() {
     let all_have = |result| lab.pods().iter().all(|pod| surveys(pod, result) > 0);
     wait::until_true("each member to have logged in", SOON, || all_have("the state of accounts"));
     lab.pods().iter().for_each(Pod::wait_until_heard);
-    let before = slapd().binds(&reader);
 
     std::fs::rename(files.write("next.password", "wrong"), password).unwrap();
     lab.pods().iter().for_each(|pod| pod.process().signal(Signal::HUP));
     wait::until_true("each member to know", SOON, || all_have(REFUSED));
-    assert_eq!((slapd().binds(&reader) - before, slapd().failures(&reader)), (1, 1));
+    assert_eq!(slapd().refused_binds(&reader), 1);
 
     lab.wait_until_equal(1.0, SOON);
     lab.pod_mut(0).stop();
     let told = surveys(lab.pod(0), REFUSED);
     lab.pod_mut(0).start();
     wait::until_true("a member that joins to know", SOON, || surveys(lab.pod(0), REFUSED) > told);
-    assert_eq!((slapd().binds(&reader) - before, slapd().locked(&reader)), (1, false));
+    assert_eq!((slapd().refused_binds(&reader), slapd().locked(&reader)), (1, false));
 }
 
 #[test]

@@ -57,15 +57,14 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_told() {
         assert!((1..=2).contains(&failures) && !slapd.locked(&alice), "slapd counted {failures} failures");
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0), "the owner, after the guesses");
 
-        // By the log, because a pod that gets the Secret later still logs in, and that clears the counter.
-        let refusals = || slapd.logged("RESULT tag=97 err=49");
-        let (before, refused_guesses) = (proxies.incarnations(), refusals());
+        let before = proxies.incarnations();
         let watch = Stopwatch::start();
         credentials("wrong");
         let told = proxies.reason("AccountStateReadable", "False", "CredentialsRefused");
         figures::record_seconds("a wrong Secret: until AccountStateReadable is False", watch.elapsed());
         assert!(told.message.contains("the username in Secret reader with result 49"), "{}", told.message);
-        let refused = refusals() - refused_guesses;
+        // A pod that gets the Secret later still logs in, and that clears the counter.
+        let refused = slapd.refused_binds(&reader);
         assert!((1..=PODS).contains(&refused) && !slapd.locked(&reader), "each pod tries once: {refused} failures");
         proxies.condition("Ready", "True");
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0), "logins go on");
