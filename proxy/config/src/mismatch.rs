@@ -31,13 +31,22 @@ pub(super) struct Fields<'s> {
     pub(super) is_optional: bool,
 }
 
+impl Fields<'_> {
+    /// Returns true if `mode` means "off", and only leaving the section out does that.
+    pub(super) fn lacks_mode_for_off(&self, mode: &Node) -> bool {
+        let means_off = |node: &Node| on_or_off(node) == Some(false);
+        let mut choices = self.choices.iter().flat_map(|(_, choices)| choices);
+        self.is_optional && means_off(mode) && !choices.any(|choice| means_off(&Node::Text((*choice).to_owned())))
+    }
+}
+
 /// Returns the remedy for an unknown field whose name is the result of a slip in the syntax.
 pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
     if name.contains(NO_BREAK_SPACES) {
         return Some("replace the no-break spaces in this line by plain ones".to_owned());
     }
-    if let Some(field) = without_space(name).filter(|field| fields.names.contains(field)) {
-        return Some(format!("write a space after `{field}:`"));
+    if let Some(remedy) = separator(name, fields) {
+        return Some(remedy);
     }
     if name.contains('=') {
         return Some("put the whole DN before it in quotes: between `{` and `}`, a comma ends a value".to_owned());
@@ -46,18 +55,62 @@ pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
     is_group.then(|| "write the number before it without a comma: between `{` and `}`, that ends a value".to_owned())
 }
 
+/// Returns the remedy for a known field that YAML has not separated from its value.
+fn separator(text: &str, fields: &Fields<'_>) -> Option<String> {
+    if let Some(field) = without_space(text).filter(|field| fields.names.contains(field)) {
+        return Some(format!("write a space after `{field}:`"));
+    }
+    let field = text.split_once('=')?.0.trim_end();
+    fields.names.contains(&field).then(|| format!("write `{field}: ` in place of `{field}=`"))
+}
+
+/// Returns what a person means by a value such as `off`.
+fn on_or_off(node: &Node) -> Option<bool> {
+    match node {
+        Node::Bool(is_on) => Some(*is_on),
+        Node::Text(text) => match text.to_ascii_lowercase().as_str() {
+            "yes" | "on" | "y" | "true" | "enabled" => Some(true),
+            "no" | "off" | "n" | "false" | "disabled" => Some(false),
+            _ => None,
+        },
+        Node::Null | Node::Integer(_) | Node::Float(_) | Node::List(_) | Node::Map(_) => None,
+    }
+}
+
+pub(super) fn turning_off(section: &str) -> String {
+    format!("remove the whole of `{section}` to turn it off")
+}
+
+/// Returns the remedy for the unknown field `name`, which is spelled nearly as `known`. `None` if it means the opposite.
+pub(super) fn misspelling(name: &str, known: &str) -> Option<String> {
+    let bound = |name: &str| ["min", "max"].into_iter().find(|bound| name.to_lowercase().starts_with(bound));
+    if bound(name).is_some() && bound(name) != bound(known) {
+        return None;
+    }
+    match unit_of(known) {
+        Some(unit) if unit_of(name) != Some(unit) => Some(format!("write `{known}`, with the value in {unit}")),
+        Some(_) | None => Some(format!("write `{known}`")),
+    }
+}
+
+fn unit_of(name: &str) -> Option<&'static str> {
+    let units = ["milliseconds", "microseconds", "seconds", "kilobytes", "megabytes", "kbytes", "mbytes", "bytes"];
+    units.into_iter().find(|unit| name.to_lowercase().contains(unit.trim_end_matches('s')))
+}
+
 /// Returns the remedy for `enabled` and its like in the section `section`, which has no such field.
 pub(super) fn switch(section: &str, name: &str, value: &Node, fields: &Fields<'_>) -> Option<String> {
-    let is_on = match (name, value) {
-        ("enabled" | "enable" | "active", Node::Bool(is_on)) => *is_on,
-        ("disabled" | "disable", Node::Bool(is_off)) => !is_off,
+    let is_on = match name {
+        "enabled" | "enable" | "active" => on_or_off(value)?,
+        "disabled" | "disable" => !on_or_off(value)?,
         _ => return None,
     };
-    if fields.is_optional && !is_on {
-        return Some(format!("remove the whole of `{section}` to turn it off"));
+    let is_optional = fields.is_optional || section.ends_with(']');
+    if is_optional && !is_on {
+        return Some(turning_off(section));
     }
-    if fields.is_optional {
-        let alone = if fields.may_be_empty {
+    if is_optional {
+        let alone = if fields.is_optional && fields.may_be_empty {
             format!("; without other fields, write `{section}: {{}}`")
         } else {
             String::new()
@@ -77,18 +130,21 @@ pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -
     };
     let modes = fields.choices.iter().find_map(|(field, choices)| (*field == "mode").then_some(choices));
     let remedy = match (name, node) {
-        (_, Node::Text(text)) if let Some(field) = without_space(text).filter(|field| fields.names.contains(field)) => {
-            format!("write a space after `{field}:`")
-        }
+        (_, Node::Text(text)) if let Some(remedy) = separator(text, fields) => remedy,
         (Some(name), Node::Text(text)) if let Some(line) = chosen(text) => format!("write `{name}: {{{line}}}`"),
         (Some(name), Node::Text(text)) if fields.names.contains(&"address") && text.parse::<SocketAddr>().is_ok() => {
             format!("write `{name}: {{address: \"{text}\"}}`")
         }
+        (Some(name), _) if let Some(is_on) = on_or_off(node).filter(|_| fields.names.contains(&"enabled")) => {
+            format!("write `{name}: {{enabled: {is_on}}}`")
+        }
+        (Some(_), _) if on_or_off(node) == Some(false) && (fields.is_optional || modes.is_none()) => {
+            "remove the field".to_owned()
+        }
         (Some(name), Node::Text(_) | Node::Bool(_)) if let Some(modes) = modes => {
             format!("write `{name}: {{mode: …}}` with {}", one_of(modes))
         }
-        (Some(name), Node::Bool(true)) if fields.may_be_empty => format!("write `{name}: {{}}`"),
-        (Some(_), Node::Bool(false)) => "remove the field".to_owned(),
+        (Some(name), _) if on_or_off(node) == Some(true) && fields.may_be_empty => format!("write `{name}: {{}}`"),
         _ => "write `field: value` lines below it".to_owned(),
     };
     (format!("expected fields, found {}", node.describe()), remedy)
@@ -136,13 +192,13 @@ pub(super) fn not_a_text(node: &Node) -> Explained {
 
 pub(super) fn not_a_bool(node: &Node) -> Explained {
     let found = node.describe();
-    let Node::Text(text) = node else {
+    let Node::Text(_) = node else {
         return (format!("{found} is neither true nor false"), "write `true` or `false`".into());
     };
-    let remedy = match text.to_ascii_lowercase().as_str() {
-        "yes" | "on" | "y" | "true" => "write `true`",
-        "no" | "off" | "n" | "false" => "write `false`",
-        _ => "write `true` or `false`",
+    let remedy = match on_or_off(node) {
+        Some(true) => "write `true`",
+        Some(false) => "write `false`",
+        None => "write `true` or `false`",
     };
     (format!("{found} is neither true nor false in YAML 1.2"), remedy.into())
 }

@@ -140,8 +140,12 @@ impl<'s> Walker<'s> {
         }
     }
 
-    /// Notes a section that is named, and off because nothing stands below it.
+    /// Notes a section or a protection that is named, and off because it has no value.
     fn note_empty(&mut self, path: &str, name: &str, schema: &'s Value) {
+        if name == "tls" || name.ends_with("File") || matches!(self.kind(schema), Kind::Bool) {
+            let cause = "it has no value, and counts as not written";
+            return self.empty_sections.push(Problem::new(path, cause, "write one, or remove the line"));
+        }
         let Kind::Object(properties) = self.kind(schema) else { return };
         let Fields { may_be_empty, is_optional: true, .. } = self.fields(properties, schema) else { return };
         let on = if may_be_empty { format!("write `{name}: {{}}`") } else { "write its fields".to_owned() };
@@ -185,6 +189,11 @@ impl<'s> Walker<'s> {
                 self.note_empty(&here, name, schema);
                 continue;
             }
+            if name == "mode" && self.fields(properties, section).lacks_mode_for_off(node) {
+                let _ = self.refuse(&here, "no mode turns it off".into(), mismatch::turning_off(path));
+                object.insert(name.clone(), self.placeholder(schema));
+                continue;
+            }
             match self.fit(&here, node, schema) {
                 Some(value) => drop(object.insert(name.clone(), value)),
                 None if required.contains(&name.as_str()) => {
@@ -226,10 +235,12 @@ impl<'s> Walker<'s> {
             remedy
         } else if let Some(remedy) = mismatch::switch(section, name, value, &fields) {
             remedy
-        } else if let Some(near) = nearest(name, properties.keys().map(String::as_str)) {
+        } else if let Some(near) = nearest(name, properties.keys().map(String::as_str))
+            && let Some(remedy) = mismatch::misspelling(name, near)
+        {
             // The misspelt field is probably this one, so the rules must not report it as missing.
             self.unreadable.push(field(path, near));
-            format!("write `{near}`")
+            remedy
         } else {
             match self.homes_of(name) {
                 homes if homes.is_empty() || homes.len() > 2 => other,

@@ -199,11 +199,16 @@ async fn upstream(
     let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
     if let Some((settings, policy)) = soft_lockout.zip(directory.and_then(|directory| directory.policy())) {
         let (threshold, budget) = (policy.max_failures, policy.budget(settings.reserve));
+        let (result, scope) = if targets.in_shadow {
+            (CheckResult::Warning, "only without shadow mode: ")
+        } else {
+            (CheckResult::Good, "")
+        };
         findings.push(Finding {
-            result: CheckResult::Good,
+            result,
             about: format!("budget at {}", target.name),
             message: Some(format!(
-                "a good password is always sent and a wrong one never; of {threshold} failures, new passwords may cause \
+                "{scope}a good password is always sent and a wrong one never; of {threshold} failures, new passwords may cause \
                  {budget} and stale ones {}, and one more after a change or a flush unless that locks",
                 budget.saturating_sub(1).max(1)
             )),

@@ -27,10 +27,38 @@ fn a_section_that_is_named_and_off_gets_a_warning_unless_it_ends_an_earlier_one(
 }
 
 #[test]
+fn a_protection_without_a_value_or_in_shadow_mode_gets_a_warning() {
+    for (text, expected) in [
+        (format!("{BASE}admin:\n  tokenFile:\n"), "admin.tokenFile: it has no value"),
+        (BASE.replace("name: a,", "name: a, requireTLS: ,"), "listeners[0].requireTLS: it has no value"),
+        (BASE.replace("name: b,", "name: b, tls: ,"), "upstreams[0].tls: it has no value"),
+        (format!("{BASE}cache: {{mode: Shadow}}\ndirectory: {{}}\nsoftLockout: {{}}"), "softLockout: it is off"),
+        (
+            BASE.replace("name: a,", "name: a, cacheMode: Shadow,") + "spraying: {mode: Refuse}",
+            "spraying.mode: it is off",
+        ),
+    ] {
+        let warnings = Folder::new().load(&text).unwrap().warnings;
+        assert!(warnings.iter().any(|warning| warning.to_string().starts_with(expected)), "{text}: {warnings:?}");
+    }
+}
+
+#[test]
 fn advice_leads_to_what_was_meant() {
     for (written, advice) in [
         ("directory: {}\nsoftLockout: {enabled: true}", "write `softLockout: {}`"),
         ("spraying: {enabled: false}", "remove the whole of `spraying` to turn it off"),
+        ("spraying: {mode: Off}", "remove the whole of `spraying` to turn it off"),
+        ("spraying: off", "remove the field"),
+        ("softLockout: off", "remove the field"),
+        ("directory: {}\nsoftLockout: {enabled: no, reserve: 3}", "remove the whole of `softLockout` to turn it off"),
+        ("sources: [{cidr: 10.0.0.0/8, name: a, enabled: false}]", "remove the whole of `sources[0]` to turn it off"),
+        ("upstreamPolicy: {healthCheck: off}", "write `healthCheck: {enabled: false}`"),
+        ("upstreamPolicy: {minConnections: 5}", "remove it, or write one of"),
+        ("cache: {minTTLSeconds: 5}", "remove it, or write one of"),
+        ("limits: {idleTimeoutMilliseconds: 500}", "write `idleTimeoutSeconds`, with the value in seconds"),
+        ("cache: {answerDelaySeconds: 2}", "with the value in milliseconds"),
+        ("cache:\n  ttlSeconds=600", "write `ttlSeconds: ` in place of `ttlSeconds=`"),
         ("cache: {enabled: false}", "write `mode` with one of"),
         ("upstreamPolicy: {enabled: false}", "move it to `upstreamPolicy.healthCheck.enabled`"),
         ("cache: {reserve: 2}", "if you mean `softLockout.reserve`, move it there; else remove it"),

@@ -25,7 +25,7 @@ use std::collections::HashSet;
 use super::cidr::{Cidr, CidrError};
 use super::limit::MAX_COMPARED_ITEMS;
 use super::problem::Report;
-use super::{Cache, Config};
+use super::{Cache, CacheMode, Config, SprayingMode};
 
 /// Checks every rule of `config`, whose paths must be absolute.
 pub(crate) fn check(config: &Config, report: &mut Report) {
@@ -41,6 +41,7 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
     if let Some(settings) = &config.soft_lockout {
         directory::soft_lockout(settings, config, report);
     }
+    shadow_mode(config, report);
     if let Some(settings) = &config.search_cache {
         search_cache::check(settings, config, report);
     }
@@ -61,6 +62,22 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
             "cache.keyFile is missing",
             "write the current key's file as cache.keyFile, or remove this field",
         );
+    }
+}
+
+/// Warns of the protections that the file names and shadow mode turns off.
+fn shadow_mode(config: &Config, report: &mut Report) {
+    let in_shadow = config.listeners.iter().filter(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow));
+    let listeners: Vec<&str> = in_shadow.map(|listener| listener.name.as_str()).collect();
+    if listeners.is_empty() {
+        return;
+    }
+    let refuses_sprays = config.spraying.as_ref().is_some_and(|spraying| spraying.mode == SprayingMode::Refuse);
+    for (path, is_named) in [("softLockout", config.soft_lockout.is_some()), ("spraying.mode", refuses_sprays)] {
+        if is_named {
+            let cause = format!("it is off at the listeners in shadow mode ({})", listeners.join(", "));
+            report.warning(path, &["cache.mode"], cause, "write `Enforce` in place of `Shadow` to turn it on");
+        }
     }
 }
 
