@@ -61,6 +61,21 @@ fn a_part_of_a_name_flushes_nobody() {
 }
 
 #[test]
+fn a_pasted_list_of_people_is_a_choice() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    let [one, other] = ["listed-one", "listed-two"].map(|login| {
+        let dn = directory.add_user(login, "right");
+        directory.modify(&dn, &[(Change::Replace, "mail", &[format!("{login}@mail.example").as_bytes()])]);
+        dn
+    });
+    for list in ["One <listed-one@mail.example>; Two <listed-two@mail.example>", &format!("dn: {one}\n\ndn: {other}\n")]
+    {
+        let (_, said) = ask(&reading.proxy, list);
+        assert_eq!([0, 1].map(|place| said["people"][place]["login"].clone()), ["listed-one", "listed-two"], "{said}");
+    }
+}
+
+#[test]
 fn an_address_or_a_bind_name_that_nobody_has_gets_a_suggestion_and_no_answer() {
     let Some((directory, reading)) = start(&[]) else { return };
     let dn = directory.add_user("jberg", "right");

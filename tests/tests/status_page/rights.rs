@@ -2,8 +2,10 @@
 
 use std::process::Command;
 
-use bindproxy_tests::process;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ports, process};
 
 use crate::{Fixture, OLD_PASSWORD};
 
@@ -91,6 +93,18 @@ fn only_some_may_read_and_only_some_may_forget() {
     let token = flusher.token("/status/forget?name=alice-rights");
     assert_eq!(forget(&token, &["Sec-Fetch-Site: cross-site"]), 403);
     assert_eq!(forget(&token, &[]), 200);
+}
+
+#[test]
+fn a_sign_in_says_that_the_directory_is_down() {
+    let Some(fixture) = Fixture::open("down") else { return };
+    let [open, closed] =
+        [fixture.slapd.endpoint().socket_address(), ports::free_address()].map(|it| format!("port: {}", it.port()));
+    fixture.proxy.write_text(&std::fs::read_to_string(fixture.proxy.file()).unwrap().replace(&open, &closed));
+    fixture.proxy.reload();
+    wait::until_true("the reload", PATIENCE, || login(&fixture.proxy.endpoint(), &fixture.alice, "new") == 52);
+    let (status, answer) = Visitor::new(&fixture).sign_in("viewer-down", "right");
+    assert!(status == 503 && answer.contains("The directory does not answer, so nobody can sign in"), "{answer}");
 }
 
 #[test]

@@ -40,7 +40,10 @@ impl DirectoryLookup {
             return Err("write `directory` in the configuration, so that bindproxy can read accounts".to_owned());
         };
         let permits = Permits::new(u32::MAX);
-        for target in self.targets.iter().filter(|target| target.state.is_up()) {
+        let mut servers: Vec<_> = self.targets.iter().filter(|target| target.state.is_up()).collect();
+        // An empty replica would say that nobody has the name, and that nobody is locked.
+        servers.sort_by_cached_key(|target| !target.state.is_first_choice());
+        for target in servers {
             let Some(permit) = permits.try_take() else { continue };
             let searches = |directory: &Directory| searches(&reader.people, directory);
             match unpooled_reads::ask(&self.dialer, target, permit, reader, searches, self.limit).await {

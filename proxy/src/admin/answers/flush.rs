@@ -110,7 +110,10 @@ fn without_match(who: &Pasted, subject: &Subject) -> Option<String> {
     let name = shortened(&who.name);
     let said = match subject.was_searched {
         true => format!("No account has the name {name}, and no failure of it is remembered."),
-        false => format!("No failure of the name {name} is remembered."),
+        false => format!(
+            "No failure of the name {name} is remembered. No directory could be asked whose name it is, so write the \
+             login, or the name that the client sends."
+        ),
     };
     match &subject.fit {
         Fit::Exact => None,

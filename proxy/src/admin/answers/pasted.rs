@@ -1,5 +1,7 @@
 //! Reads a name as people paste it from a mail, a ticket or a spreadsheet.
 
+use std::collections::HashSet;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
@@ -16,19 +18,20 @@ pub struct Pasted {
     pub raw: String,
     /// Without what stands around the name, in NFC.
     pub name: String,
+    /// The DNs or addresses in it, if there are several.
+    pub listed: Vec<String>,
 }
 
 impl Pasted {
     #[must_use]
     pub fn new(raw: &str) -> Self {
         let visible: String = raw.chars().filter(|c| !is_invisible(*c)).collect();
-        let visible = logged_dn(&visible).or_else(|| ldif_value(&visible)).unwrap_or(visible);
-        let name = address(bare(&visible));
+        let mut listed = names_in(&visible);
+        let name = if listed.len() == 1 { listed.remove(0) } else { visible };
         // Directories disagree about the spaces inside a DN.
-        let name =
-            if name.contains('=') { name.to_owned() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") };
+        let name = if name.contains('=') { name } else { name.split_whitespace().collect::<Vec<_>>().join(" ") };
         let name = if name.is_empty() { raw.to_owned() } else { composed(&name) };
-        Self { raw: raw.to_owned(), name }
+        Self { raw: raw.to_owned(), name, listed }
     }
 
     /// Returns true for a DN, or a name of Active Directory with its domain. A mail address may be one too.
@@ -105,25 +108,57 @@ fn bare(text: &str) -> &str {
     unquoted.map_or(text, str::trim)
 }
 
+/// Returns the names in lines of a log, in LDIF or in a list of addresses, or else the text as one name.
+fn names_in(text: &str) -> Vec<String> {
+    let mut values: Vec<String> = text.lines().filter_map(logged_dn).collect();
+    if values.is_empty() {
+        values = ldif_values(text);
+    }
+    if values.is_empty() {
+        values.push(text.to_owned());
+    }
+    let mut seen = HashSet::new();
+    values
+        .iter()
+        .flat_map(|value| addresses(bare(value)))
+        .filter(|name| seen.insert(folded(name)))
+        .map(composed)
+        .collect()
+}
+
 /// Returns the DN in a line of a directory's log, as in `conn=7 op=0 BIND dn="uid=alice,dc=corp" method=128`.
 fn logged_dn(text: &str) -> Option<String> {
     let (before, rest) = text.split_once("dn=\"")?;
     let (dn, _) = rest.split_once('"')?;
-    (before.is_empty() || before.ends_with(' ')).then(|| dn.to_owned())
+    (!dn.is_empty() && (before.is_empty() || before.ends_with(' '))).then(|| dn.to_owned())
 }
 
-/// Returns the name in a line of LDIF (RFC 2849), as in `dn: uid=alice,dc=corp`, or in the answer to "Who am I?".
-fn ldif_value(text: &str) -> Option<String> {
+/// Returns the names that the first attribute has in LDIF (RFC 2849), as in `dn: uid=alice,dc=corp`, or in the answer to
+/// "Who am I?".
+fn ldif_values(text: &str) -> Vec<String> {
     let unfolded = text.trim_start().replace("\r\n", "\n").replace("\n ", "");
-    let (attribute, value) = unfolded.lines().find(|line| !line.starts_with('#'))?.split_once(':')?;
-    if !attribute.bytes().all(|octet| octet.is_ascii_alphabetic()) {
-        return None;
+    let lines =
+        || unfolded.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| line.split_once(':'));
+    let Some(Some((first, _))) = lines().next() else { return Vec::new() };
+    if !first.bytes().all(|octet| octet.is_ascii_alphabetic()) {
+        return Vec::new();
     }
+    lines().flatten().filter(|(attribute, _)| *attribute == first).filter_map(|(_, value)| ldif_name(value)).collect()
+}
+
+fn ldif_name(value: &str) -> Option<String> {
     let value = match value.strip_prefix(':') {
         Some(encoded) => String::from_utf8(STANDARD.decode(encoded.trim()).ok()?).ok()?,
         None => value.to_owned(),
     };
     value.contains(['=', '\\', '@']).then_some(value)
+}
+
+/// Returns the addresses of a list of recipients, or else the one name that `text` is.
+fn addresses(text: &str) -> Vec<&str> {
+    let words = text.split(|c: char| c.is_whitespace() || ";,<>()[]".contains(c));
+    let all: Vec<&str> = words.filter(|word| word.contains('@')).map(|word| address(bare(word))).collect();
+    if all.len() > 1 && !text.contains('=') { all } else { vec![address(text)] }
 }
 
 /// Returns the address of `Alice Moreau <alice@corp.example>` or of a `mailto:` link, or else all of `text`.
@@ -172,6 +207,21 @@ mod tests {
             (" ", " "),
         ] {
             assert_eq!(Pasted::new(raw).name, name, "{raw:?}");
+        }
+    }
+
+    #[test]
+    fn a_list_is_not_taken_for_one_of_its_names() {
+        for (raw, listed) in [
+            ("To: Al <a@x>; \"B, Bo\" <b@x>", &["a@x", "b@x"][..]),
+            ("a@x\r\nmailto:b@x", &["a@x", "b@x"]),
+            ("dn: uid=a\nmail: a@x\n\ndn: uid=b", &["uid=a", "uid=b"]),
+            ("op=0 BIND dn=\"uid=a\"\nop=1 BIND dn=\"uid=b\"", &["uid=a", "uid=b"]),
+            ("op=0 BIND dn=\"uid=a\" method=128\nop=0 BIND dn=\"uid=a\" mech=SIMPLE", &[]),
+            ("'A@x' <a@x>", &[]),
+            ("mail=a@x,ou=b@x", &[]),
+        ] {
+            assert_eq!(Pasted::new(raw).listed, listed, "{raw:?}");
         }
     }
 

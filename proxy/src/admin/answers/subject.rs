@@ -13,6 +13,8 @@ use crate::admin::api::{People, Person, Unresolved};
 
 /// The most people that are offered to choose from.
 const MAX_CHOICES: usize = 20;
+/// The most names of a pasted list that are looked up.
+const MAX_LISTED: usize = 5;
 /// The most people that are suggested for a name that nobody has.
 const MAX_SIMILAR: usize = 3;
 
@@ -46,6 +48,9 @@ impl Api {
     /// [`Unresolved::Several`].
     pub(super) async fn subject(&self, who: &Pasted) -> Result<Subject, Unresolved> {
         let lookup = self.directory_lookup();
+        if !who.listed.is_empty() && !self.is_cached(&who.raw) {
+            return self.among_listed(&lookup, who).await;
+        }
         let exact = exactly(&lookup, who).await.inspect_err(|problem| {
             tracing::debug!(%problem, "cannot ask a directory for people");
         });
@@ -65,14 +70,14 @@ impl Api {
             let similar = if is_up { similar(&lookup, who).await } else { Vec::new() };
             return named(literal, Fit::Literal { similar });
         }
-        let words = who.words();
-        let partial = if is_up && !words.is_empty() { lookup.with_parts(&words).await.ok() } else { None };
-        if let Some(found) = partial.filter(|found| !found.people.is_empty() && !is_cached) {
-            return self.one_of(found, who, Fit::Partial);
-        }
-        let part = folded(&who.name);
+        let (words, part) = (who.words(), folded(&who.name));
         let failed = self.failed_names(&part).await;
         let with_login: Vec<&String> = failed.iter().filter(|name| folded(&login_of(name)) == part).collect();
+        let may_suggest = is_up && !is_cached && with_login.is_empty() && !words.is_empty();
+        let partial = if may_suggest { lookup.with_parts(&words).await.ok() } else { None };
+        if let Some(found) = partial.filter(|found| !found.people.is_empty()) {
+            return self.one_of(found, who, Fit::Partial);
+        }
         match (&with_login[..], &failed[..]) {
             _ if is_cached || failed.iter().any(|name| folded(name) == part) => named(literal, Fit::Exact),
             ([name], _) => named(vec![(*name).clone()], Fit::Exact),
@@ -82,14 +87,30 @@ impl Api {
         }
     }
 
+    /// Several names were pasted. They are one person only if the directory says so of each.
+    async fn among_listed(&self, lookup: &DirectoryLookup, who: &Pasted) -> Result<Subject, Unresolved> {
+        let (mut people, mut last) = (Vec::new(), None);
+        for name in who.listed.iter().take(MAX_LISTED) {
+            last = lookup.exactly(std::slice::from_ref(name)).await.ok().filter(|found| !found.people.is_empty());
+            match &last {
+                Some(found) => people.extend(found.people.iter().map(|(_, person)| person.clone())),
+                None => people.push(unknown_person(name)),
+            }
+        }
+        let (people, truncated) = (each_once(people), who.listed.len() > MAX_LISTED);
+        match (last, &people[..]) {
+            (Some(found), [person]) if !truncated => self.one_of(found, &Pasted::new(&person.dn), Fit::Exact),
+            (_, _) => Err(several(people, truncated)),
+        }
+    }
+
     /// Several names have failed that contain `part`. They are one person if a directory has said so earlier.
     fn among_failed(&self, names: Vec<String>, part: &str) -> Result<Subject, Unresolved> {
         let owner = |name: &String| {
-            let unknown = || Person { login: login_of(name).into_owned(), dn: name.clone(), ..Person::default() };
-            self.owners.remembered(&self.shared.gate.cache.name_key(name.as_bytes())).unwrap_or_else(unknown)
+            let remembered = self.owners.remembered(&self.shared.gate.cache.name_key(name.as_bytes()));
+            remembered.unwrap_or_else(|| unknown_person(name))
         };
-        let mut seen = HashSet::new();
-        let people: Vec<Person> = names.iter().map(owner).filter(|person| seen.insert(person.dn.clone())).collect();
+        let people = each_once(names.iter().map(owner));
         let [person] = &people[..] else { return Err(several(people, false)) };
         let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
         Ok(Subject { names, person: Some(person.clone()), fit, was_searched: false })
@@ -159,6 +180,15 @@ async fn similar(lookup: &DirectoryLookup, who: &Pasted) -> Vec<Person> {
     let login = login_of(&who.name);
     let with_login = if login.is_empty() { Vec::new() } else { people(lookup.exactly(&[login.into_owned()]).await) };
     if with_login.is_empty() { people(lookup.with_parts(&who.words()).await) } else { with_login }
+}
+
+fn unknown_person(name: &str) -> Person {
+    Person { login: login_of(name).into_owned(), dn: name.to_owned(), ..Person::default() }
+}
+
+fn each_once(people: impl IntoIterator<Item = Person>) -> Vec<Person> {
+    let mut seen = HashSet::new();
+    people.into_iter().filter(|person| seen.insert(person.dn.clone())).collect()
 }
 
 fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {

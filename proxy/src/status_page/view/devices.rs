@@ -49,14 +49,13 @@ pub(super) fn card(device: &Offender) -> Markup {
 /// Lists the people whose devices send wrong passwords. Above `most` rows, a link leads to the others.
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
     let devices = Offender::by_account(offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()));
-    let people: BTreeSet<_> = devices.iter().map(Offender::account).collect();
     let shown = most.unwrap_or(usize::MAX);
     html! {
         section.card aria-labelledby="o" {
             div.head {
                 h2 id="o" { (title) }
-                @if !people.is_empty() {
-                    span { (counted(people.len() as u64, "person")) @if offenders.truncated { " or more" } }
+                @if !devices.is_empty() {
+                    span { (headcount(&devices)) @if offenders.truncated { " or more" } }
                     a href="/status/report.csv" { "Download the list (CSV)" }
                 }
             }
@@ -73,6 +72,19 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
             @if devices.len() > shown { p { a href="/status/people" { "All of them" } } }
             (missing(&offenders.missing))
         }
+    }
+}
+
+/// A name counts as a person only if a directory knows its account.
+fn headcount(devices: &[Offender]) -> String {
+    let count = |is_known| {
+        let of_kind = devices.iter().filter(|device| device.person.is_some() == is_known);
+        of_kind.map(Offender::account).collect::<BTreeSet<_>>().len() as u64
+    };
+    match (count(true), count(false)) {
+        (people, 0) => counted(people, "person"),
+        (0, names) => counted(names, "name"),
+        (people, names) => format!("{} and {}", counted(people, "person"), counted(names, "other name")),
     }
 }
 

@@ -56,7 +56,7 @@ fn directory(upstream: &UpstreamReport) -> Markup {
         li {
             span { (upstream.name) }
             span.soft { (upstream.last_error.as_ref().unwrap_or(&upstream.address)) }
-            @if !upstream.up { span.tag.bad { "Not used" } }
+            @if !upstream.up { span.tag.bad { "Down" } }
             @else if upstream.last_error.is_some() { span.tag.warn { "Up, with errors" } }
             @else { span.tag.good { "Up" } }
         }
@@ -112,7 +112,7 @@ fn big(count: u64, [noun, outcome]: [&str; 2], report: &Report, now: Duration) -
             small { (noun) @if count != 1 { "s" } " " (outcome) " in " (words::counted(report.days.into(), "day")) }
         }
         @if let Some(age) = report.counted_since.as_ref().and_then(|since| words::age(since, now)) {
-            p.soft { "The count is complete only for the last " (words::length(age.max(1))) "." }
+            p.soft { "The count is complete only for the last " (words::length(age.max(1)).trim_start_matches("1 ")) "." }
         }
     }
 }

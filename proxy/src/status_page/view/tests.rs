@@ -277,8 +277,26 @@ fn the_list_has_no_typing_errors_and_no_long_names() {
     let long = Offender { short_hash: "~1a2b3c4d".to_owned(), ..named(&"W".repeat(500), 9) };
     let offenders = Offenders { offenders: vec![named("slipped", 0), in_a_full_table, long], ..Offenders::default() };
     let html = super::devices::people(&offenders, "", None).into_string();
-    assert!(html.contains("1 person") && !html.contains("slipped"), "{html}");
+    assert!(html.contains(">1 name<") && !html.contains("slipped"), "{html}");
     assert!(html.contains("WW…</a>") && !html.contains(&"W".repeat(100)), "{html}");
+}
+
+#[test]
+fn only_accounts_count_as_people_and_no_login_stands_twice() {
+    let alice = device(Person { display_name: None, ..person("alice", "") }, "10.0.0.7", "VPN", 9, 60, 1);
+    let gone = Offender { person: None, ..device(person("gone", ""), "10.0.0.7", "VPN", 9, 60, 1) };
+    let offenders = Offenders { offenders: vec![alice, gone], ..Offenders::default() };
+    let html = super::devices::people(&offenders, "", None).into_string();
+    assert!(html.contains(">1 person and 1 other name<") && html.matches(">alice<").count() == 1, "{html}");
+}
+
+#[test]
+fn one_lockout_at_a_proxy_that_has_just_started() {
+    let mut report = Report { counted_since: Some("2026-12-17T14:07:00Z".to_owned()), ..report() };
+    report.total.lockouts_prevented = Some(1);
+    let html = super::health::protection(&report, &pod(), NOW).into_string();
+    assert!(html.contains("1 <small>lockout prevented"), "{html}");
+    assert!(html.contains("The count is complete only for the last minute."), "{html}");
 }
 
 #[test]
