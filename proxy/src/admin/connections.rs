@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::Future;
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use super::auth::{Local, Peer};
 use crate::clock::Clock;
 use crate::net::descriptors;
 use crate::net::stream::Transport;
+use crate::refusal::{Client, Denial};
 
 /// At this number of connections, the oldest idle one is closed for each new one, so that clients cannot block health
 /// checks by holding connections open.
@@ -52,6 +54,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub const LAST_ANSWERS: Duration = Duration::from_secs(1);
 /// Interval between attempts to make room while no connection is idle.
 const ROOM_PAUSE: Duration = Duration::from_millis(10);
+
+/// Marks an answer as a refusal, with what its client is told.
+#[derive(Clone)]
+pub(crate) struct Denied(pub Denial, pub String);
 
 /// An HTTP server of this process.
 #[derive(Clone)]
@@ -177,13 +183,17 @@ async fn connection(
     // Answers are small and written at once. If this fails, they are only some milliseconds slower.
     let _ = stream.set_nodelay(true);
     let Ok(local) = stream.local_addr() else { return };
-    let Site { name, router, clock: _, tls, too_slow } = site;
+    let Site { name, router, clock, tls, too_slow } = site;
+    let client = move || Client { source: peer.ip().into(), listener: name, now: clock.now() };
     let stream = match tls() {
         None => Transport::Tcp(stream),
         Some(config) => match timeout(HEAD_TIMEOUT, TlsAcceptor::from(config).accept(stream)).await {
             Ok(Ok(stream)) => Transport::ServerTls(Box::new(stream)),
-            Ok(Err(fault)) => return tracing::debug!(site = name, %peer, %fault, "TLS handshake failed"),
-            Err(_) => return,
+            Ok(Err(fault)) if fault.kind() == io::ErrorKind::InvalidData => {
+                return Denial::PageTls.log(client(), || fault);
+            }
+            // Probes leave, and browsers open connections that they never use.
+            Ok(Err(_)) | Err(_) => return,
         },
     };
     let router = TowerToHyperService::new(router);
@@ -195,6 +205,9 @@ async fn connection(
         async move {
             let answer = answered(timeout(REQUEST_TIMEOUT, answer).await, too_slow);
             last_use.answered();
+            if let Some(Denied(denial, told)) = answer.extensions().get() {
+                denial.log(client(), || told);
+            }
             Ok::<Response, Infallible>(answer)
         }
     });
@@ -209,8 +222,10 @@ async fn connection(
         _ = ended.changed() => ended_gracefully(serving).await,
         () = sleep(CONNECTION_LIFE) => ended_gracefully(serving).await,
     };
-    if let Some(fault) = fault {
-        tracing::debug!(site = name, %peer, %fault, "an HTTP connection ended early");
+    match fault {
+        Some(fault) if fault.is_parse() => Denial::NotHttp.log(client(), || fault),
+        Some(fault) => tracing::debug!(site = name, %peer, %fault, "an HTTP connection ended early"),
+        None => {}
     }
 }
 

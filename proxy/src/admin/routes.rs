@@ -13,10 +13,12 @@ use serde::Serialize;
 
 use super::api::{ErrorReport, Unresolved};
 use super::auth::{self, Local, Peer};
+use super::connections::Denied;
 use super::query::parameter;
 use super::search_explanation::{self, SearchQuery};
 use super::words::did_you_mean;
 use super::{AdminState, flush_body, text};
+use crate::refusal::Denial;
 
 const PATHS: [&str; 15] = [
     "GET /livez",
@@ -83,6 +85,7 @@ async fn cache(
         Ok(()) => next.run(request).await,
         Err(refused) => {
             let mut response = error(refused.status(), refused.to_string());
+            response.extensions_mut().insert(Denied(Denial::ApiAccess, refused.to_string()));
             if refused.status() == StatusCode::UNAUTHORIZED {
                 response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
             }

@@ -4,9 +4,11 @@
 //! module builds an error of the proxy's own or counts the end of a connection, so none can be added without its words.
 
 mod closing;
+mod denial;
 mod request;
 mod throttles;
 
 pub use self::closing::{Closing, End};
+pub use self::denial::Denial;
 pub use self::request::{ErrorAnswer, Refusal};
 pub use self::throttles::Client;

@@ -20,7 +20,7 @@ use crate::codec::code;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
-use crate::refusal::{ErrorAnswer, Refusal};
+use crate::refusal::{Denial, ErrorAnswer, Refusal};
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::target::Target;
 use crate::upstream::target::addresses::Address;
@@ -194,9 +194,13 @@ impl Session {
         reason: RefusalReason,
         password: PasswordCounter,
     ) {
+        if let Some(denial) = Denial::of_bind(reason) {
+            denial.log(self.as_refused(), || self.logged_name(bind));
+        }
         let (decision, password) = match reason {
             RefusalReason::StillWrong => (BindDecision::CacheRejected, password),
             RefusalReason::Sprayed => (BindDecision::SprayRefused, password),
+            RefusalReason::NoAccount => (BindDecision::LockoutRefused, password),
             RefusalReason::HeldBack { began_at } => {
                 if let Some(failures) = began_at {
                     self.log_holding_back(bind, failures);

@@ -20,7 +20,9 @@ use super::view::{devices, forms, health, locked};
 use super::visitor::{Refused, Visitor, sign_out};
 use crate::admin::api::FlushRequest;
 use crate::admin::auth::Peer;
+use crate::admin::connections::Denied;
 use crate::admin::text;
+use crate::refusal::Denial;
 
 /// Name, password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;
@@ -92,7 +94,8 @@ async fn only_visitors(
         }
         Err(refused) => {
             let message = forms::message("You cannot see this page", &refused.to_string());
-            let answer = page.shown(StatusCode::FORBIDDEN, "Not allowed", None, &message);
+            let mut answer = page.shown(StatusCode::FORBIDDEN, "Not allowed", None, &message);
+            answer.extensions_mut().insert(Denied(Denial::PageAccess, refused.to_string()));
             match refused {
                 // So that the person can sign in with another account.
                 Refused::NotAllowed => ([sign_out()], answer).into_response(),

@@ -72,6 +72,23 @@ fn each_cause_is_logged_once_with_the_address_and_the_remedy() {
 }
 
 #[test]
+fn the_status_page_and_the_api_log_their_refusals_too() {
+    let page = ports::free_address();
+    let (_directory, proxy) = fixture_with(|c| c.section("statusPage", &format!("address: '{page}'")));
+    for (url, words) in [
+        (format!("http://{page}/status"), "let the client use https://"),
+        (format!("https://{page}/status"), "may not see the status page"),
+        (format!("{}/api/v1/status", proxy.admin_url()), "may not use the API"),
+        (proxy.admin_url().replace("http:", "https:"), "it is not HTTP"),
+    ] {
+        let mut curl = Command::new("curl");
+        curl.arg("--cacert").arg(&proxy.authority().ca_file).args(["--header", "Host: other.example", &url, &url]);
+        process::outcome(&mut curl);
+        assert!(line(&proxy, words).contains("127.0.0.1"), "{words}");
+    }
+}
+
+#[test]
 fn a_probe_that_connects_and_leaves_is_not_logged() {
     let trusted = ports::free_address();
     let (_directory, proxy) = fixture_with(|c| {

@@ -48,6 +48,36 @@ fn all_spellings_of_a_dn_are_one_person() {
 }
 
 #[test]
+fn a_login_that_fails_without_an_account_is_not_taken_for_a_part_of_another() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    slapd.add_user("joann", "right");
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
+    (0..3).for_each(|_| assert_eq!(login(&proxy.endpoint(), &Slapd::dn("ann"), "stale"), 49));
+    let (_, explained) = ask(&proxy, "ann");
+    assert!(explained["finding"] == "noAccount" && !explained.to_string().contains("joann"), "{explained}");
+}
+
+#[test]
+fn a_password_that_is_refused_untried_leaves_one_line_for_each_cause() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let names = ["a", "b", "c", "d", "e"].map(|name| slapd.add_user(name, "right"));
+    let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "");
+    let proxy =
+        reading.section("softLockout", "unresolvedNames: Refuse").section("spraying", "mode: Refuse, names: 3").start();
+    for (number, name) in names.iter().enumerate() {
+        for (name, password) in
+            [(name, "sprayed"), (&names[0], &format!("guess-{number}")), (&Slapd::dn("nobody"), "any")]
+        {
+            assert_eq!(login(&proxy.endpoint(), name, password), 49);
+        }
+    }
+    for cause in ["spraying.mode is Refuse", "unresolvedNames is Refuse", "close to a lock"] {
+        wait::until_true(cause, PATIENCE, || proxy.log().contains(cause));
+        assert_eq!(proxy.log().matches(cause).count(), 1, "{}", proxy.log());
+    }
+}
+
+#[test]
 fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
     let Some(slapd) = Slapd::start(&Settings::default()) else { return };
     let (dn, address) = (slapd.add_user("somebody", "right"), ports::free_address());

@@ -461,7 +461,7 @@ impl Flow {
             pass_on(cache.conclude(lease, Conclusion::Verdict(Arc::clone(&verdict)), driver.now()), out);
         }
         // A password that was held back counts as a guess, unless it was right once or the account refuses every one.
-        let is_guess = matches!(reason, RefusalReason::HeldBack { .. })
+        let is_guess = matches!(reason, RefusalReason::HeldBack { .. } | RefusalReason::NoAccount)
             && driver.sprays().is_some()
             && !self.admission.is_account_locked
             && !cache.was_right(&self.credential);

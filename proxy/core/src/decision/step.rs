@@ -163,6 +163,8 @@ pub enum RefusalReason {
     Coalesced,
     /// The soft lockout does not try it. `began_at` has the number of failures if it is the first such password.
     HeldBack { began_at: Option<u32> },
+    /// No account has the name, and the soft lockout refuses such names.
+    NoAccount,
     /// The password has failed for many other accounts.
     Sprayed,
 }

@@ -159,9 +159,7 @@ impl<W> Admit<'_, W> {
         }
         match read.policy() {
             _ if self.admission.is_good || self.protection.is_shadow => self.send_read(&record, read),
-            _ if self.refuses_name(&read) => {
-                AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::HeldBack { began_at: None })
-            }
+            _ if self.refuses_name(&read) => AdmitStep::Refuse(self.refusal(read.kind), RefusalReason::NoAccount),
             Some(policy) => self.apply_budget(policy, record_key, record, read),
             None => AdmitStep::Send(Forwarded { unprotected: self.unprotected(&read), ..self.forwarded(Some(read)) }),
         }

@@ -198,7 +198,7 @@ impl Site {
                 (self.last.refusal, self.last.spray_evidence) = (Some(reason), flow.spray_evidence());
                 let words = match reason {
                     RefusalReason::StillWrong | RefusalReason::Coalesced => "wrong",
-                    RefusalReason::HeldBack { .. } => "held",
+                    RefusalReason::HeldBack { .. } | RefusalReason::NoAccount => "held",
                     RefusalReason::Sprayed => "sprayed",
                 };
                 (words, None)
