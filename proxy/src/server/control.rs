@@ -134,11 +134,13 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         gate.follow_unknown_changes();
-        for target in settings.load().targets.iter() {
+        let targets = settings.load().targets.clone();
+        let is_any_well = targets.has_well_server();
+        for target in targets.iter() {
             let is_distrusted = gate.cache.distrusts(&target.name);
             for address in target.state.addresses.all() {
                 if let Some(failures) =
-                    target.update(&address, |health| health.sweep(is_distrusted, shared.clock.now()))
+                    target.update(&address, |health| health.sweep(is_distrusted, is_any_well, shared.clock.now()))
                 {
                     gate.learned(gate.cache.withdraw_failures(&target.name, failures, gate.time.now()));
                     shared.searches.flush_all();

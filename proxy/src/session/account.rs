@@ -11,10 +11,12 @@ use super::Session;
 use crate::codec::bind::Bind;
 use crate::refusal::ErrorAnswer;
 use crate::upstream::attachment::Attachment;
+use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::target::addresses::Address;
+use crate::upstream::target::sickness::{BindAnswer, Sickness};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);
@@ -127,6 +129,14 @@ impl Session {
             worker.pool.replace_reader(attached);
         }
         let read = attached.read_account(reader, bind.name(), limit).await;
+        // The soft lockout sends no bind after such a read, so no bind would show the fault.
+        match read {
+            Err(ReadError::Failed(code)) => {
+                attached.address().suspect(bind, BindAnswer::Errs(Sickness::BindsFail(code)))
+            }
+            Err(ReadError::Exchange(ExchangeError::Lost(_))) => attached.address().suspect(bind, BindAnswer::DROPPED),
+            Ok(_) | Err(_) => {}
+        }
         if matches!(read, Err(ReadError::Exchange(_))) {
             self.attached = None;
         }

@@ -22,6 +22,7 @@ use crate::upstream::shared::queue::Serial;
 use crate::upstream::target::Target;
 use crate::upstream::target::addresses::Address;
 use crate::upstream::target::session_slots::HeldByClients;
+use crate::upstream::target::sickness::BindAnswer;
 
 /// How Active Directory and FreeIPA say that an account is locked.
 const LOCKED: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
@@ -84,11 +85,12 @@ impl Session {
             Err(error) => {
                 let (result, refusal) = match error {
                     ExchangeError::Timeout(limit) => {
-                        attached.address().suspect(bind);
+                        attached.address().suspect(bind, BindAnswer::UNANSWERED);
                         worker.pool.record_timeout(attached, answers, limit);
                         (UpstreamResult::Timeout, Refusal::TimedOut)
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
+                        attached.address().suspect(bind, BindAnswer::DROPPED);
                         (UpstreamResult::ConnectionLost, Refusal::ConnectionLost)
                     }
                 };

@@ -231,7 +231,8 @@ impl Targets {
         self.list.iter().any(has_some)
     }
 
-    pub(super) fn has_well_server(&self) -> bool {
+    #[must_use]
+    pub fn has_well_server(&self) -> bool {
         self.list.iter().any(|target| target.state.is_first_choice() && target.state.addresses.may_be_well())
     }
 

@@ -7,6 +7,7 @@ use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::directory_server_389::DirectoryServer389;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::reading::ask;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -146,6 +147,29 @@ fn the_reading_account_shows_that_a_server_is_empty_where_strangers_see_nothing(
     let proxy = with_reader(two(&first, &second).section("upstreamPolicy", BRISK), &scratch).start();
     wait::until_true("the login", PATIENCE, || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == 0);
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &MISSING), 1.0);
+}
+
+#[test]
+fn right_passwords_work_when_the_filled_server_is_back_beside_an_empty_one() {
+    let (Some(first), Some(mut second)) = (empty(), slapd(Settings::default())) else { return };
+    let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
+    let proxy = two(&first, &second).section("upstreamPolicy", slow_return).start();
+    let log_in = || login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
+    second.stop();
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "second")], 0.0);
+    assert_eq!(log_in(), 49);
+    second.start_again();
+    wait::until_true("the login", PATIENCE, || log_in() == 0);
+}
+
+#[test]
+fn the_help_desk_asks_a_server_that_has_its_entries() {
+    let (Some(first), Some(second)) = (empty(), slapd(Settings::default())) else { return };
+    let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
+    let (_, explained) = ask(&proxy, "person-0");
+    assert_eq!(explained["person"]["dn"], Slapd::dn("person-0"), "{explained}");
 }
 
 #[test]

@@ -18,13 +18,13 @@ use crate::line::{Line, State};
 use crate::server::{RIGHT, slapd};
 use crate::site::{BRISK, with_reader};
 
-fn two(first: &Endpoint, second: &Slapd) -> Configuration {
+pub(crate) fn two(first: &Endpoint, second: &Slapd) -> Configuration {
     let both = Configuration::default().upstream("first", first, "priority: 0");
     both.upstream("second", &second.endpoint(), "priority: 1").section("upstreamPolicy", BRISK)
 }
 
 /// Calls `meanwhile` until the server has had enough checks for any verdict.
-fn during_checks(server: &Slapd, mut meanwhile: impl FnMut()) {
+pub(crate) fn during_checks(server: &Slapd, mut meanwhile: impl FnMut()) {
     let checks = || server.logged("SRCH attr=supportedControl");
     let before = checks();
     wait::until_true("six checks", PATIENCE, || {
@@ -33,7 +33,7 @@ fn during_checks(server: &Slapd, mut meanwhile: impl FnMut()) {
     });
 }
 
-fn is_sick(proxy: &Proxy) -> bool {
+pub(crate) fn is_sick(proxy: &Proxy) -> bool {
     proxy.log().contains("other servers are preferred")
 }
 
@@ -146,4 +146,26 @@ fn the_reading_account_does_not_log_in_for_each_check() {
         with_reader(Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK), &scratch).start();
     during_checks(&server, || {});
     assert_eq!(server.binds(&Slapd::dn("reader")), 2, "for the survey, and for all checks");
+}
+
+#[test]
+fn no_connection_is_kept_to_a_server_that_only_seemed_far_away() {
+    let Some(server) = slapd(Settings::default()) else { return };
+    let script = Arc::new(Sluggish(AtomicBool::new(true)));
+    let front = Front::before(server.endpoint(), script.clone());
+    let _proxy = Configuration::in_front_of(&front.endpoint()).section("upstreamPolicy", BRISK).start();
+    wait::until_true("a probe of the kept connection", PATIENCE, || server.logged("SRCH attr=1.1") > 0);
+    script.0.store(false, Ordering::Relaxed);
+    wait::until_true("its end", PATIENCE, || server.connections().open == 0);
+}
+
+struct Sluggish(AtomicBool);
+
+impl Script for Sluggish {
+    fn answer(&self, request: &Request, server: &mut front::Server) -> io::Result<Vec<u8>> {
+        if self.0.load(Ordering::Relaxed) {
+            std::thread::sleep(std::time::Duration::from_millis(30));
+        }
+        Ok(server.pass(request)?.octets())
+    }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
 mod addresses;
+mod binds;
 mod certificate;
 mod clients;
 mod empty;

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use bindproxy_core::account::survey;
-use rand::RngExt as _;
 
 use super::MESSAGE_ID;
-use crate::codec::bind::Bind;
-use crate::codec::dn::Dn;
+use super::trial_bind::{TrialBind, is_within};
 use crate::codec::search::Entry;
-use crate::codec::{build, code, oid, result};
+use crate::codec::{build, code, oid};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{CheckLogin, Reader};
-use crate::upstream::target::sickness::{BaseAnswer, Bases, ReaderView, Sickness, View, is_server_fault};
+use crate::upstream::target::sickness::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";
@@ -21,6 +19,7 @@ pub(super) struct Inspection<'a> {
     /// `None` if the server hides it.
     pub(super) root: Option<&'a Entry>,
     pub(super) reader: Option<&'a Reader>,
+    pub(super) trial: Option<TrialBind>,
     /// For each request.
     pub(super) limit: Duration,
 }
@@ -37,10 +36,14 @@ impl Inspection<'_> {
         if has_bases {
             view.anonymous = self.read_all(&mut connection, &bases).await;
         }
-        view.of_binds = self.try_suspect(&mut connection, &bases).await;
+        if let Some(trial) = &self.trial {
+            view.of_binds = trial.run(&mut connection, &bases, &view.anonymous, self.limit).await;
+        }
         let mut fresh = Some(connection);
         if let Some(reader) = self.reader.filter(|_| has_bases) {
             self.view_as(reader, &mut view, &mut fresh, kept).await;
+        } else {
+            kept.take_if(|it| !it.address.distance.is_far());
         }
         if kept.is_none() {
             *kept = fresh.take_if(|it| it.address.distance.is_far() && it.is_in_step());
@@ -66,7 +69,7 @@ impl Inspection<'_> {
                 return;
             }
             CheckLogin::NoAccount => view.reader = ReaderView::Missing,
-            CheckLogin::Failed(code) if is_server_fault(code) => view.of_binds = Some(Sickness::BindsFail(code)),
+            CheckLogin::Failed(code) if is_server_fault(code) => view.of_binds = Some(BindAnswer::of(code)),
             CheckLogin::Failed(_) | CheckLogin::Unknown => {}
         }
         fresh.get_or_insert(connection);
@@ -113,42 +116,4 @@ impl Inspection<'_> {
             (None, Ok(_) | Err(_)) => BaseAnswer::Unknown,
         }
     }
-
-    /// After a client's bind has ended in a referral, 51, 52 or silence, sends one with an invented name. So the server's
-    /// own answer decides, and no client can make it sick by its choice of names.
-    async fn try_suspect(&self, connection: &mut UpstreamConnection, bases: &[String]) -> Option<Sickness> {
-        let suspect = connection.address.suspect_name.lock().clone().filter(|_| connection.is_in_step())?;
-        let found = match base_of(&suspect, bases) {
-            Some(base) => self.bind_below(connection, &base).await,
-            None => None,
-        };
-        // A server refers every name outside its bases.
-        let found = found.filter(|found| !bases.is_empty() || *found != Sickness::BindsFail(code::REFERRAL));
-        *connection.address.suspect_name.lock() = found.map(|_| suspect);
-        found
-    }
-
-    async fn bind_below(&self, connection: &mut UpstreamConnection, base: &str) -> Option<Sickness> {
-        let password = format!("{:x}", rand::rng().random::<u128>());
-        let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-check,{base}"), password.as_bytes());
-        match connection.bind(&bind, self.limit).await {
-            Ok((answer, peek)) => {
-                result::code_of(&answer, &peek).filter(|code| is_server_fault(*code)).map(Sickness::BindsFail)
-            }
-            Err(ExchangeError::Timeout(_)) => Some(Sickness::BindsUnanswered),
-            Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => None,
-        }
-    }
-}
-
-fn base_of(name: &[u8], bases: &[String]) -> Option<String> {
-    match bases {
-        [] => Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned()),
-        [first, ..] if Dn::parse(name).is_none() => Some(first.clone()),
-        _ => bases.iter().find(|base| is_within(name, base)).cloned(),
-    }
-}
-
-fn is_within(name: &[u8], base: &str) -> bool {
-    Dn::parse(name).zip(Dn::parse(base)).is_some_and(|(name, base)| name.is_within(&base))
 }

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 
 use super::bases::Inspection;
 use super::diagnosis::diagnose;
+use super::trial_bind::TrialBind;
 use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
 use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
@@ -113,7 +114,8 @@ impl Round {
         {
             kept = None;
         }
-        let inspection = Inspection { root: root.as_ref(), reader: self.targets.reader.as_deref(), limit };
+        let trial = TrialBind::due(&address, &views(self.targets.iter()));
+        let inspection = Inspection { root: root.as_ref(), reader: self.targets.reader.as_deref(), trial, limit };
         let view = inspection.view(connection, &mut kept).await;
         self.kept.lock().extend(kept);
         target.update(&address, |health| {

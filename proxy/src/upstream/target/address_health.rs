@@ -127,6 +127,13 @@ impl AddressHealth {
         self.seen.as_ref().filter(|_| self.failing.is_none()).map(|seen| &seen.latest)
     }
 
+    /// Returns true if the binds of two checks have ended in an error, and no other server has done better.
+    #[must_use]
+    pub fn errs_like_the_others(&self) -> bool {
+        let Some(Seen { latest, previous: Some(previous), .. }) = &self.seen else { return false };
+        latest.errs_at_binds() && previous.errs_at_binds() && self.diagnosed.is_none()
+    }
+
     /// Returns true if [`Self::bind_answered`] would change something.
     #[must_use]
     pub fn awaits_binds(&self) -> bool {
@@ -165,8 +172,9 @@ impl AddressHealth {
             *earlier = DoubtfulFailures::default();
         }
         earlier.append(std::mem::take(recent));
-        let changed_after =
-            before.as_ref().map_or(Tick(0), |it| if it.latest == view { it.changed_after } else { it.at });
+        let changed_after = before
+            .as_ref()
+            .map_or(Tick(0), |it| if it.latest.has_same_entries(&view) { it.changed_after } else { it.at });
         self.seen = Some(Seen { latest: view, previous: before.map(|it| it.latest), at: began, changed_after });
     }
 
@@ -178,7 +186,7 @@ impl AddressHealth {
             || previous.as_ref().is_some_and(|it| it.sickness(others).is_some());
         let is_only_hidden = self.logins_without_base == Logins::Several && latest.reader != ReaderView::Missing;
         let found = latest.sickness(others).filter(|it| is_confirmed && !(*it == Sickness::Empty && is_only_hidden));
-        if found.is_some_and(Sickness::lacks_entries) && (found != self.diagnosed || !self.doubtful[0].is_empty()) {
+        if found.is_some_and(Sickness::lacks_entries) && found != self.diagnosed {
             self.withdraw_failures();
         }
         self.has_failed_request &= found.is_some();
@@ -219,11 +227,18 @@ impl AddressHealth {
 
     /// Gives the server its next chance when that is due. Returns its failures, once, if it has turned out to have answered
     /// without its entries.
-    pub fn sweep(&mut self, is_distrusted: bool, now: Tick) -> Option<DoubtfulFailures> {
+    pub fn sweep(&mut self, is_distrusted: bool, is_any_well: bool, now: Tick) -> Option<DoubtfulFailures> {
         self.passed_over.take_if(|(sickness, at)| {
             now.since(*at) >= PASSED_OVER || (*sickness == Sickness::Distrusted && !is_distrusted)
         });
-        self.unfounded.take()
+        if !self.diagnosed.is_some_and(Sickness::lacks_entries) {
+            return self.unfounded.take();
+        }
+        if self.doubtful.iter().any(|failures| !failures.is_empty()) {
+            self.withdraw_failures();
+        }
+        // While it still gets the binds it would refuse them again, and each time for longer.
+        self.unfounded.take_if(|_| is_any_well)
     }
 
     fn withdraw_failures(&mut self) {
@@ -261,6 +276,7 @@ impl AddressHealth {
             | Sickness::Incomplete
             | Sickness::BindsFail(_)
             | Sickness::BindsUnanswered
+            | Sickness::BindsDropped
             | Sickness::Distrusted => Advice::Stay,
         }
     }
@@ -313,6 +329,13 @@ mod tests {
     }
 
     #[test]
+    fn the_failures_of_an_empty_server_are_withdrawn_when_another_takes_its_binds() {
+        let mut health = checked(&[Missing, Missing]);
+        let withdrawn = [false, true, true].map(|is_any_well| health.sweep(false, is_any_well, Tick(11_000)).is_some());
+        assert_eq!(withdrawn, [false, true, false]);
+    }
+
+    #[test]
     fn timeouts_in_a_row_pass_a_server_over_until_its_next_chance() {
         let (mut health, policy) = (AddressHealth::default(), HealthCheck::default());
         let mut time_out = |at| {
@@ -320,7 +343,7 @@ mod tests {
             health.is_well()
         };
         assert_eq!([3, 4, 5].map(&mut time_out), [true, true, false]);
-        let mut sweep = |at| health.sweep(false, Tick(at)).is_none() && health.is_well();
+        let mut sweep = |at| health.sweep(false, true, Tick(at)).is_none() && health.is_well();
         assert_eq!([60_004, 60_005].map(&mut sweep), [false, true]);
         health.bind_timed_out(&policy, Tick(70_000));
         assert!(!health.is_well());

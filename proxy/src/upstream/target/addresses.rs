@@ -9,7 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::address_health::AddressHealth;
 use super::distance::{Distance, SafeRest};
-use super::sickness::Sickness;
+use super::sickness::{BindAnswer, Sickness};
 use crate::codec::bind::{Bind, Method};
 
 /// All workers note what they hear, so they write only when the time has moved by this much.
@@ -31,10 +31,17 @@ pub struct Address {
     last_loss: AtomicU64,
     pub distance: Distance,
     pub safe_rest: Mutex<SafeRest>,
-    /// The name of a bind that the server could not look up, for the next check.
-    pub suspect_name: Mutex<Option<Box<[u8]>>>,
+    /// For the next check.
+    pub suspicion: Mutex<Option<Suspicion>>,
     /// The end of the certificates in the last full handshake, in seconds since 1970.
     pub certificate_end: Mutex<Option<i64>>,
+}
+
+/// A bind whose password the server has not checked.
+#[derive(Clone, Debug)]
+pub struct Suspicion {
+    pub name: Arc<[u8]>,
+    pub answer: BindAnswer,
 }
 
 #[derive(Debug, Default)]
@@ -62,7 +69,7 @@ impl Address {
             last_loss: AtomicU64::new(0),
             distance: Distance::default(),
             safe_rest: Mutex::default(),
-            suspect_name: Mutex::default(),
+            suspicion: Mutex::default(),
             certificate_end: Mutex::default(),
         })
     }
@@ -95,9 +102,9 @@ impl Address {
     }
 
     /// Has the next check try whether the server can look up names such as that of `bind`.
-    pub fn suspect(&self, bind: &Bind) {
-        if bind.method() == Method::Password {
-            self.suspect_name.lock().get_or_insert_with(|| bind.name().into());
+    pub fn suspect(&self, bind: &Bind, answer: BindAnswer) {
+        if answer != BindAnswer::Checked && bind.method() == Method::Password {
+            self.suspicion.lock().get_or_insert_with(|| Suspicion { name: bind.name().into(), answer });
         }
     }
 

@@ -20,6 +20,7 @@ pub enum Sickness {
     /// It answers binds below its base with this result code.
     BindsFail(u32),
     BindsUnanswered,
+    BindsDropped,
     Distrusted,
 }
 
@@ -39,6 +40,17 @@ pub enum BaseAnswer {
     Unanswered,
     /// A refusal that says nothing about the entry.
     Unknown,
+}
+
+/// What the answer to a bind says about its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindAnswer {
+    /// It is about the name or the password.
+    Checked,
+    /// No working server answers so.
+    Fails(Sickness),
+    /// Some working servers answer every unknown name so.
+    Errs(Sickness),
 }
 
 /// The answers of one server to one identity, by base in lower case.
@@ -61,14 +73,30 @@ pub struct View {
     pub is_unsynchronized: bool,
     pub anonymous: Bases,
     pub reader: ReaderView,
-    /// What a bind of the proxy's own has shown.
-    pub of_binds: Option<Sickness>,
+    /// What a bind of the proxy's own has shown, if there was one.
+    pub of_binds: Option<BindAnswer>,
 }
 
 /// Returns true for the results with which a server says that it cannot look an entry up.
 #[must_use]
 pub fn is_server_fault(code: u32) -> bool {
     matches!(code, code::REFERRAL | code::BUSY | code::UNAVAILABLE)
+}
+
+impl BindAnswer {
+    pub const UNANSWERED: Self = Self::Fails(Sickness::BindsUnanswered);
+    pub const DROPPED: Self = Self::Errs(Sickness::BindsDropped);
+
+    #[must_use]
+    pub fn of(result: u32) -> Self {
+        match result {
+            code::SUCCESS | code::INVALID_CREDENTIALS | code::NO_SUCH_OBJECT | code::CONSTRAINT_VIOLATION => {
+                Self::Checked
+            }
+            _ if is_server_fault(result) => Self::Fails(Sickness::BindsFail(result)),
+            _ => Self::Errs(Sickness::BindsFail(result)),
+        }
+    }
 }
 
 impl BaseAnswer {
@@ -102,7 +130,26 @@ impl View {
                 sickness_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous))
             }
         };
-        of_entries.or(self.of_binds)
+        of_entries.or_else(|| match self.of_binds? {
+            BindAnswer::Checked => None,
+            BindAnswer::Fails(sickness) => Some(sickness),
+            BindAnswer::Errs(sickness) => others.iter().any(|other| other.checks_binds(self)).then_some(sickness),
+        })
+    }
+
+    /// An empty server refuses an unknown name as a good one does.
+    fn checks_binds(&self, beside: &Self) -> bool {
+        self.of_binds == Some(BindAnswer::Checked) && !beside.has_more_than(self)
+    }
+
+    #[must_use]
+    pub fn errs_at_binds(&self) -> bool {
+        matches!(self.of_binds, Some(BindAnswer::Errs(_)))
+    }
+
+    #[must_use]
+    pub fn has_same_entries(&self, Self { is_unsynchronized, anonymous, reader, of_binds: _ }: &Self) -> bool {
+        (&self.is_unsynchronized, &self.anonymous, &self.reader) == (is_unsynchronized, anonymous, reader)
     }
 
     /// Returns true if the server shows entries that it did not show `before`.
@@ -174,7 +221,9 @@ impl Sickness {
     #[must_use]
     pub fn reason(self) -> UpstreamReason {
         match self {
-            Self::BaseFails(_) | Self::BaseUnanswered | Self::BindsFail(_) => UpstreamReason::DatabaseUnavailable,
+            Self::BaseFails(_) | Self::BaseUnanswered | Self::BindsFail(_) | Self::BindsDropped => {
+                UpstreamReason::DatabaseUnavailable
+            }
             Self::NotSynchronized | Self::Empty | Self::Incomplete => UpstreamReason::EntriesMissing,
             Self::BindsUnanswered | Self::Distrusted => UpstreamReason::LoginsFail,
         }
@@ -196,6 +245,7 @@ impl fmt::Display for Sickness {
             }
             Self::BindsFail(code) => write!(f, "binds are answered with result {code}"),
             Self::BindsUnanswered => f.write_str("binds get no answer"),
+            Self::BindsDropped => f.write_str("it closes the connection instead of answering a bind"),
             Self::Distrusted => f.write_str("it refuses passwords that were right, for many accounts at once"),
         }
     }
@@ -238,6 +288,15 @@ pub(super) mod tests {
         for (own, other, expected) in table {
             assert_eq!(view(own).sickness(&[&view(other)]), expected, "{own:?} beside {other:?}");
         }
+    }
+
+    #[test]
+    fn an_error_for_a_bind_counts_only_beside_a_filled_server_that_checks_it() {
+        let binding = |base, code: Option<u32>| View { of_binds: code.map(BindAnswer::of), ..view(&[base]) };
+        let others = [(Entry, Some(49)), (Entry, Some(53)), (Entry, None), (Missing, Some(49))];
+        let found = others.map(|(base, code)| binding(Entry, Some(53)).sickness(&[&binding(base, code)]));
+        assert_eq!(found, [Some(Sickness::BindsFail(53)), None, None, None]);
+        assert_eq!(binding(Entry, Some(52)).sickness(&[]), Some(Sickness::BindsFail(52)));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use super::Target;
 use super::address_health::AddressHealth;
 use super::addresses::Address;
-use super::sickness::is_server_fault;
+use super::sickness::{BindAnswer, is_server_fault};
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
 use crate::upstream::select::affinity::NameHash;
@@ -31,8 +31,8 @@ impl Target {
 
     /// Notes the result of a client's bind.
     pub fn bind_answered(&self, address: &Address, bind: &Bind, result: Option<u32>) {
-        if result.is_some_and(is_server_fault) {
-            address.suspect(bind);
+        if let Some(result) = result {
+            address.suspect(bind, BindAnswer::of(result));
         }
         if address.awaits_binds() {
             let has_logged_in = result == Some(code::SUCCESS) && bind.method() == Method::Password;
@@ -42,7 +42,9 @@ impl Target {
 
     /// Notes the result of another request.
     pub fn request_answered(&self, address: &Address, result: u32) {
-        if (result == code::NO_SUCH_OBJECT || is_server_fault(result)) && !address.is_well() {
+        let has_failed =
+            matches!(result, code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR | code::UNWILLING_TO_PERFORM | code::OTHER);
+        if (has_failed || is_server_fault(result)) && !address.is_well() {
             self.update(address, AddressHealth::request_failed);
         }
     }

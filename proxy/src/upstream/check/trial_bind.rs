@@ -1,0 +1,88 @@
+//! After a server has not checked a client's password, a health check binds with an invented name. So the server's own
+//! answer decides, and no client can make it sick by its choice of names.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::RngExt as _;
+
+use super::MESSAGE_ID;
+use crate::codec::bind::Bind;
+use crate::codec::dn::Dn;
+use crate::codec::{code, result};
+use crate::upstream::connection::{ExchangeError, UpstreamConnection};
+use crate::upstream::target::addresses::{Address, Suspicion};
+use crate::upstream::target::sickness::{BaseAnswer, Bases, BindAnswer, View};
+
+pub(super) struct TrialBind {
+    /// The client's, which says below which base to bind.
+    name: Arc<[u8]>,
+    /// True if another server is suspected, and this one only shows what is usual.
+    is_comparison: bool,
+}
+
+impl TrialBind {
+    /// Returns the trial that is due at `address`. `views` are those of all addresses that answer.
+    pub(super) fn due(address: &Arc<Address>, views: &[(Arc<Address>, View)]) -> Option<Self> {
+        let others = || views.iter().filter(|(other, _)| !Arc::ptr_eq(other, address));
+        if others().next().is_none() || address.health().errs_like_the_others() {
+            address.suspicion.lock().take_if(|it| matches!(it.answer, BindAnswer::Errs(_)));
+        }
+        let name_at = |address: &Address| Some(address.suspicion.lock().as_ref()?.name.clone());
+        if let Some(name) = name_at(address) {
+            return Some(Self { name, is_comparison: false });
+        }
+        let name = others().filter(|(_, view)| view.errs_at_binds()).find_map(|(other, _)| name_at(other))?;
+        Some(Self { name, is_comparison: true })
+    }
+
+    /// The suspicion stays until the server checks a password again. `read` has its answers for `bases`.
+    pub(super) async fn run(
+        &self,
+        connection: &mut UpstreamConnection,
+        bases: &[String],
+        read: &Bases,
+        limit: Duration,
+    ) -> Option<BindAnswer> {
+        if !connection.is_in_step() {
+            return None;
+        }
+        let answer = match base_of(&self.name, bases, read) {
+            Some(base) => bind_below(connection, &base, limit).await,
+            None => None,
+        };
+        // A server refers every name outside its bases.
+        let answer = answer.filter(|answer| !bases.is_empty() || *answer != BindAnswer::of(code::REFERRAL));
+        if !self.is_comparison {
+            let unchecked = answer.filter(|answer| *answer != BindAnswer::Checked);
+            *connection.address.suspicion.lock() =
+                unchecked.map(|answer| Suspicion { name: self.name.clone(), answer });
+        }
+        answer
+    }
+}
+
+async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Duration) -> Option<BindAnswer> {
+    let password = format!("{:x}", rand::rng().random::<u128>());
+    let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-check,{base}"), password.as_bytes());
+    match connection.bind(&bind, limit).await {
+        Ok((answer, peek)) => result::code_of(&answer, &peek).map(BindAnswer::of),
+        Err(ExchangeError::Timeout(_)) => Some(BindAnswer::UNANSWERED),
+        Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {
+            Some(BindAnswer::DROPPED)
+        }
+    }
+}
+
+/// A name outside all bases must not hide the fault that other clients meet, so it gets the first base that can be read.
+fn base_of(name: &[u8], bases: &[String], read: &Bases) -> Option<String> {
+    if bases.is_empty() {
+        return Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned());
+    }
+    let fails = |base: &str| read.iter().any(|it| it.0 == base.to_lowercase() && matches!(it.1, BaseAnswer::Fails(_)));
+    bases.iter().find(|base| is_within(name, base)).or_else(|| bases.iter().find(|base| !fails(base))).cloned()
+}
+
+pub(super) fn is_within(name: &[u8], base: &str) -> bool {
+    Dn::parse(name).zip(Dn::parse(base)).is_some_and(|(name, base)| name.is_within(&base))
+}
