@@ -606,9 +606,9 @@ spec:
                     type: integer
                   maxConnectionAgeSeconds:
                     default: 0
-                    description: >-
-                      Seconds after which a connection is closed as soon as it is idle, so that
-                      clients spread to new pods; 0 = never.
+                    description: |-
+                      Seconds after which a connection is closed as soon as it is idle, so that clients spread to new pods; 0 = never.
+                      A client with a pool of connections, such as Keycloak, can then fail a login.
                     format: int32
                     maximum: 31622400
                     minimum: 0

@@ -34,6 +34,7 @@ pub struct Limits {
     #[schemars(range(min = 1, max = 3600))]
     pub handshake_timeout_seconds: i32,
     /// Seconds after which a connection is closed as soon as it is idle, so that clients spread to new pods; 0 = never.
+    /// A client with a pool of connections, such as Keycloak, can then fail a login.
     #[schemars(range(min = 0, max = 31_622_400))]
     pub max_connection_age_seconds: i32,
 }

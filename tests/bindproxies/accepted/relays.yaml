@@ -9,7 +9,7 @@ spec:
   - {name: ldap, port: 389}
   - {name: smtp, port: 25, relay: mail}
   - {name: smtps, port: 465, relay: mail, tls: TLS}
-  - {name: ssh, port: 22, relay: login, proxyProtocol: {mode: V2, trustedCIDRs: [10.0.0.0/8]}}
+  - {name: ssh, port: 22, relay: login, proxyProtocol: {mode: V1, trustedCIDRs: [10.0.0.0/8]}}
   serverTLS: {secretRef: {name: corp-tls}}
   relays:
   - name: mail
