@@ -113,7 +113,8 @@ impl Inspection<'_> {
             (None, Ok(Some(code))) if is_server_fault(code) => BaseAnswer::Fails(code),
             (None, Ok(Some(code @ (code::OPERATIONS_ERROR | code::OTHER)))) => BaseAnswer::Errs(code),
             (None, Err(ExchangeError::Timeout(_))) => BaseAnswer::Unanswered,
-            (None, Ok(_) | Err(_)) => BaseAnswer::Unknown,
+            (None, Err(_)) => BaseAnswer::Dropped,
+            (None, Ok(_)) => BaseAnswer::Unknown,
         }
     }
 }

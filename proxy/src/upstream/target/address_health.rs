@@ -276,7 +276,7 @@ impl AddressHealth {
             | Sickness::Incomplete
             | Sickness::BindsFail(_)
             | Sickness::BindsUnanswered
-            | Sickness::BindsDropped
+            | Sickness::Disconnects
             | Sickness::Distrusted => Advice::Stay,
         }
     }

@@ -20,7 +20,8 @@ pub enum Sickness {
     /// It answers binds below its base with this result code.
     BindsFail(u32),
     BindsUnanswered,
-    BindsDropped,
+    /// It closes the connection at a bind, or at the read of its base entry.
+    Disconnects,
     Distrusted,
 }
 
@@ -37,6 +38,7 @@ pub enum BaseAnswer {
     Fails(u32),
     /// An internal error. Some servers always answer a stranger so.
     Errs(u32),
+    Dropped,
     Unanswered,
     /// A refusal that says nothing about the entry.
     Unknown,
@@ -85,7 +87,7 @@ pub fn is_server_fault(code: u32) -> bool {
 
 impl BindAnswer {
     pub const UNANSWERED: Self = Self::Fails(Sickness::BindsUnanswered);
-    pub const DROPPED: Self = Self::Errs(Sickness::BindsDropped);
+    pub const DROPPED: Self = Self::Errs(Sickness::Disconnects);
 
     #[must_use]
     pub fn of(result: u32) -> Self {
@@ -106,7 +108,7 @@ impl BaseAnswer {
             Self::Missing => Some(0),
             Self::Entry | Self::Forbidden => Some(1),
             Self::Synchronized => Some(2),
-            Self::Fails(_) | Self::Errs(_) | Self::Unanswered | Self::Unknown => None,
+            Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered | Self::Unknown => None,
         }
     }
 
@@ -194,6 +196,7 @@ fn sickness_of_bases<'a>(own: &Bases, others: impl Iterator<Item = &'a Bases> + 
         match *answer {
             BaseAnswer::Fails(code) => is_needed.then_some(Sickness::BaseFails(code)),
             BaseAnswer::Errs(code) => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::BaseFails(code)),
+            BaseAnswer::Dropped => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Disconnects),
             BaseAnswer::Unanswered => is_needed.then_some(Sickness::BaseUnanswered),
             BaseAnswer::Missing => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Empty),
             BaseAnswer::Entry => elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete),
@@ -221,7 +224,7 @@ impl Sickness {
     #[must_use]
     pub fn reason(self) -> UpstreamReason {
         match self {
-            Self::BaseFails(_) | Self::BaseUnanswered | Self::BindsFail(_) | Self::BindsDropped => {
+            Self::BaseFails(_) | Self::BaseUnanswered | Self::BindsFail(_) | Self::Disconnects => {
                 UpstreamReason::DatabaseUnavailable
             }
             Self::NotSynchronized | Self::Empty | Self::Incomplete => UpstreamReason::EntriesMissing,
@@ -245,7 +248,7 @@ impl fmt::Display for Sickness {
             }
             Self::BindsFail(code) => write!(f, "binds are answered with result {code}"),
             Self::BindsUnanswered => f.write_str("binds get no answer"),
-            Self::BindsDropped => f.write_str("it closes the connection instead of answering a bind"),
+            Self::Disconnects => f.write_str("it closes the connection instead of answering"),
             Self::Distrusted => f.write_str("it refuses passwords that were right, for many accounts at once"),
         }
     }
@@ -253,7 +256,7 @@ impl fmt::Display for Sickness {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::BaseAnswer::{Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown};
+    use super::BaseAnswer::{Dropped, Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown};
     use super::Sickness::{BaseFails, BaseUnanswered, Empty, Incomplete};
     use super::*;
 
@@ -267,7 +270,9 @@ pub(super) mod tests {
 
     #[test]
     fn a_server_is_judged_beside_another() {
-        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 16] = [
+        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 18] = [
+            (&[Dropped], &[Entry], Some(Sickness::Disconnects)),
+            (&[Dropped], &[Dropped], None),
             (&[Errs(1)], &[Entry], Some(BaseFails(1))),
             (&[Errs(1)], &[Errs(1)], None),
             (&[Missing], &[Entry], Some(Empty)),
