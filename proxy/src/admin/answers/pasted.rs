@@ -121,7 +121,7 @@ fn names_in(text: &str) -> Vec<String> {
     values
         .iter()
         .flat_map(|value| addresses(bare(value)))
-        .filter(|name| seen.insert(folded(name)))
+        .filter(|name| !name.is_empty() && seen.insert(folded(name)))
         .map(composed)
         .collect()
 }
@@ -240,7 +240,7 @@ mod tests {
         #[test]
         fn no_spelling_is_empty(raw in "[ ,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
             let pasted = Pasted::new(&raw);
-            let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat()].concat();
+            let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat(), pasted.listed].concat();
             prop_assert!(all.iter().all(|spelling| !spelling.is_empty()), "{all:?}");
         }
     }
