@@ -39,6 +39,7 @@ fn a_lock_that_cannot_be_read_is_not_denied() {
     let said = about_refused(slapd, &proxy, &dn);
     assert!(said.starts_with("Somebody tries") && said.ends_with("does not say if the owner is locked out."), "{said}");
     assert!(run(&proxy, &["flush", "unread"]).starts_with("No failure of the name unread is remembered. A part of"));
+    assert!(run(&proxy, &["flush", "Her Name"]).contains("No directory could say whose name it is"));
     assert!(run(&proxy, &["flush", "told-unread"]).contains("3 entries"));
 }
 

@@ -110,16 +110,14 @@ fn without_match(who: &Pasted, subject: &Subject) -> Option<String> {
     let name = shortened(&who.name);
     let said = match subject.was_searched {
         true => format!("No account has the name {name}, and no failure of it is remembered."),
-        false => format!(
-            "No failure of the name {name} is remembered. No directory could be asked whose name it is, so write the \
-             login, or the name that the client sends."
-        ),
+        false => format!("No failure of the name {name} is remembered."),
     };
     match &subject.fit {
         Fit::Exact => None,
         Fit::Literal { similar } => Some(match did_you_mean(similar) {
             Some(question) => format!("{said} {question}"),
-            None => said,
+            None if subject.was_searched => said,
+            None => format!("{said} No directory could say whose name it is: write the login that the client sends."),
         }),
         Fit::Partial => {
             let other = subject.person.as_ref().map(|person| &person.login).or(subject.names.first())?;
