@@ -21,6 +21,9 @@ const BINARY_VARIABLE: &str = "BINDPROXY_BIN";
 /// expectations of the directory hold, and whether its expectations of the proxy can fail.
 const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 
+/// Fields of `upstreamPolicy` for a test that counts, and must not fail because its machine is busy.
+pub const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
+
 /// A configuration under construction. Listens in clear text with StartTLS, with LDAPS and on a
 /// unix socket.
 #[derive(Clone, Debug, Default)]
@@ -83,6 +86,21 @@ impl Configuration {
         let is_list = fields.starts_with('[');
         self.sections.push(if is_list { format!("{name}: {fields}") } else { format!("{name}: {{{fields}}}") });
         self
+    }
+
+    /// Returns the top level lines. In front of a serial server, a test that names no time limit has [`PATIENT`] ones.
+    fn sections(&self) -> Vec<String> {
+        const POLICY: &str = "upstreamPolicy: {";
+        let mut sections = self.sections.clone();
+        if !self.upstreams.iter().any(|upstream| upstream.endpoint.is_serial) {
+            return sections;
+        }
+        match sections.iter_mut().find(|section| section.starts_with(POLICY)) {
+            Some(policy) if policy.contains("TimeoutSeconds") => {}
+            Some(policy) => policy.insert_str(POLICY.len(), &format!("{PATIENT}, ")),
+            None => sections.push(format!("{POLICY}{PATIENT}}}")),
+        }
+        sections
     }
 
     pub fn listener(mut self, fields: &str) -> Self {
@@ -250,7 +268,7 @@ impl Proxy {
         for Upstream { name, endpoint, more } in &configuration.upstreams {
             writeln!(text, "- {{name: {name}, {}, {more}}}", upstream_fields(endpoint)).expect("write to a string");
         }
-        for line in configuration.written_upstreams.iter().chain(&configuration.sections) {
+        for line in configuration.written_upstreams.iter().chain(&configuration.sections()) {
             writeln!(text, "{line}").expect("write to a string");
         }
         writeln!(text, "admin: {{address: \"{}\"}}", self.admin).expect("write to a string");
@@ -316,7 +334,7 @@ impl Proxy {
 }
 
 fn upstream_fields(endpoint: &Endpoint) -> String {
-    let Endpoint { address, security, ca_file, server_name, identity } = endpoint;
+    let Endpoint { address, security, ca_file, server_name, identity, is_serial: _ } = endpoint;
     let place = match address {
         Address::Tcp(address) => format!("host: \"{}\", port: {}", address.ip(), address.port()),
         Address::Unix(path) => format!("socket: {}", path.display()),

@@ -88,11 +88,15 @@ impl Samba {
     }
 
     pub fn endpoint(&self) -> Endpoint {
-        Endpoint::tcp(SocketAddr::from((self.address, LDAP_PORT)))
+        self.at(LDAP_PORT)
     }
 
     pub fn ldaps(&self) -> Endpoint {
-        Endpoint::tcp(SocketAddr::from((self.address, LDAPS_PORT))).secured(Security::Ldaps, &self.ca_file)
+        self.at(LDAPS_PORT).secured(Security::Ldaps, &self.ca_file)
+    }
+
+    fn at(&self, port: u16) -> Endpoint {
+        Endpoint { is_serial: true, ..Endpoint::tcp(SocketAddr::from((self.address, port))) }
     }
 
     pub fn start_tls(&self) -> Endpoint {

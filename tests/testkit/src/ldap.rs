@@ -50,6 +50,8 @@ pub struct Endpoint {
     /// The name that the server's certificate must carry.
     pub server_name: String,
     pub identity: Option<Identity>,
+    /// True if it serves one client after the other, so that other tests can hold it up for seconds.
+    pub is_serial: bool,
 }
 
 impl Endpoint {
@@ -60,6 +62,7 @@ impl Endpoint {
             ca_file: None,
             server_name: "localhost".to_owned(),
             identity: None,
+            is_serial: false,
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use bindproxy_tests::proxy::PATIENT;
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
 
@@ -65,7 +66,7 @@ pub(crate) fn account(user: &str) -> &'static str {
 /// The directory, and a proxy with these further `sections` that reads its accounts.
 pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
     let Settled { directory, reader, users: _ } = Settled::shared()?;
-    let sections = [sections, &[("upstreamPolicy", "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60")]].concat();
+    let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
     Some((*directory, Reading::with(*directory, reader, READER_PASSWORD, &sections)))
 }
 

@@ -10,7 +10,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::process;
-use bindproxy_tests::proxy::binary;
+use bindproxy_tests::proxy::{PATIENT, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
@@ -149,7 +149,7 @@ mod slow {
         let password = files.write("directory.password", READER_PASSWORD);
         let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
         let plan = Plan::new(5, balancer.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
-        let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2"));
+        let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("upstreamPolicy", PATIENT));
         let counted = |dn: &str, at_most: usize, when: &str| {
             // 389 DS counts a failure after it has answered.
             wait::until_true("a failure", PATIENCE, || directory.failures(dn) > 0);

@@ -12,7 +12,7 @@ use std::process::Command;
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, MANAGER, MANAGER_PASSWORD, PEOPLE};
 use bindproxy_tests::process;
-use bindproxy_tests::proxy::{Configuration, binary};
+use bindproxy_tests::proxy::{self, Configuration, binary};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba};
 use bindproxy_tests::scratch::Scratch;
@@ -26,7 +26,7 @@ static TURN_AT_SAMBA: Mutex<()> = Mutex::new(());
 
 const PASSWORD: &str = "reader-password";
 const SOFT_LOCKOUT: (&str, &str) = ("softLockout", "reserve: 2");
-const PATIENT: (&str, &str) = ("upstreamPolicy", "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60");
+const PATIENT: (&str, &str) = ("upstreamPolicy", proxy::PATIENT);
 const UNREADABLE: &str = "the directory does not show its lockout policy";
 /// Failures that lock an account (0: none do), the seconds for which they count (0: until a success), and the result.
 const POLICIES: [(u32, u32, &str); 3] = [

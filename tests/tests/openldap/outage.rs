@@ -2,13 +2,12 @@
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
 
 /// The process stands still with its sockets open: connections are accepted by the kernel, and

@@ -7,7 +7,7 @@ use std::thread;
 
 use bindproxy_tests::front::{Front, Request, Script, Server};
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -15,7 +15,6 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 const PASSWORD: &str = "reader-password";
-const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 
 /// Starts a proxy with the soft lockout. Each server comes with its priority.
 fn reading(servers: &[(Endpoint, u32)], password: &str) -> Reading {

@@ -2,6 +2,7 @@
 
 use bindproxy_tests::free_ipa::{FreeIpa, LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES, time_after};
 use bindproxy_tests::front;
+use bindproxy_tests::proxy::PATIENT;
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -9,7 +10,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 fn reading(ipa: &FreeIpa, reader: &str, permissions: &[&str]) -> Reading {
     let reader = ipa.add_user(reader, "reader-password");
     permissions.iter().for_each(|attributes| ipa.permit(&reader, attributes));
-    let patient = ("upstreamPolicy", "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60");
+    let patient = ("upstreamPolicy", PATIENT);
     Reading::before(&ipa.endpoint(), &reader, "reader-password", &[("softLockout", "reserve: 2"), patient])
 }
 

@@ -3,7 +3,7 @@
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, scrape};
@@ -88,10 +88,9 @@ fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, 
     }
     let password = files.write("reader.password", READER_PASSWORD);
     let upstream = |all: Configuration, (number, server)| all.upstream(&format!("server-{number}"), server, "");
-    let patient = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
     let mut configuration = (servers.iter().enumerate().fold(Configuration::default(), upstream))
         .section("cache", &cache)
-        .section("upstreamPolicy", &format!("strategy: {}, {patient}", setup.strategy))
+        .section("upstreamPolicy", &format!("strategy: {}, {PATIENT}", setup.strategy))
         .section("directory", &format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: 1", password.display()));
     if let Some(reserve) = setup.reserve {
         let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };
