@@ -111,10 +111,13 @@ impl Bench {
         let mut direct: Option<f64> = None;
         for way in WAYS {
             let site = Site::start(&self.yard, way, MONDAY_ROUND_TRIP)?;
-            let mut ends = site.play(&logins)?;
+            let played = site.play(&logins)?;
             let is_slow = |(_, taken): &(u32, Duration)| direct.is_some_and(|p99| taken.as_secs_f64() * 1e3 > p99);
+            let last_slow = played.iter().rposition(|end| end.as_ref().is_ok_and(is_slow)).map_or(Duration::ZERO, due);
+            // haproxy drops clients when its handshakes take all of the processors.
+            let mut ends: Vec<_> = played.into_iter().flatten().collect();
+            ensure!(!ends.is_empty(), "no login was answered, {way:?}");
             let slow = ends.iter().filter(|end| is_slow(end)).count();
-            let last_slow = ends.iter().rposition(is_slow).map_or(Duration::ZERO, due);
             ends.sort_by_key(|(_, taken)| *taken);
             ensure!(ends.iter().all(|(code, _)| [0, BUSY].contains(code)), "a right password was refused");
             let [p50, p99] = [50, 99].map(|percent| ends[ends.len() * percent / 100].1.as_secs_f64() * 1e3);
@@ -126,14 +129,12 @@ impl Bench {
                 p99,
                 format!("p50 {p50:.0} ms; {slow} above the direct p99, the last due at {last_slow:.1?}"),
             ));
-            let busy = ends.iter().filter(|(code, _)| *code == BUSY).count() as f64;
-            self.figures.push(Figure::single(
-                "far: Monday",
-                &format!("busy, {way:?}"),
-                Target::AtMost(0.0),
-                busy,
-                String::new(),
-            ));
+            let busy = ends.iter().filter(|(code, _)| *code == BUSY).count();
+            for (what, count) in [("busy", busy), ("no answer", MONDAY_LOGINS - ends.len())] {
+                let (what, target) =
+                    (format!("{what}, {way:?}"), way.choose([0.0; 2]).map_or(Target::Shown, Target::AtMost));
+                self.figures.push(Figure::single("far: Monday", &what, target, count as f64, String::new()));
+            }
         }
         Ok(())
     }
@@ -193,7 +194,8 @@ impl Site {
     fn log_in(&self, user: usize, is_right: bool) -> io::Result<(u32, Duration)> {
         let ((name, password), began) = (account(user), Instant::now());
         let mut client = self.front.try_connect()?;
-        let code = client.bind(&name, if is_right { &password } else { "wrong" });
+        client.try_send(&request::message(1, &request::bind(&name, if is_right { &password } else { "wrong" })))?;
+        let code = client.try_frame()?.ok_or(io::ErrorKind::UnexpectedEof)?.code();
         let taken = began.elapsed();
         client.try_send(&request::message(2, &request::unbind()))?;
         Ok((code, taken))
@@ -214,7 +216,7 @@ impl Site {
     }
 
     /// Begins each login when it is due, whether or not the earlier ones have ended.
-    fn play(&self, logins: &[Login]) -> Result<Vec<(u32, Duration)>> {
+    fn play(&self, logins: &[Login]) -> Result<Vec<io::Result<(u32, Duration)>>> {
         let began = Instant::now();
         thread::scope(|scope| {
             let start = |login: &Login| {
@@ -223,14 +225,14 @@ impl Site {
                 scope.spawn(move || self.log_in(user, is_right))
             };
             let clients: Vec<_> = logins.iter().map(start).collect();
-            clients.into_iter().map(|client| Ok(client.join().map_err(|_| anyhow!("a client failed"))??)).collect()
+            clients.into_iter().map(|client| client.join().map_err(|_| anyhow!("a client failed"))).collect()
         })
     }
 
     fn paid_for(&self, logins: &[Login], time: Duration) -> Result<Paid> {
         let log = || fs::read_to_string(self.yard.file("slapd.log"));
         let (before, began) = (log()?.len(), Instant::now());
-        self.play(logins)?;
+        self.play(logins)?.into_iter().try_for_each(|end| end.map(drop))?;
         sleep((time + 5 * ROUND_TRIP).saturating_sub(began.elapsed()));
         let log = log()?;
         let count = |words: &[&str]| words.iter().map(|word| log[before..].matches(word).count()).sum::<usize>() as f64;
