@@ -92,6 +92,7 @@ impl<'a> Fixture<'a> {
                     (everybody(Step::Outage), outcomes)
                 }
             };
+            log.iter_mut().for_each(Log::look_at_ports);
             let failure = |difference| Failure { round: number, difference: format!("round {number}, {difference}") };
             if self.judge(script, &steps, outcomes, &mut clients, tally).map_err(failure)?.is_break() {
                 break;
@@ -100,9 +101,9 @@ impl<'a> Fixture<'a> {
         drop(bystanders);
         let [_, clients] = clients;
         let marks: Vec<String> = clients.into_iter().flat_map(Client::leave).collect();
-        if let Some(log) = log {
+        if let Some(log) = &mut log {
             let failure = |difference| Failure { round: script.rounds.len(), difference };
-            tally.leftovers_gone += wait_for_release(&log, &marks).map_err(failure)?;
+            tally.leftovers_gone += wait_for_release(log, &marks).map_err(failure)?;
         }
         if script.caches {
             tally.cached_searches += proxy.metric("bindproxy_search_cache_lookups_total", &[("result", "hit")]);
@@ -193,7 +194,7 @@ fn play_steps(clients: &mut [Vec<Client>; 2], steps: &[Step]) -> [Vec<Outcome>; 
 }
 
 /// Waits until no connection is open that carried a search with one of `marks`, and returns the number of searches.
-fn wait_for_release(log: &Log, marks: &[String]) -> Result<usize, String> {
+fn wait_for_release(log: &mut Log, marks: &[String]) -> Result<usize, String> {
     let watch = Stopwatch::start();
     loop {
         let leftovers = log.leftovers(marks);

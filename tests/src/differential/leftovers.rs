@@ -1,7 +1,8 @@
 //! Asks a directory's log whether it still has a connection on which a client left something.
 
+use std::collections::HashMap;
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader, Seek, SeekFrom};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -15,6 +16,11 @@ pub struct Log {
     server: SocketAddr,
     file: PathBuf,
     start: u64,
+    /// Samba does not log which connection has ended, and the kernel gives its port to a later one. So each open port has
+    /// the place in the log from which it can stand for the present connection.
+    open_ports: HashMap<u16, u64>,
+    /// The length of the log before the last look at the ports.
+    looked_at: u64,
 }
 
 /// A marked search that reached the directory.
@@ -29,34 +35,56 @@ pub struct Leftover {
 impl Log {
     pub fn from_now(directory: &dyn Directory, secure: bool) -> Option<Self> {
         let endpoint = if secure { directory.ldaps() } else { directory.endpoint() };
-        let (file, server) = (directory.log_file()?, endpoint.socket_address());
-        Some(Self { kind: directory.kind(), server, start: length(&file), file })
+        Some(Self::of_file(directory.kind(), endpoint.socket_address(), directory.log_file()?))
+    }
+
+    fn of_file(kind: Kind, server: SocketAddr, file: PathBuf) -> Self {
+        let start = length(&file);
+        Self { kind, server, file, start, open_ports: HashMap::new(), looked_at: start }
+    }
+
+    /// Notes which connections are open. A port that is closed and used again between two calls seems to have stayed open.
+    pub fn look_at_ports(&mut self) {
+        if self.kind != Kind::Samba {
+            return;
+        }
+        let last_look = std::mem::replace(&mut self.looked_at, length(&self.file));
+        let since = |port| (port, self.open_ports.get(&port).copied().unwrap_or(last_look));
+        self.open_ports = connected_ports(self.server).into_iter().map(since).collect();
     }
 
     /// Returns the searches that have one of `marks` in their filter.
-    pub fn leftovers(&self, marks: &[String]) -> Vec<Leftover> {
-        let text = self.read();
-        let ends = text.lines().filter(|line| line.contains(" closed") || line.contains(" Disconnect "));
-        let closed: Vec<&str> = ends.filter_map(connection).collect();
-        // Samba does not log which connection has ended.
-        let connected = (self.kind == Kind::Samba).then(|| connected_ports(self.server));
-        let is_open = |line| match &connected {
-            Some(ports) => ports.contains(&client_port(line).expect("the log names the client of a search")),
-            None => !closed.contains(&connection(line).expect("the log names the connection of a search")),
+    pub fn leftovers(&mut self, marks: &[String]) -> Vec<Leftover> {
+        let lines = self.read();
+        self.look_at_ports();
+        let ends = lines.iter().filter(|(_, line)| line.contains(" closed") || line.contains(" Disconnect "));
+        let closed: Vec<&str> = ends.filter_map(|(_, line)| connection(line)).collect();
+        let is_open = |place, line| {
+            if self.kind != Kind::Samba {
+                return !closed.contains(&connection(line).expect("the log names the connection of a search"));
+            }
+            let port = client_port(line).expect("the log names the client of a search");
+            self.open_ports.get(&port).is_some_and(|since| *since <= place)
         };
-        let searches = text.lines().filter(|line| line.contains(" SRCH ") || line.contains("LDAP Query: "));
-        let marked = searches.filter(|line| line.contains("-mark") && marks.iter().any(|mark| line.contains(mark)));
-        marked.map(|line| Leftover { line: line.to_owned(), is_held: is_open(line) }).collect()
+        let searches = lines.iter().filter(|(_, line)| line.contains(" SRCH ") || line.contains("LDAP Query: "));
+        let marked =
+            searches.filter(|(_, line)| line.contains("-mark") && marks.iter().any(|mark| line.contains(mark)));
+        marked.map(|(place, line)| Leftover { line: line.clone(), is_held: is_open(*place, line) }).collect()
     }
 
-    fn read(&self) -> String {
+    /// Returns the lines, each after its place in the file.
+    fn read(&self) -> Vec<(u64, String)> {
         let mut file = File::open(&self.file).expect("open the log");
         // 389 DS begins a new file after 100 MB.
-        let start = if length(&self.file) < self.start { 0 } else { self.start };
-        file.seek(SeekFrom::Start(start)).expect("seek in the log");
-        let mut text = Vec::new();
-        file.read_to_end(&mut text).expect("read the log");
-        String::from_utf8_lossy(&text).into_owned()
+        let mut place = if length(&self.file) < self.start { 0 } else { self.start };
+        file.seek(SeekFrom::Start(place)).expect("seek in the log");
+        let mut lines = Vec::new();
+        for line in BufReader::new(file).split(b'\n') {
+            let line = line.expect("read the log");
+            lines.push((place, String::from_utf8_lossy(&line).into_owned()));
+            place += line.len() as u64 + 1;
+        }
+        lines
     }
 }
 
@@ -84,4 +112,37 @@ fn connected_ports(server: SocketAddr) -> Vec<u16> {
         _ => None,
     };
     sockets.lines().filter_map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::time::Duration;
+
+    use socket2::{Domain, Socket, Type};
+
+    use super::*;
+    use crate::ports;
+    use crate::scratch::Scratch;
+
+    #[test]
+    fn a_later_connection_from_the_same_port_holds_only_its_own_searches() {
+        let (server, client, scratch) = (ports::free_address(), ports::free_address(), Scratch::new("leftovers"));
+        let (listener, mut file) = (TcpListener::bind(server).unwrap(), File::create(scratch.join("log")).unwrap());
+        let mut log = Log::of_file(Kind::Samba, server, scratch.join("log"));
+        let mut held = || log.leftovers(&["a-mark".to_owned()]).iter().map(|it| it.is_held).collect::<Vec<_>>();
+        for expected in [&[true][..], &[false, true]] {
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+            socket.set_linger(Some(Duration::ZERO)).unwrap();
+            socket.bind(&client.into()).unwrap();
+            socket.connect(&server.into()).unwrap();
+            let (mut accepted, _) = listener.accept().unwrap();
+            writeln!(file, "LDAP Query: from ipv4:{client} filter: [(cn=a-mark)]").unwrap();
+            assert_eq!([held(), held()], [expected; 2]);
+            drop(socket);
+            accepted.read_exact(&mut [0]).unwrap_err();
+            assert!(!held().contains(&true));
+        }
+    }
 }
