@@ -104,10 +104,14 @@ impl Gate {
     }
 
     /// Counts and logs what the cache learned, and sends it to the other members.
+    #[inline]
     pub fn learned(&self, effects: Vec<StoreEffect>) {
-        if effects.is_empty() {
-            return;
+        if !effects.is_empty() {
+            self.publish(effects);
         }
+    }
+
+    fn publish(&self, effects: Vec<StoreEffect>) {
         self.note_news();
         learned::show(&self.metrics, &effects, learned::Origin::Here);
         if let Some(cluster) = self.cluster.get() {

@@ -35,6 +35,9 @@ impl Outbox {
             sent = accepted?;
             self.unflushed = transport.is_tls();
         }
+        if sent == octets.len() && !self.unflushed {
+            return Ok(());
+        }
         self.waiting.extend_from_slice(&octets[sent..]);
         match self.poll_flush(cx, transport) {
             Poll::Ready(flushed) => flushed,

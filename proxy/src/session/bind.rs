@@ -24,7 +24,7 @@ impl Session {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&bind, &verdict, BindDecision::CacheRejected, password).await;
             }
-            BindPlan::Decide(attempt, step) => self.decide(&bind, attempt, step).await,
+            BindPlan::Decide(attempt, step) => self.decide(&bind, attempt, *step).await,
             BindPlan::Forward => match Box::pin(self.ask_directory(&bind)).await {
                 Ok(answer) => Box::pin(self.pass_answer(&bind, answer)).await,
                 Err(error) => self.answer_unavailable(&bind, error),

@@ -22,7 +22,7 @@ pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
     Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
     /// Perform the steps of the decision, beginning with this one.
-    Decide(Attempt, Step),
+    Decide(Attempt, Box<Step>),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
     Forward,
     /// Forward one step of a login that only the directory understands: SASL, an authentication choice that the proxy
@@ -95,7 +95,7 @@ impl Session {
             }
             Ok((attempt, step)) => {
                 shared.metrics.cache_lookup(attempt.flow.was_remembered());
-                BindPlan::Decide(attempt, step)
+                BindPlan::Decide(attempt, Box::new(step))
             }
         }
     }

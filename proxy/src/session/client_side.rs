@@ -51,6 +51,11 @@ impl ClientSide {
         self.outbox.is_empty()
     }
 
+    /// Returns whether [`Self::poll_flush`] has anything to do.
+    pub(super) fn needs_flush(&self) -> bool {
+        self.hold.is_some() || !self.is_flushed()
+    }
+
     /// Sends octets, and keeps those that the client's socket does not accept now. An error shows at the next read.
     pub(super) fn send(&mut self, cx: &mut Context<'_>, octets: &[u8]) {
         if self.hold.is_some() {

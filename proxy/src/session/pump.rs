@@ -40,10 +40,14 @@ impl Session {
         let mut scratch = worker.scratch.borrow_mut();
         let mut spent = 0;
         loop {
-            if let Poll::Ready(Err(())) = self.poll_flush_client(cx) {
+            if self.client.needs_flush()
+                && let Poll::Ready(Err(())) = self.poll_flush_client(cx)
+            {
                 return Poll::Ready(Step::Closed(End::Client));
             }
-            if let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx) {
+            if self.attached.is_some()
+                && let Poll::Ready(Err(detail)) = self.poll_flush_upstream(cx)
+            {
                 return Poll::Ready(Step::UpstreamLost(detail));
             }
             let answers = match self.poll_answers(cx, &mut scratch) {

@@ -126,13 +126,13 @@ impl FailureStreak {
             now >= run.locked_until && policy.window.is_some_and(|window| now > run.last.after(window + ROUNDING))
         };
         let weight = |place: &Option<Self>| match place {
-            Some(run) if run.name == *name => (0, 0),
             None => (1, 0),
             Some(run) if is_forgotten(run) => (1, 1),
             Some(run) if now < run.locked_until => (3, 0),
             Some(run) => (2, run.sent.len()),
         };
-        let at = (0..GROUP).min_by_key(|&at| weight(&group[at])).unwrap_or_default();
+        let own = group.iter().position(|place| place.as_ref().is_some_and(|run| run.name == *name));
+        let at = own.or_else(|| (0..GROUP).min_by_key(|&at| weight(&group[at]))).unwrap_or_default();
         let place = &mut group[at];
         place.take_if(|run| run.name != *name || is_forgotten(run));
         place.get_or_insert_with(|| Self {

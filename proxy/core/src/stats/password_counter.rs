@@ -14,6 +14,7 @@ pub struct PasswordCounter([u64; 3]);
 impl PasswordCounter {
     pub const NONE: Self = Self([0; _]);
 
+    #[inline]
     #[must_use]
     pub fn one(digest: &Digest) -> Self {
         Self(array::from_fn(|word| 1 << (digest.0[word] % 64)))

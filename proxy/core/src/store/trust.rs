@@ -131,7 +131,7 @@ impl Trust {
 /// the 44 letters of a YubiKey.
 pub(super) fn ends_with_code(password: &[u8]) -> bool {
     let ends_with =
-        |count, is_part: fn(&u8) -> bool| password.iter().rev().take(count).filter(|&o| is_part(o)).count() == count;
+        |count, is_part: fn(&u8) -> bool| password.len() >= count && password.iter().rev().take(count).all(is_part);
     ends_with(6, u8::is_ascii_digit) || ends_with(44, |octet| b"cbdefghijklnrtuv".contains(octet))
 }
 

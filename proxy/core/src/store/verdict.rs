@@ -146,6 +146,7 @@ impl Verdict {
     ///
     /// The passwordPolicyResponse is included only if `wants_password_policy` is set, for a client whose own request
     /// contained the request control (draft-behera section 9.2).
+    #[inline]
     pub fn write_response(&self, out: &mut Vec<u8>, message_id: u32, wants_password_policy: bool) {
         let (operation, controls) = self.octets.split_at(self.operation_end as usize);
         let end = if wants_password_policy { self.octets.len() } else { self.controls_end as usize };

@@ -34,7 +34,9 @@ use crate::net::stream::Transport;
 pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
 /// The message ID of the proxy's own requests; nothing else is outstanding when they are sent.
 const OWN_MESSAGE_ID: u32 = 1;
-const READ_CHUNK_BYTES: usize = 4096;
+/// The room for a read is zeroed before and wiped after it, and most answers are short.
+const MIN_READ_BYTES: usize = 1024;
+const MAX_READ_BYTES: usize = 4096;
 /// After this long without an answer, a balancer or a firewall may have forgotten the connection without a word.
 pub const PROBE_AFTER_IDLE: Duration = Duration::from_secs(2);
 
@@ -264,7 +266,7 @@ impl UpstreamConnection {
     /// Appends received octets to `unread`. `Ready(Ok(0))` is the end of the stream.
     pub(crate) fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let start = self.unread.len();
-        self.unread.resize(start + READ_CHUNK_BYTES, 0);
+        self.unread.resize(start + start.clamp(MIN_READ_BYTES, MAX_READ_BYTES), 0);
         let result = self.transport.poll_receive(cx, &mut self.unread[start..]);
         let kept = match &result {
             Poll::Ready(Ok(received)) => *received,
