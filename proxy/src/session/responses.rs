@@ -173,12 +173,12 @@ impl Session {
         match operation.on_success {
             OnSuccess::PasswordSet(change) => {
                 if change.answered(code, now) {
-                    self.hold_answers();
+                    self.hold_answers_after_purge();
                 }
             }
             OnSuccess::CredentialChanged(name) if code.is_none_or(|code| code == code::SUCCESS) => {
                 self.worker.shared.gate.password_changed(&name, now);
-                self.hold_answers();
+                self.hold_answers_after_purge();
             }
             OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
         }

@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use super::Session;
+use crate::worker::settings::await_purge;
 
 /// Time limit for holding answers back.
 const LONGEST: Duration = Duration::from_millis(50);
@@ -18,11 +19,21 @@ impl Session {
     /// Holds all answers until every other member has applied the changes that this process has published, or until the
     /// time limit. Does nothing without a cluster.
     pub(super) fn hold_answers(&mut self) {
+        self.hold_answers_and(async {});
+    }
+
+    /// Like [`Self::hold_answers`], and until the purge that has just been made lets new failures be recorded.
+    pub(super) fn hold_answers_after_purge(&mut self) {
+        self.hold_answers_and(await_purge());
+    }
+
+    fn hold_answers_and(&mut self, more: impl Future<Output = ()> + 'static) {
         let cluster = self.worker.shared.gate.cluster().cloned();
         self.client.hold(cluster.map(|cluster| -> Hold {
             Box::pin(async move {
                 // A member that did not answer in time learns of the change later.
                 let _ = cluster.gather(None, LONGEST).await;
+                more.await;
             })
         }));
     }

@@ -22,6 +22,11 @@ use crate::upstream::targets::Targets;
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.
 pub const CLOCKS_APART: Duration = Duration::from_millis(10);
 
+/// Waits until a purge has stopped voiding new failures, so that whoever is told of it can rely on them being recorded.
+pub async fn await_purge() {
+    tokio::time::sleep(CLOCKS_APART + Duration::from_millis(1)).await;
+}
+
 #[derive(Clone)]
 pub struct Settings {
     pub config: Config,

@@ -49,3 +49,15 @@ fn a_new_password_is_accepted_at_every_pod_once_the_change_is_answered() {
     assert!(change(&mut near, &dn, "while one hangs") >= HELD, "the pod that hangs was not waited for");
     assert_eq!(lab.pod(0).endpoint().connect().bind(&dn, "while one hangs"), 0);
 }
+
+#[test]
+fn a_failure_right_after_a_change_is_remembered() {
+    let lab = Lab::start(&plan(2));
+    let dn = slapd().add_user("fails-at-once", "password");
+    let (mut near, mut phone) = (administrator(&lab, 0), lab.pod(0).endpoint().connect());
+    for round in 1..=ROUNDS {
+        change(&mut near, &dn, &format!("password {round}"));
+        assert_eq!([phone.bind(&dn, "old"), phone.bind(&dn, "old")], [49; 2]);
+    }
+    assert_eq!(slapd().binds(&dn), ROUNDS);
+}

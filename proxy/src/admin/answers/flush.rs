@@ -14,7 +14,7 @@ use super::{Answers, Api};
 use crate::admin::api::{FlushReport, FlushRequest, Unresolved};
 use crate::admin::words::{did_you_mean, shortened};
 use crate::worker::Shared;
-use crate::worker::settings::CLOCKS_APART;
+use crate::worker::settings::await_purge;
 
 /// Time limit for the other members to flush. The HTTP request has 15 s.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -92,8 +92,7 @@ impl Api {
         if !missing.is_empty() {
             tracing::warn!(?missing, "not every member acknowledged a flush");
         }
-        // Until then the purge also voids new failures. Whoever has read the answer can rely on them being recorded.
-        tokio::time::sleep(CLOCKS_APART + Duration::from_millis(1)).await;
+        await_purge().await;
         Ok(FlushReport {
             names,
             no_match,
