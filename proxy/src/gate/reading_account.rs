@@ -14,18 +14,16 @@ use super::turn::NoTurn;
 use crate::codec::code;
 use crate::upstream::reader::coordinator::{Asked, Coordinator, Refused, Report};
 
-const LIMIT: Duration = Duration::from_secs(10);
-
 pub struct ReadingAccount(pub Arc<Gate>);
 
 impl Coordinator for ReadingAccount {
-    fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8]) -> Asked<'a> {
+    fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8], limit: Duration) -> Asked<'a> {
         Box::pin(async move {
             let Self(gate) = self;
             if let Some(cluster) = gate.cluster() {
                 cluster.joined().await;
             }
-            match gate.take_turn(name.as_bytes(), attempt, LIMIT).await {
+            match gate.take_turn(name.as_bytes(), attempt, limit).await {
                 Ok(turn) => Ok(report(Arc::clone(gate), turn, name.to_owned(), Zeroizing::new(attempt.to_vec()))),
                 Err(NoTurn::Refused(verdict)) => Err(Refused::Before(verdict.code())),
                 Err(NoTurn::Failed(_)) => Err(Refused::Busy),

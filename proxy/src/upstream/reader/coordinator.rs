@@ -2,14 +2,15 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Receives the upstream that refused the password, and its result.
 pub type Report = Box<dyn FnOnce(Arc<str>, u32) + Send>;
 pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Report, Refused>> + Send + 'a>>;
 
 pub trait Coordinator: Send + Sync {
-    /// Waits until no other member makes this attempt. `attempt` is the password, or is made of it.
-    fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8]) -> Asked<'a>;
+    /// Waits up to `limit` until no other member makes this attempt. `attempt` is the password, or is made of it.
+    fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8], limit: Duration) -> Asked<'a>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -190,7 +190,8 @@ impl Reader {
         let Some(coordinator) = self.coordinator.get() else { return Ok(None) };
         let DirectoryLogin { name, password } = &login.account;
         let attempt = Zeroizing::new([password.expose(), &login.attempts.lock().suffix(group)].concat());
-        match tokio::time::timeout(self.left(deadline), coordinator.ask(name, &attempt)).await {
+        let limit = self.left(deadline);
+        match tokio::time::timeout(limit, coordinator.ask(name, &attempt, limit)).await {
             Ok(Ok(report)) => Ok(Some(report)),
             Ok(Err(Refused::Before(code))) => {
                 let refusal = Refusal::of(code, None);
