@@ -16,6 +16,12 @@ impl Tick {
         Self(self.0.saturating_add(millis(duration)))
     }
 
+    /// Returns the first tick that sorts after this one.
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+
     /// Returns the time since `earlier`, or zero if it is in the future.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {

@@ -41,7 +41,7 @@ impl Gate {
                 Step::Refuse { verdict, .. } => return Err(NoTurn::Refused(verdict)),
                 Step::Fail(error) => return Err(NoTurn::Failed(error)),
                 // These follow only if accounts are read, or after the bind was sent.
-                Step::Lock(_) | Step::TakeSlot(_) | Step::Read { .. } | Step::PassAnswer(_) => {
+                Step::Lock { .. } | Step::TakeSlot(_) | Step::Read { .. } | Step::PassAnswer(_) => {
                     return Err(NoTurn::Failed(FlowError::NoDirectory));
                 }
             };

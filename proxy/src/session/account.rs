@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{AccountState, ClockSample, Lockout};
+use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTag;
 
@@ -20,8 +21,6 @@ use crate::upstream::target::sickness::{BindAnswer, Sickness};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);
-/// Pause before a read is repeated.
-const RETRY: Duration = Duration::from_millis(100);
 
 impl Session {
     /// Reads the account that the bind names.
@@ -50,7 +49,7 @@ impl Session {
             let server = ServerTag::of(&self.attach_for_bind(bind, Need::SimpleBind).await?.target().name);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: written });
         };
-        let began = worker.now();
+        let (began, mut pause) = (worker.now(), Duration::ZERO);
         loop {
             let limit = if is_needed { timeout } else { LIMIT };
             let (server, read) = self.read_once(bind, &reader, limit, refused_at).await?;
@@ -62,7 +61,8 @@ impl Session {
                 Err(error) if !error.is_temporary() => Found::Unreadable,
                 Err(_) if !is_needed || worker.now().since(began) >= timeout => Found::Late,
                 Err(_) => {
-                    tokio::time::sleep(RETRY).await;
+                    pause += RETRY_PAUSE;
+                    tokio::time::sleep(pause.min(worker.now().until(began.after(timeout)))).await;
                     continue;
                 }
             };

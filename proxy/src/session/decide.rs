@@ -40,10 +40,10 @@ impl Session {
             let happened = match step {
                 Step::AwaitEqual(ticket) => Box::pin(await_equal(ticket, self.prepare_to_wait())).await,
                 Step::AskOwner => Box::pin(attempt.ask_owner(self.prepare_to_wait())).await,
-                Step::Lock(wanted) => {
-                    slot = None;
-                    let may_keep_read = has_read && self.has_connection_for(bind);
-                    Box::pin(self.lock_account(wanted, &mut lock, may_keep_read)).await
+                Step::Lock { lock: wanted, after } => {
+                    (lock, slot) = (None, None);
+                    let may_keep_read = has_read && after.is_zero() && self.has_connection_for(bind);
+                    Box::pin(self.lock_account(wanted, after, &mut lock, may_keep_read)).await
                 }
                 Step::TakeSlot(slots) => {
                     drop(slot);
@@ -115,10 +115,10 @@ impl Session {
     async fn lock_account(
         &mut self,
         wanted: AccountLock,
+        after: Duration,
         held: &mut Option<AccountGuard>,
         may_keep_read: bool,
     ) -> Happened {
-        *held = None;
         let (gate, limit) =
             (self.worker.shared.gate.clone(), self.worker.with_settings(|settings| settings.request_timeout));
         let mut locking = pin!(async { gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)) });
@@ -128,6 +128,9 @@ impl Session {
         // A session that waits must not keep a connection, because the one that has the lock needs one.
         self.become_anonymous();
         self.detach();
+        if !after.is_zero() {
+            tokio::time::sleep(after).await;
+        }
         Happened::Locked(locking.await)
     }
 

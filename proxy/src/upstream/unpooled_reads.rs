@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::survey::SURVEY_INTERVAL;
 use bindproxy_core::account::{AccountState, Directory, Lockout};
 use bindproxy_status::{Access, AccessReason, Safety, UnprotectedReason};
 use thiserror::Error;
@@ -17,8 +18,6 @@ use super::targets::Targets;
 use crate::codec::search::Search;
 use crate::metrics::Metrics;
 
-/// The policy of a directory and the rights of the reading account rarely change.
-const SURVEY_INTERVAL: Duration = Duration::from_secs(60);
 /// While the reading account is refused, so that the end of its lock is noticed.
 const REFUSAL_INTERVAL: Duration = Duration::from_secs(15);
 /// Reads can ask for a survey, and clients cause reads, so surveys are at least this far apart.

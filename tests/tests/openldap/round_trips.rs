@@ -100,14 +100,16 @@ mod slow {
         let line = LongLine::start(slapd.endpoint().socket_address(), ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&Endpoint::tcp(line.address)));
         let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("far", "right"));
+        // A password that has just been set would wait, so all accounts are made first.
+        let [first, other, stale] = ["first-of-all", "other", "stale"].map(|user| slapd.add_user(user, "right"));
+        let warm: Vec<_> = (0..6).map(|round| slapd.add_user(&format!("warm-{round}"), "right")).collect();
         let mut staying = front.connect();
         checks(&slapd, 2);
         // The stock has rested for longer than the check's connection, so this first login shows that this is safe.
-        assert_eq!(staying.bind(&slapd.add_user("first-of-all", "right"), "right"), 0);
-        let (other, stale) = (slapd.add_user("other", "right"), slapd.add_user("stale", "right"));
+        assert_eq!(staying.bind(&first, "right"), 0);
         assert_eq!(line.within(3, || login(&front, &dn, "right")), 0, "a first login, perhaps with a probe");
-        for round in 0..6 {
-            assert_eq!(login(&front, &slapd.add_user(&format!("warm-{round}"), "right"), "right"), 0);
+        for name in &warm {
+            assert_eq!(login(&front, name, "right"), 0);
         }
         assert_eq!(line.within(2, || login(&front, &stale, "right")), 0, "a first login");
         assert_eq!(line.within(1, || login(&front, &dn, "right")), 0, "the usual password");

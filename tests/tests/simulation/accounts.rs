@@ -36,6 +36,11 @@ fn the_model_knows_that_two_changes_in_one_second_look_like_one() {
 }
 
 #[test]
+fn explain_tells_of_a_password_that_is_held_back_in_the_millisecond_of_a_login() {
+    run(20_261_228_815_966, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -131,7 +131,8 @@ impl Retention {
     }
 }
 
-/// After a change, replicas may disagree, and a second change may carry the same time.
+/// The time in which a directory finishes a write. Until then a plugin may not have counted a failure, replicas may disagree
+/// about a change, and a second change may carry the same time.
 pub(crate) const SETTLING: Duration = Duration::from_secs(2);
 
 /// Returns true if the password was changed a moment ago.
@@ -148,6 +149,8 @@ pub struct Refused<'a> {
     /// The time from the bind to the read after it.
     pub elapsed: Duration,
     pub was_right: WasRight,
+    /// True if no later change can carry the time of the one that was read before the bind.
+    pub is_change_settled: bool,
 }
 
 /// Whether a password that has failed was right before.
@@ -215,7 +218,7 @@ impl Refused<'_> {
     fn is_overtaken(&self) -> bool {
         let after = self.after;
         let was_locked_meanwhile = after.directory.hides_locks() && after.lock.is_in_force();
-        was_locked_meanwhile || self.has_changed_meanwhile() || is_settling(after)
+        was_locked_meanwhile || self.has_changed_meanwhile() || (is_settling(after) && !self.is_change_settled)
     }
 
     pub(crate) fn has_changed_meanwhile(&self) -> bool {
@@ -343,7 +346,13 @@ pub(crate) mod tests {
             ),
             ("not read before", None, server_389(5, 1), No, AsWithoutState),
         ] {
-            let refused = Refused { before: before.as_ref(), after: &after, elapsed: Duration::ZERO, was_right };
+            let refused = Refused {
+                before: before.as_ref(),
+                after: &after,
+                elapsed: Duration::ZERO,
+                was_right,
+                is_change_settled: false,
+            };
             assert_eq!(refused.retention(), retention, "{why}");
         }
     }

@@ -48,7 +48,7 @@ pub(super) fn facts<'e>(
     // The window begins with the first failure. Without its end, the next failure is the first.
     let reset = sight.time("retryCountResetTime");
     let counting = reset.is_some_and(|reset| now <= reset.after(ROUNDING));
-    let began = |(kept, reset): (LockoutPolicy, _)| kept.earliest_start(count?.saturating_add(1), reset);
+    let began = |(kept, reset): (LockoutPolicy, DirectoryTime)| count.and(Some(reset.before(kept.window?)));
     let status = match sight.time("passwordExpirationTime") {
         _ if sight.entry.has_value("nsAccountLock", "true") => AccountStatus::Disabled,
         // With `passwordMustChange`, an administrator's reset sets it to 1970.

@@ -21,6 +21,15 @@ impl Kind {
         }
     }
 
+    /// Returns true if two changes of a password within one second show as one.
+    #[must_use]
+    pub(crate) fn dates_changes_by_the_second(self) -> bool {
+        match self {
+            Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
+            Self::ActiveDirectory => false,
+        }
+    }
+
     /// Returns true if the former password goes on working for a while after a change, and its failures are not counted.
     #[must_use]
     pub(crate) fn spares_former_password(self) -> bool {

@@ -131,6 +131,10 @@ impl Policies {
         named.chain(self.read_usual()).map(|policy| policy.lockout).chain(self.written).reduce(Lockout::strictest)
     }
 
+    pub(super) fn has_named_that_tracks(&self) -> bool {
+        self.named.values().flatten().any(|policy| policy.tracks_passwords)
+    }
+
     pub(super) fn read_usual(&self) -> Option<PasswordPolicy> {
         if let DefaultPolicy::Read(policy) = self.usual { Some(policy) } else { None }
     }

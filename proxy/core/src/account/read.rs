@@ -63,7 +63,7 @@ pub fn is_policy(entry: &Entry) -> bool {
 pub fn watched(directory: &Directory) -> Vec<&'static str> {
     let policies = &directory.policies;
     let matters = |attribute: &&str| match *attribute {
-        "pwdUpdateTime" => directory.tracks_passwords,
+        "pwdUpdateTime" => directory.tracks_passwords || policies.has_named_that_tracks(),
         // If no policy can be read, a hidden name leads to the same as none.
         directory_server_389::REFERENCE => {
             !policies.ignores_names && (policies.read_usual().is_some() || !policies.named.is_empty())

@@ -1,5 +1,7 @@
 //! Finds out what kind of directory a server is, and how it locks accounts.
 
+use std::time::Duration;
+
 use bindproxy_codec::dn::Dn;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 use bindproxy_status::UnprotectedReason;
@@ -13,6 +15,9 @@ use super::policy::{DefaultPolicy, PasswordPolicy};
 use super::state::Unreadable;
 use super::time::DirectoryTime;
 use super::{active_directory, directory_server_389, free_ipa, read};
+
+/// The policy of a directory and the rights of the reading account rarely change.
+pub const SURVEY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The attributes of the rootDSE that [`begin`] needs.
 pub const ROOT: &[&str] = &[

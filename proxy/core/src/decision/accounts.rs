@@ -6,6 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::account::decide::CurrentVersion;
+use crate::account::survey::SURVEY_INTERVAL;
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
 use crate::store::record::{RecordKey, ServerTag};
 use crate::store::{BindCache, NameKey};
@@ -13,8 +14,6 @@ use crate::time::Tick;
 
 /// Names whose last state is kept. Two that share a place replace each other, which costs one more read.
 const PLACES: usize = 4096;
-/// An account whose logins overlap is read this often, so that a change of its policy is noticed.
-const POLICY_LIFETIME: Duration = Duration::from_secs(60);
 
 /// One read of an account, on the connection that carries the bind.
 #[derive(Clone, Debug)]
@@ -141,7 +140,7 @@ impl Accounts {
                 None => (None, None, policy_threshold),
             },
         };
-        let policy_due_at = now.after(POLICY_LIFETIME);
+        let policy_due_at = now.after(SURVEY_INTERVAL);
         *self.place(&name).lock() =
             Some(LastRead { name, account, present, threshold, holds_stale_back: false, at: now, policy_due_at });
         present
@@ -154,13 +153,13 @@ impl Accounts {
         }
     }
 
-    /// Returns true, to one caller, if the policy of this name's account has to be read.
+    /// Returns true, to one caller, if the policy of this name's account has to be read, as often as the others are.
     pub(super) fn takes_policy_read(&self, name: &NameKey, now: Tick) -> bool {
         let mut place = self.place(name).lock();
         let Some(seen) = place.as_mut().filter(|seen| seen.name == *name) else { return true };
         let is_due = now >= seen.policy_due_at;
         if is_due {
-            seen.policy_due_at = now.after(POLICY_LIFETIME);
+            seen.policy_due_at = now.after(SURVEY_INTERVAL);
         }
         is_due
     }

@@ -13,8 +13,8 @@ use crate::time::Tick;
 pub const LEASE_DEADLINE: Duration = Duration::from_millis(100);
 /// Time limit for reaching the owner of a name under `coordination: Strict`.
 pub(crate) const STRICT_DEADLINE: Duration = Duration::from_secs(2);
-/// Under `Strict`, the pause before an owner that could not answer is asked again.
-const PAUSE: Duration = Duration::from_millis(50);
+/// The pause before an owner or a directory that could not tell yet is asked again.
+pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The state of one attempt that asks the owner of its name.
 #[derive(Clone, Debug)]
@@ -102,7 +102,7 @@ impl AskOwner {
             // lets one of them continue.
             Permission::AskAgain | Permission::Unable if self.told_to_wait => self.start_over(now),
             Permission::AskAgain => AskOwnerStep::Ask,
-            Permission::Unable if self.strict => AskOwnerStep::AskAfter(PAUSE),
+            Permission::Unable if self.strict => AskOwnerStep::AskAfter(RETRY_PAUSE),
             Permission::Unable => AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased),
         }
     }
@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn strict_never_goes_on_without_an_owner() {
         let mut attempt = AskOwner::new(true, Tick(0), LIMIT);
-        assert_eq!(attempt.told(Permission::Unable, Tick(1)), AskOwnerStep::AskAfter(PAUSE));
+        assert_eq!(attempt.told(Permission::Unable, Tick(1)), AskOwnerStep::AskAfter(RETRY_PAUSE));
         assert_eq!(attempt.due(), Tick(2_000));
         assert_eq!(attempt.late(Tick(2_000)), AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy));
     }

@@ -148,14 +148,11 @@ impl Budget<'_> {
         self.count.record.failures().next_back().map(|(at, _)| at)
     }
 
-    /// Returns true if the directory's own lock would be over, had the last failure set it.
+    /// Returns true if the directory's own lock would be over, had the last failure with a known time set it.
     fn has_held_long_enough(&self, spent: u32) -> bool {
         let FailureCount { policy, record, now, .. } = self.count;
         let Some(lock_time) = policy.lockout.or((spent < self.size()).then_some(MAX_RESERVATION)) else { return false };
-        let shown = self.count.last_shown();
-        let is_last_ours = record.failures().next_back().is_some_and(|(_, failed)| failed.spent >= spent);
-        let since =
-            if shown.is_some() || is_last_ours { shown.max(self.last_failure()) } else { record.hold_began(spent) };
+        let since = self.count.last_dated().max(self.last_failure()).or_else(|| record.hold_began(spent));
         since.is_some_and(|since| now >= since.after(lock_time))
     }
 

@@ -63,7 +63,7 @@ enum Stage {
         forwarded: Forwarded,
         verdict: Verdict,
         upstream: Arc<str>,
-        reads: usize,
+        reads: u32,
     },
     Ended,
 }
@@ -382,13 +382,13 @@ impl Flow {
             effects: &mut out.effects,
         });
         match step {
-            AdmitStep::Lock(lock, read) => {
+            AdmitStep::Lock { lock, after, read } => {
                 self.stage = Stage::Locking(lock, read);
-                Step::Lock(lock)
+                Step::Lock { lock, after }
             }
-            AdmitStep::Read { after } => {
+            AdmitStep::Read => {
                 self.stage = Stage::ReadingBefore;
-                self.read_after(after)
+                self.read_after(Duration::ZERO)
             }
             AdmitStep::TakeSlot(slots) => {
                 self.stage = Stage::TakingSlot;

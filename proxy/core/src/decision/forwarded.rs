@@ -6,6 +6,7 @@ use std::time::Duration;
 use bindproxy_codec::code;
 
 use super::accounts::{Accounts, Found, Read};
+use super::ask_owner::RETRY_PAUSE;
 use crate::account::decide::{self, Refused, Retention, WasRight};
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
@@ -13,8 +14,7 @@ use crate::store::sprays::SprayEvidence;
 use crate::store::{BindCache, Credential, PasswordTags, Source, StoreEffect, Verdict, VerdictClass};
 use crate::time::Tick;
 
-pub(super) const ONE_TICK: Duration = Duration::from_millis(1);
-const RECOUNT_PAUSES: [Duration; 2] = [Duration::from_millis(30), Duration::from_millis(120)];
+const MAX_READS_AFTER: u32 = 3;
 
 /// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -49,6 +49,8 @@ pub(super) struct Forwarded {
     pub(super) record_key: Option<RecordKey>,
     /// The failures before this attempt. Set if the soft lockout has counted them.
     pub(super) spent: Option<u32>,
+    /// The version that no later change can share.
+    pub(super) settled: Option<PasswordVersion>,
     pub(super) before: Option<Box<Read>>,
     pub(super) sent_at: Tick,
 }
@@ -88,11 +90,11 @@ impl Forwarded {
     /// Returns the pause before the account is read once more, after so many `reads`: the soft lockout waits a moment for a
     /// plugin that counts after the answer. Until it has seen the failure, it cannot tell an unlock from a late count.
     #[must_use]
-    pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: usize) -> Option<Duration> {
+    pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: u32) -> Option<Duration> {
         let (before, after) = (self.before()?, after?.state()?);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
-        let pause = RECOUNT_PAUSES.get(reads.checked_sub(1)?).copied();
-        pause.filter(|_| self.spent.is_some() && after.directory.counts_late() && is_missing)
+        let may_come = self.spent.is_some() && after.directory.counts_late() && reads < MAX_READS_AFTER;
+        (is_missing && may_come).then(|| RETRY_PAUSE * reads)
     }
 
     /// Returns true if the account was open before the bind, and is locked now.
@@ -198,7 +200,14 @@ impl Forwarded {
     fn refused<'a, W>(&'a self, answered: &'a Answered<'_, W>, was_right: WasRight) -> Option<Refused<'a>> {
         let after = answered.after.as_ref()?;
         let before = self.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
-        Some(Refused { before, after: after.state()?, elapsed: answered.now.since(self.sent_at), was_right })
+        let (after, elapsed) = (after.state()?, answered.now.since(self.sent_at));
+        Some(Refused {
+            before,
+            after,
+            elapsed,
+            was_right,
+            is_change_settled: self.settled == Some(after.password_version),
+        })
     }
 
     fn success_events<W>(
@@ -221,7 +230,7 @@ impl Forwarded {
             return Vec::new();
         }
         // A failure of another password that was answered meanwhile may have come after it, and must keep counting.
-        let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).after(ONE_TICK);
+        let at = self.sent_at.max(failed.map_or(Tick(0), |(at, _)| at)).next();
         let version = read.or_else(|| known?.version);
         let mut events = vec![(EventKind::Succeeded { password: password.current, version }, at)];
         if matches!(record_key, RecordKey::Account(_)) {
@@ -279,7 +288,7 @@ impl Forwarded {
             failed.validity = Validity::Settling;
         }
         // A success that was sent in the same tick must not look like the later one.
-        let at = answered.now.max(record.last_success().map_or(Tick(0), |at| at.after(ONE_TICK)));
+        let at = answered.now.max(record.last_success().map_or(Tick(0), Tick::next));
         let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(subject, state, at));
         // The next password must wait for the logins in flight, also if only this read shows the change.
         let has_logins = is_former || record.last_success().is_some();

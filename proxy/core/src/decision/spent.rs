@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
+use crate::account::decide::SETTLING;
 use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange, ROUNDING};
 use crate::store::record::{FailedAttempt, Record, ServerTag};
 use crate::time::Tick;
 
 /// The time for which a failure may be on its way to the counter that is read: from another server, ...
 const REPLICATION_DELAY: Duration = Duration::from_secs(60);
-/// ... from the provider of an OpenLDAP consumer, which does not count by itself, ...
+/// ... and from the provider of an OpenLDAP consumer, which does not count by itself.
 const CONSUMER_DELAY: Duration = Duration::from_secs(300);
-/// ... and from a plugin that counts after the answer.
-const PLUGIN_DELAY: Duration = Duration::from_secs(2);
 
 /// The failures of one account, as one server shows them at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -50,8 +49,13 @@ impl FailureCount<'_> {
     }
 
     /// Returns the time of the last failure that the directory shows.
-    pub(super) fn last_shown(&self) -> Option<Tick> {
+    fn last_shown(&self) -> Option<Tick> {
         Some(self.tick_of(self.state?, self.state?.last_failure?))
+    }
+
+    /// Like [`Self::last_shown`], or the time of the first failure where only that one has a time, as at 389 DS.
+    pub(super) fn last_dated(&self) -> Option<Tick> {
+        self.last_shown().or_else(|| Some(self.tick_of(self.state?, self.state?.failures_began?)))
     }
 
     fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
@@ -94,7 +98,7 @@ impl FailureCount<'_> {
             Some(server) if server == self.server => false,
             Some(_) => state.directory.counts_apart() || age < REPLICATION_DELAY,
             None if self.may_be_at_provider(failed) => age < CONSUMER_DELAY,
-            None => age < PLUGIN_DELAY,
+            None => age < SETTLING,
         }
     }
 }

@@ -36,6 +36,9 @@ impl Evidence<'_> {
         if let Some(good) = self.record.good_password(self.password) {
             return self.standing_after_success(good.version);
         }
+        if self.is_good_at_this_server() {
+            return Standing::ProbablyGood;
+        }
         if self.is_stale() { Standing::Stale } else { Standing::New }
     }
 
@@ -58,6 +61,13 @@ impl Evidence<'_> {
         Standing::Stale
     }
 
+    /// A failure belongs to the change that its server showed, and a replica that is behind refuses the new password.
+    fn is_good_at_this_server(&self) -> bool {
+        let Some(version) = self.state.map(|state| state.password_version) else { return false };
+        self.record.has_succeeded_under(self.password, version)
+            && self.record.failure_under(self.password, version).is_none()
+    }
+
     fn is_stale(&self) -> bool {
         let failure = self.failure();
         let held = self.record.held(self.password).filter(|held| failure.is_none_or(|(at, _)| at <= held.at));
@@ -67,9 +77,9 @@ impl Evidence<'_> {
         let has_second_chance = match (failure, self.remembered_under, self.state) {
             (Some((_, failed)), _, _) if failed.presented.is_stale => return true,
             (Some((at, _)), _, _) if self.forgotten_at >= Some(at) => true,
-            (Some((_, failed)), _, _) => self.has_changed_since(failed.presented.version) && !self.shows_any_write(),
+            (Some((_, failed)), _, _) => self.has_changed_since(failed.presented.version) && self.may_be_new_password(),
             (None, Some(version), Some(state)) => {
-                !decide::is_same(version, state.password_version) && !self.shows_any_write()
+                !decide::is_same(version, state.password_version) && self.may_be_new_password()
             }
             (None, _, _) => return false,
         };
@@ -84,7 +94,11 @@ impl Evidence<'_> {
         has_changed(version, self.state)
     }
 
-    /// A job may write to every entry all the time, so such a change is no second chance as a new password.
+    /// A job may write to every entry all the time, which is no second chance. A new password clears the counter.
+    fn may_be_new_password(&self) -> bool {
+        !self.shows_any_write() || self.state.is_some_and(|state| state.failures_began > state.changed.time())
+    }
+
     fn shows_any_write(&self) -> bool {
         self.state.is_some_and(|state| matches!(state.changed, PasswordChange::Entry(_)))
     }

@@ -97,9 +97,12 @@ pub enum Step<Ticket> {
     AwaitEqual(Ticket),
     /// Ask the owner of the name ([`super::ask_owner`]), and report [`Happened::OwnerAnswered`].
     AskOwner,
-    /// Give up an earlier lock and slot, wait for this lock, and report [`Happened::Locked`] or
+    /// Give up an earlier lock and slot, wait so long and then for this lock, and report [`Happened::Locked`] or
     /// [`Happened::LockedAtOnce`]. Keep it until the flow has ended and its [`Output`] has been passed on.
-    Lock(AccountLock),
+    Lock {
+        lock: AccountLock,
+        after: Duration,
+    },
     /// Give up an earlier slot, wait up to [`SLOT_WAIT`] for one of these, and report [`Happened::Slot`]. Keep it as a lock.
     TakeSlot(Slots),
     /// Wait so long, read the account on the connection that carries the bind, and report [`Happened::Read`].

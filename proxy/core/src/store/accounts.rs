@@ -1,7 +1,6 @@
 //! The part of the cache that goes by accounts and not by names.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::cache::BindCache;
 use super::effect::StoreEffect;
@@ -55,6 +54,12 @@ impl<W> BindCache<W> {
 
     /// Returns the time of the last flush of a name, or of a change of its password through a member.
     #[must_use]
+    pub(crate) fn flushed_at(&self, name: &NameKey) -> Option<Tick> {
+        self.shard(name).names.replicated_facts(name)?.flushed_at()
+    }
+
+    /// Like [`Self::flushed_at`], with the purges that merging has made of other facts.
+    #[must_use]
     pub(crate) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
         self.shard(name).names.purged_at(name)
     }
@@ -75,8 +80,7 @@ impl<W> BindCache<W> {
         now: Tick,
     ) -> Vec<StoreEffect> {
         // Later than what this name has of the same attempt, and than a purge that has spared the account.
-        let stamp =
-            Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).after(Duration::from_millis(1)), self.origin());
+        let stamp = Stamp::new(at.max(self.purged_at(&name).unwrap_or(at)).next(), self.origin());
         let (expires, level, verdict) = (wrong.until, wrong.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)
             .effects

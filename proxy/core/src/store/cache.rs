@@ -219,7 +219,11 @@ impl<W> BindCache<W> {
         self.by_previous.load(Ordering::Relaxed)
     }
 
+    #[inline]
     fn in_order(&self, credential: Credential) -> Credential {
+        if let Credential { previous: None, twins: [None, _], .. } = credential {
+            return credential;
+        }
         let Credential { name, digest, previous, twins } = credential;
         let ((name, digest), previous, twins) = self.common_first((name, digest), previous, twins);
         Credential { name, digest, previous, twins }
@@ -348,7 +352,7 @@ impl<W> BindCache<W> {
     /// Returns true if the name was flushed lately, and no password has failed since.
     #[must_use]
     pub fn is_after_flush(&self, name: &NameKey, now: Tick) -> bool {
-        let since = self.purged_at(name).map(|purged| now.since(purged));
+        let since = self.flushed_at(name).map(|flushed| now.since(flushed));
         since.is_some_and(|since| since < FLUSH_ATTEMPT_LIFETIME && self.attempts_within(name, Some(since), now) == 0)
     }
 

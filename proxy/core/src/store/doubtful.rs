@@ -117,6 +117,6 @@ impl<W> BindCache<W> {
         let EventKind::Failed(failed) = event.kind else { return None };
         let presented = PresentedPassword { is_stale: false, ..failed.presented };
         let uncounted = FailedAttempt { presented, validity: Validity::ThisNameOnly, spent: 0, ..failed };
-        self.add_event(*record_key, EventKind::Failed(uncounted), Tick(event.at.0.saturating_add(1)))
+        self.add_event(*record_key, EventKind::Failed(uncounted), event.at.next())
     }
 }

@@ -112,12 +112,14 @@ impl Protection {
         let count = FailureCount { policy, record, state: Some(state), server, now };
         let budget = Budget { count, reserve, forgotten_at: record.failures_forgotten_at() };
         // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
-        let has_guesses = record.attempts_since_success().any(|presented| !presented.is_stale);
-        let is_known =
-            record.last_success().is_some_and(|at| record.held_back().all(|it| it.at < at || it.presented.is_stale));
+        let is_obstacle = match record.last_success() {
+            // The record has a success one tick after it was sent.
+            Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
+            None => record.attempts_since_success().any(|presented| !presented.is_stale),
+        };
         let held_back = match budget.left() {
             AttemptsLeft::Free => None,
-            AttemptsLeft::Reserved => (has_guesses && !is_known).then_some(HeldBack::Repeated),
+            AttemptsLeft::Reserved => is_obstacle.then_some(HeldBack::Repeated),
             AttemptsLeft::Nothing => Some(HeldBack::Unproven),
         };
         Self { held_back_from: Some(budget.size()), held_back }

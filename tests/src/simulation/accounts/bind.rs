@@ -110,8 +110,11 @@ impl World {
                     (server, was_read) = (self.server_of(name), None);
                     Happened::OwnerAnswered(Permit::Go)
                 }
-                Step::Lock(lock) => {
+                Step::Lock { lock, after } => {
                     (_lock, _slot) = (None, None);
+                    if !after.is_zero() {
+                        self.time.sleep(after).await;
+                    }
                     _lock = self.lock(member, lock).await;
                     server = self.server_of(name);
                     Happened::Locked(Ok(()))

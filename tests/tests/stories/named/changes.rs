@@ -1,7 +1,7 @@
 //! An account is changed at the directory, and whoever has its right password gets in.
 
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -11,7 +11,7 @@ use super::{OWNER, fixture};
 use crate::directory::openldap;
 use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
 use crate::play::PAUSE;
-use crate::setup::{Kind, Policy, Setup};
+use crate::setup::{Kind, Policy, Rights, Setup};
 
 fn reset(fixture: &Fixture<'_>, password: &str) {
     assert_eq!(fixture.reset(Place::Elsewhere, password), 0);
@@ -26,6 +26,26 @@ fn the_new_password_gets_in_after_two_forgotten_devices_and_the_phone() {
         reset(&fixture, "new");
         assert_eq!(["tablet", "laptop", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49; 3]);
         assert_eq!(fixture.try_twice(OWNER, "new"), 0, "{kind:?}");
+    }
+}
+
+#[test]
+fn a_password_that_was_right_between_two_resets_does_not_lock() {
+    // Without the policy, only `modifyTimestamp` shows a change at 389 DS.
+    for (kind, rights) in
+        [(Kind::OpenLdap, Rights::Full), (Kind::FreeIpa, Rights::Full), (Kind::DirectoryServer389, Rights::NoPolicy)]
+    {
+        let setup = Setup { reserve: Some(1), rights, ..Setup::under(Policy::for_good(5)) };
+        let Some(fixture) = fixture(kind, "reset-twice", setup) else { return };
+        // So that the second reset can carry the time of the first.
+        let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+        sleep(Duration::from_secs(since_epoch.as_secs() + 1) - since_epoch + Duration::from_millis(50));
+        assert_eq!(fixture.reset(Place::Elsewhere, "between"), 0);
+        assert_eq!(fixture.login(OWNER, "between"), 0);
+        reset(&fixture, "last");
+        fixture.spend_budget(0);
+        assert_eq!(fixture.login(OWNER, "between"), 49);
+        assert!(!fixture.counter().has_locked, "{kind:?}");
     }
 }
 
@@ -74,6 +94,16 @@ fn an_account_that_an_access_rule_had_disabled_gets_in_after_the_ttl() {
     sleep(PAUSE);
     front::replace(&mut slapd.admin(), fixture.dn(), &[("title", "back")]);
     wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
+}
+
+#[test]
+fn a_change_that_is_hidden_under_a_local_policy_lets_the_password_in_after_the_ttl() {
+    let setup = Setup::under(Policy::for_good(5));
+    let setup = Setup { rights: Rights::NoChange, has_short_ttls: true, ..setup };
+    let Some(fixture) = fixture(Kind::DirectoryServer389, "hidden-change", setup) else { return };
+    assert_eq!([FIRST_PASSWORD, "early"].map(|password| fixture.login(OWNER, password)), [0, 49]);
+    reset(&fixture, "early");
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, "early") == 0);
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The counter that is read is not the one that locks.
 
 use std::net::Ipv4Addr;
+use std::thread::sleep;
+use std::time::Duration;
 
 use bindproxy_tests::balancer::Balancer;
 use bindproxy_tests::front;
@@ -8,9 +10,9 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 
-use super::{GUESSER, OWNER};
+use super::{GUESSER, OWNER, fixture};
 use crate::directory::{self, openldap};
-use crate::fixture::{FIRST_PASSWORD, Fixture};
+use crate::fixture::{FIRST_PASSWORD, Fixture, Way};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
@@ -85,4 +87,16 @@ fn an_attempt_is_not_called_safe_by_a_clock_that_nothing_has_measured() {
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
         assert_eq!(fixture.proxies.unprotected("last_attempt"), 1.0);
     });
+}
+
+#[test]
+fn a_restart_does_not_prolong_the_hold_where_only_the_first_failure_has_a_time() {
+    let setup = Setup::under(Policy { lock_seconds: Some(3), ..Policy::for_good(9) });
+    let Some(mut fixture) = fixture(Kind::DirectoryServer389, "undated", Setup { reserve: Some(6), ..setup }) else {
+        return;
+    };
+    (1..=3).for_each(|source| assert_eq!(fixture.login(Way { source, ..GUESSER }, &format!("guess-{source}")), 49));
+    sleep(Duration::from_secs(5));
+    fixture.proxies.restart(0);
+    assert_eq!((fixture.counter().failures, fixture.login(OWNER, FIRST_PASSWORD)), (3, 0));
 }

@@ -14,7 +14,7 @@ pub use self::turns::LOGIN_ENDS;
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Found, Read};
 use super::budget::{Budget, Candidate, FailureCount, RETRY_RESERVE};
-use super::forwarded::{Forwarded, ONE_TICK, UnprotectedAttempt};
+use super::forwarded::{Forwarded, UnprotectedAttempt};
 use super::standing::{Evidence, Standing};
 use super::step::{Protection, RefusalReason, SlotResult, Slots, SprayCheck};
 use super::wrong::{ValidFailure, valid_failure};
@@ -28,18 +28,18 @@ use crate::time::Tick;
 
 #[derive(Debug)]
 pub(super) enum AdmitStep {
-    Lock(AccountLock, Option<Box<Read>>),
-    TakeSlot(Slots),
-    Read {
+    Lock {
+        lock: AccountLock,
         after: Duration,
+        read: Option<Box<Read>>,
     },
+    TakeSlot(Slots),
+    Read,
     Send(Forwarded),
     Refuse(Arc<Verdict>, RefusalReason),
     /// It is not known whether a failure would lock the account.
     Busy,
 }
-
-const READ: AdmitStep = AdmitStep::Read { after: Duration::ZERO };
 
 /// What is known about a bind between two steps.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +55,8 @@ pub(super) struct Admission {
     /// True if the bind has given up waiting for the others of its account.
     pub(super) is_out_of_turn: bool,
     has_waited_for_logins: bool,
+    /// The version that no later change can share, because the bind has waited for that where it must.
+    settled: Option<PasswordVersion>,
 }
 
 impl Admission {
@@ -126,7 +128,7 @@ impl<W> Admit<'_, W> {
     pub(super) fn slot_taken(&mut self, result: SlotResult) -> AdmitStep {
         self.admission.is_out_of_turn |= result == SlotResult::Missed;
         if result == SlotResult::AmongOthers && self.accounts.takes_policy_read(&self.credential.name, self.now) {
-            return READ;
+            return AdmitStep::Read;
         }
         self.locked()
     }
@@ -151,8 +153,10 @@ impl<W> Admit<'_, W> {
         self.admission.is_good = self.is_known_good(&record, password, state.map(|state| state.password_version))
             && !state.is_some_and(|state| is_superseded(&record, password, state));
         match self.wait_for_turn(record_key, &record, password, &read) {
-            Some(AdmitStep::Lock(lock, _)) if state.is_some_and(|state| state.failures == Some(0)) => {
-                return AdmitStep::Lock(lock, Some(Box::new(read)));
+            Some(AdmitStep::Lock { lock, after: Duration::ZERO, .. })
+                if state.is_some_and(|state| state.failures == Some(0)) =>
+            {
+                return AdmitStep::Lock { lock, after: Duration::ZERO, read: Some(Box::new(read)) };
             }
             Some(step) => return step,
             None => {}
@@ -191,7 +195,7 @@ impl<W> Admit<'_, W> {
 
     fn is_latest_login(&self, record: &Record) -> bool {
         // The record has a success one tick after it was sent.
-        let within = |at| self.now.since(at) + 2 * ONE_TICK;
+        let within = |at: Tick| self.now.max(at).next().next().since(at);
         record.last_success().is_none_or(|at| self.cache.has_succeeded_within(self.credential, within(at), self.now))
     }
 
@@ -214,7 +218,7 @@ impl<W> Admit<'_, W> {
             Some(self.cache.record(record_key)).and_then(|record| record.last_success().zip(record.last_version()));
         if let Some((succeeded_at, _)) = known.filter(|(_, known)| *known != version) {
             // The member that has seen the success may have a clock that is ahead.
-            let at = self.now.max(succeeded_at.after(ONE_TICK));
+            let at = self.now.max(succeeded_at.next());
             self.effects.extend(self.cache.add_event(record_key, EventKind::Changed(version), at));
         }
     }
@@ -264,7 +268,7 @@ impl<W> Admit<'_, W> {
         let (password, state, now) = (self.select_record(record_key), read.state(), self.now);
         let forgotten_at = match record_key {
             RecordKey::Account(_) => record.failures_forgotten_at(),
-            RecordKey::Name(name) => self.cache.purged_at(&name),
+            RecordKey::Name(name) => self.cache.flushed_at(&name),
         };
         let since_settled = state.and_then(|it| Some(it.read_at.since(it.changed.time()?).saturating_sub(SETTLING)));
         let evidence = Evidence {
@@ -327,14 +331,9 @@ impl<W> Admit<'_, W> {
     ) {
         self.accounts.hold_stale_back(&self.credential.name);
         let Some((at, failed)) = failure else { return };
-        let (ended, version) = (FailedAttempt { until: self.now, ..failed }, decide::for_ttl(state.password_version));
-        self.effects.extend(self.cache.copy_failure_to_name(
-            self.credential,
-            (at, ended),
-            Some(version),
-            verdict,
-            self.now,
-        ));
+        let (ended, version) =
+            (FailedAttempt { until: self.now, ..failed }, Some(decide::for_ttl(state.password_version)));
+        self.effects.extend(self.cache.copy_failure_to_name(self.credential, (at, ended), version, verdict, self.now));
     }
 
     /// Returns an answer that cannot be told from the directory's own to a wrong password.
@@ -367,6 +366,7 @@ impl<W> Admit<'_, W> {
             unprotected: self.out_of_turn(),
             record_key: self.admission.record_key.map(|(record_key, _)| record_key),
             spent: None,
+            settled: self.admission.settled,
             before: before.map(Box::new),
             sent_at: self.now,
         }

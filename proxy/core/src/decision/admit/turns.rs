@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use super::{Admit, AdmitStep, READ};
+use super::{Admit, AdmitStep};
+use crate::account::PasswordChange;
+use crate::account::decide::SETTLING;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Found, Read};
 use crate::decision::step::Slots;
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
-/// Replicas may disagree for a while about the account that a name leads to.
+/// Replicas may disagree for a while about the account that a name leads to, and about its last change.
 const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
@@ -30,7 +32,7 @@ impl<W> Admit<'_, W> {
                 None if is_last_good => return self.send_good(RecordKey::Name(name)),
                 None => match self.accounts.id(&name) {
                     Some(account) => RecordKey::Account(account),
-                    None => return READ,
+                    None => return AdmitStep::Read,
                 },
             },
         };
@@ -42,12 +44,12 @@ impl<W> Admit<'_, W> {
         if let Some(lock) =
             self.missing_lock(record_key, password, self.admission.is_good).filter(|_| may_race || !is_trusted)
         {
-            return self.wait_for(lock);
+            return self.wait_for(lock, Duration::ZERO);
         }
         if is_trusted && (self.protection.enforced_soft_lockout().is_none() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        self.missing_slot(record_key, ALONE).filter(|_| self.admission.is_good).map_or(READ, |slots| self.take(slots))
+        self.admission.is_good.then(|| self.take_slot(record_key, ALONE)).flatten().unwrap_or(AdmitStep::Read)
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
@@ -64,11 +66,11 @@ impl<W> Admit<'_, W> {
     /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
     fn send_good(&mut self, record_key: RecordKey) -> AdmitStep {
         self.admission.is_good = true;
+        let members = self.members;
         if self.admission.slots.is_none()
-            && let Some(slots) =
-                self.missing_slot(record_key, |threshold| threshold.saturating_sub(2) / (self.members)())
+            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / members())
         {
-            return self.take(slots);
+            return step;
         }
         AdmitStep::Send(self.forwarded(None))
     }
@@ -92,31 +94,51 @@ impl<W> Admit<'_, W> {
         // A name that logged in last with this password has taken its turn with the other names before the read.
         let is_trusted = is_safe && self.admission.is_last_good;
         if let Some(lock) = self.missing_lock(record_key, password, is_safe).filter(|_| !is_trusted) {
-            return Some(self.wait_for(lock));
+            return Some(self.wait_for(lock, Duration::ZERO));
         }
         if is_good {
-            return self.missing_slot(record_key, ALONE).map(|slots| self.take(slots));
+            return self.take_slot(record_key, ALONE);
         }
-        self.wait_for_logins(record_key, record, password)
+        let after = self.pause_for_change(read).max(self.pause_for_logins(record, password));
+        if let Some(lock) = self.admission.lock.filter(|_| !after.is_zero()) {
+            return Some(self.wait_for(lock, after));
+        }
+        // The slots tell when the logins from before a change have ended at this member.
+        record.changed_since_login().and_then(|_| self.take_slot(record_key, ALONE))
     }
 
-    /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment. The slots
-    /// tell when that has ended at this member; for the others there is only the time.
-    fn wait_for_logins(&mut self, record_key: RecordKey, record: &Record, password: PasswordTags) -> Option<AdmitStep> {
-        let noted_at = record.changed_since_login()?;
-        if let Some(slots) = self.missing_slot(record_key, ALONE) {
-            return Some(self.take(slots));
+    /// A second change within the second of the last one would not show, and leave a password good whose failure can lock.
+    fn pause_for_change(&mut self, read: &Read) -> Duration {
+        let (Some(state), Some(_)) = (read.state(), self.protection.enforced_soft_lockout()) else {
+            return Duration::ZERO;
+        };
+        let changed = match state.changed {
+            PasswordChange::Password(changed) => changed,
+            // A job may write to the entry all the time, which must not keep its owner out.
+            PasswordChange::Entry(changed) if self.admission.locks_taken < MAX_LOCKS => changed,
+            PasswordChange::Entry(_) | PasswordChange::Never | PasswordChange::Hidden => return Duration::ZERO,
+        };
+        let has_waited = self.admission.settled.replace(state.password_version) == Some(state.password_version);
+        if has_waited || !state.directory.dates_changes_by_the_second() {
+            return Duration::ZERO;
         }
+        // The clocks may be a second apart, but that second is over one second after any read that shows it.
+        SETTLING.saturating_sub(state.read_at.since(changed)).min(SETTLING / 2)
+    }
+
+    /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment.
+    fn pause_for_logins(&mut self, record: &Record, password: PasswordTags) -> Duration {
+        let Some(noted_at) = record.changed_since_login() else { return Duration::ZERO };
         let may_have_raced = match self.protection.enforced_soft_lockout() {
             Some(_) => (self.members)() > 1,
-            None => record.good_password(password).is_some() && !self.protection.is_shadow,
+            None => record.good_password(password).is_some(),
         };
-        let pause = self.now.until(noted_at.after(LOGIN_ENDS)).min(LOGIN_ENDS);
-        if !may_have_raced || pause.is_zero() || self.admission.has_waited_for_logins {
-            return None;
+        if !may_have_raced || self.admission.has_waited_for_logins {
+            return Duration::ZERO;
         }
-        self.admission.has_waited_for_logins = true;
-        Some(AdmitStep::Read { after: pause })
+        let pause = self.now.until(noted_at.after(LOGIN_ENDS)).min(LOGIN_ENDS);
+        self.admission.has_waited_for_logins = !pause.is_zero();
+        pause
     }
 
     /// Returns true if a good password may be outdated although the read shows no change, and would then lock the account
@@ -143,24 +165,26 @@ impl<W> Admit<'_, W> {
         (!has_it).then_some(needed)
     }
 
-    fn wait_for(&mut self, lock: AccountLock) -> AdmitStep {
+    fn wait_for(&mut self, lock: AccountLock, after: Duration) -> AdmitStep {
         (self.admission.lock, self.admission.slots) = (Some(lock), None);
         self.admission.locks_taken += 1;
-        if self.admission.locks_taken > MAX_LOCKS { AdmitStep::Busy } else { AdmitStep::Lock(lock, None) }
+        if self.admission.locks_taken > MAX_LOCKS {
+            AdmitStep::Busy
+        } else {
+            AdmitStep::Lock { lock, after, read: None }
+        }
     }
 
-    /// Returns the slots of which the bind needs one. `share` gets the threshold; until that is read, there is one.
-    fn missing_slot(&self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Slots> {
+    /// Returns the step if the bind lacks a slot. `share` gets the threshold; until that is read, there is one slot.
+    fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<AdmitStep> {
         if self.protection.enforced_soft_lockout().is_none() || self.admission.is_out_of_turn {
             return None;
         }
         let last_read = self.accounts.last_read(&self.credential.name);
         let count = last_read.map_or(1, |read| read.threshold.map_or(u32::MAX, share).max(1));
-        self.admission.slots.is_none_or(|held| held.count > count).then_some(Slots { account, count })
-    }
-
-    fn take(&mut self, slots: Slots) -> AdmitStep {
-        self.admission.slots = Some(slots);
-        AdmitStep::TakeSlot(slots)
+        if self.admission.slots.is_some_and(|held| held.count <= count) {
+            return None;
+        }
+        Some(AdmitStep::TakeSlot(*self.admission.slots.insert(Slots { account, count })))
     }
 }

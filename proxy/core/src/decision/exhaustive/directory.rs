@@ -19,7 +19,7 @@ pub(super) const WINDOW: Duration = Duration::from_secs(1_200);
 /// 0 is right at first, and each change takes the next one. Guesses are far above.
 pub(super) type Password = u32;
 
-/// The reason why a counter is too low.
+/// The reason why a read tells less than the directory knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Distortion {
     None,
@@ -27,20 +27,23 @@ pub(super) enum Distortion {
     ControllerForEachMember,
     /// The directory's clock is behind by more than the window, and nobody has measured that.
     ClockBehind,
+    /// A change of the password looks like any other write to the entry, as at 389 DS by default.
+    OnlyModifyTimestamp,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ModelDirectory {
     kind: Kind,
-    distortion: Distortion,
+    pub(super) distortion: Distortion,
     /// By member, for [`Distortion::ControllerForEachMember`].
     pub(super) local_failures: [u32; 2],
     former: Option<Password>,
     pub(super) threshold: u32,
     pub(super) right: Password,
-    changes: u64,
+    pub(super) version: u64,
     pub(super) changed: Tick,
     failures: u32,
+    first_failure: Option<Tick>,
     pub(super) last_failure: Option<Tick>,
     /// 389 DS and FreeIPA count after the answer, so the next read still lacks the failure.
     pub(super) is_counting: bool,
@@ -56,9 +59,10 @@ impl ModelDirectory {
             former: None,
             threshold,
             right: 0,
-            changes: 0,
+            version: 0,
             changed: Tick(0),
             failures: 0,
+            first_failure: None,
             last_failure: None,
             is_counting: false,
             is_locked: false,
@@ -71,7 +75,8 @@ impl ModelDirectory {
 
     pub(super) fn change(&mut self, password: Password, now: Tick) {
         self.former = Some(self.right).filter(|_| self.kind == Kind::ActiveDirectory);
-        (self.right, self.changes, self.changed) = (password, self.changes + 1, now);
+        let is_same_second = self.kind != Kind::ActiveDirectory && self.changed.0 / 1_000 == now.0 / 1_000;
+        (self.right, self.version, self.changed) = (password, self.version + u64::from(!is_same_second), now);
         if !self.kind.keeps_failures_after_change() {
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
         }
@@ -85,6 +90,7 @@ impl ModelDirectory {
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
         } else if !self.is_locked && self.former != Some(password) {
             self.local_failures[member] += u32::from(self.distortion == Distortion::ControllerForEachMember);
+            self.first_failure = self.first_failure.filter(|_| self.failures(now) > 0).or(Some(now));
             (self.failures, self.last_failure) = (self.failures(now) + 1, Some(now));
             self.is_counting = matches!(self.kind, Kind::DirectoryServer389 | Kind::FreeIpa);
             self.is_locked = self.failures >= self.threshold;
@@ -101,7 +107,7 @@ impl ModelDirectory {
     pub(super) fn read(&mut self, member: usize, now: Tick) -> Read {
         let own_time = |at: Tick| DirectoryTime::of_unix(Duration::from_millis(at.0));
         let (failures, server, behind) = match self.distortion {
-            Distortion::None => (self.failures(now), 1, Duration::ZERO),
+            Distortion::None | Distortion::OnlyModifyTimestamp => (self.failures(now), 1, Duration::ZERO),
             Distortion::ControllerForEachMember => (self.local_failures[member], member as u32 + 1, Duration::ZERO),
             Distortion::ClockBehind => (0, 1, WINDOW * 2),
         };
@@ -112,12 +118,15 @@ impl ModelDirectory {
         let state = AccountState {
             account: AccountId([1; 16]),
             dn: "uid=alice".into(),
-            password_version: PasswordVersion::from_bits(self.changes + 2).unwrap(),
-            changed: PasswordChange::Password(time(self.changed)),
+            password_version: PasswordVersion::from_bits(self.version + 2).unwrap(),
+            changed: match self.distortion {
+                Distortion::OnlyModifyTimestamp => PasswordChange::Entry(time(self.changed)),
+                _ => PasswordChange::Password(time(self.changed)),
+            },
             failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),
             doubtful_failures: 0,
-            failures_began: None,
+            failures_began: self.first_failure.filter(|_| self.kind == Kind::DirectoryServer389).map(time),
             lock: if self.is_locked { Lock::ForGood } else { Lock::Open },
             status: AccountStatus::Usable,
             policy: AccountPolicy::Own(lockout),

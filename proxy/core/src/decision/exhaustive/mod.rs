@@ -99,6 +99,26 @@ fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
     });
 }
 
+fn with_two_changes(world: World) -> World {
+    let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
+    let others = [(Change(1), 1), (Change(2), 1), (OWNER, 1), (device(1, 1), 1), (Flush, times(0, 1))];
+    World { cast: guesses.chain(others).collect(), ..world }
+}
+
+#[test]
+fn promises_hold_when_two_changes_come_within_a_second() {
+    check("two changes", |world| Some(with_two_changes(world)));
+}
+
+#[test]
+fn promises_hold_where_a_change_looks_like_any_write() {
+    check("only modifyTimestamp", |world| {
+        // Only 389 DS has this, so it takes the place of one kind at each threshold.
+        let (kind, distortion) = (Kind::DirectoryServer389, Distortion::OnlyModifyTimestamp);
+        (world.kind == Kind::FreeIpa).then(|| with_two_changes(World { kind, distortion, ..world }))
+    });
+}
+
 #[test]
 fn promises_hold_when_the_password_of_a_busy_account_is_changed() {
     check("rotation", |world| Some(World { parallel: 6, cast: vec![(PHONE, times(6, 7)), (Change(1), 1)], ..world }));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::directory::Password;
+use super::directory::{Distortion, ModelDirectory, Password};
 use super::site::{ModelLogin, ModelSite, Sent};
 
 /// Longer than a read is used, and than a person needs to type a password again.
@@ -102,12 +102,14 @@ impl History {
         }
     }
 
-    pub(super) fn changed(&mut self, threshold: u32) {
+    pub(super) fn changed(&mut self, directory: &ModelDirectory) {
         let wrong = self.standings.iter().filter(|(_, standing)| **standing == ExpectedStanding::Wrong);
         self.wrong_at_unread_change.extend(wrong.map(|(password, _)| *password));
-        self.second_chance(threshold, ExpectedStanding::Stale);
+        self.second_chance(directory.threshold, ExpectedStanding::Stale);
+        // A change that only `modifyTimestamp` shows makes no good password stale.
+        let is_certain = directory.distortion != Distortion::OnlyModifyTimestamp;
         for standing in self.standings.values_mut().filter(|standing| **standing == ExpectedStanding::Good) {
-            *standing = ExpectedStanding::Former;
+            *standing = if is_certain { ExpectedStanding::Former } else { ExpectedStanding::Doubtful };
         }
     }
 

@@ -170,6 +170,8 @@ impl ModelSite {
     pub(super) fn can_go_on(&self, index: usize) -> bool {
         let bind = &self.binds[index];
         let mut others = self.binds.iter().filter(|other| other.number != bind.number);
+        let is_over_within =
+            |other: &OpenBind, pause: &Duration| pause.is_zero() || !matches!(other.step, Step::Send { .. });
         match &bind.step {
             Step::AwaitEqual(()) => bind.release.is_some(),
             Step::AskOwner => !others.any(|other| {
@@ -177,11 +179,9 @@ impl ModelSite {
                     && other.login.member != bind.login.member
                     && (other.login.name, other.login.password) == (bind.login.name, bind.login.password)
             }),
-            Step::Lock(lock) => others.all(|other| other.lock != Some(*lock)),
+            Step::Lock { lock, after } => others.all(|other| other.lock != Some(*lock) && is_over_within(other, after)),
             Step::TakeSlot(slots) => self.slots_taken(bind.login.member) < slots.count,
-            Step::Read { after, .. } if !after.is_zero() => {
-                others.all(|other| !matches!(other.step, Step::Send { .. }))
-            }
+            Step::Read { after, .. } => others.all(|other| is_over_within(other, after)),
             _ => true,
         }
     }
@@ -200,7 +200,8 @@ impl ModelSite {
                 bind.has_lease = true;
                 Happened::OwnerAnswered(Permit::Go)
             }
-            Step::Lock(lock) => {
+            Step::Lock { lock, after } => {
+                self.wait(after);
                 bind.lock = Some(lock);
                 // The flow must be safe whatever has happened between its read and its lock.
                 Happened::LockedAtOnce
@@ -224,7 +225,7 @@ impl ModelSite {
         let (login, mut out) = (bind.login, Output::default());
         bind.step = bind.flow.advance(&self.present(login, bind.number), happened, &mut out);
         match bind.step {
-            Step::Lock(_) => (bind.lock, bind.has_slot) = (None, false),
+            Step::Lock { .. } => (bind.lock, bind.has_slot) = (None, false),
             Step::TakeSlot(_) => bind.has_slot = false,
             _ => {}
         }

@@ -175,7 +175,7 @@ impl StoryState {
                 (ModelLogin { member, name: 0, source, password: FIRST_GUESS + self.guesses }, 1)
             }
             Action::Change(password) => {
-                self.history.changed(self.site.directory.threshold);
+                self.history.changed(&self.site.directory);
                 return self.everywhere(|site| site.change(password));
             }
             Action::Flush => {

@@ -3,6 +3,7 @@
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{Lock, PasswordChange};
+use crate::decision::Found;
 
 const GUESSER: u8 = 1;
 const OWNER: u8 = 2;
@@ -155,13 +156,28 @@ fn a_short_lock_shortens_the_time_after_which_guessing_is_over() {
 }
 
 #[test]
-fn without_the_time_of_the_last_failure_the_hold_counts_from_its_beginning() {
-    let mut site = Site::soft(DirectoryServer389, 5);
-    site.sends(GUESSER, "one");
-    site.wait(500.0);
-    (site.state.failures, site.state.last_failure) = (Some(3), None);
-    let sent = [0.0, 590.0, 11.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
-    assert_eq!(sent, [0, 0, 1]);
+fn the_hold_counts_from_the_last_failure_with_a_known_time_or_else_from_its_beginning() {
+    for (is_ours, is_dated, left) in [(true, false, 100.0), (false, true, 100.0), (false, false, 600.0)] {
+        let mut site = Site::soft(DirectoryServer389, 5);
+        assert!(!is_ours || site.sends(GUESSER, "one"));
+        site.state.failures_began = is_dated.then_some(site.state.read_at);
+        site.wait(500.0);
+        (site.state.failures, site.state.last_failure) = (Some(3), None);
+        let sent = [0.0, left - 10.0, 11.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+        assert_eq!(sent, [0, 0, 1], "{is_ours} {is_dated}");
+    }
+}
+
+#[test]
+fn a_hold_without_a_known_time_begins_anew_when_the_counter_has_risen() {
+    let mut site = Site::soft(DirectoryServer389, 8);
+    site.protection.soft_lockout.as_mut().unwrap().reserve = 3;
+    let sent = [(0.0, 5), (500.0, 6), (590.0, 6), (11.0, 6)].map(|(seconds, failures)| {
+        site.wait(seconds);
+        (site.state.failures, site.state.last_failure) = (Some(failures), None);
+        site.sends(GUESSER, &format!("guess after {seconds}"))
+    });
+    assert_eq!(sent, [false, false, false, true]);
 }
 
 #[test]
@@ -367,5 +383,36 @@ fn a_good_password_that_another_has_followed_does_not_take_the_last_failure() {
         site.sends(GUESSER, "guess");
         site.fail_elsewhere(3);
         assert_eq!(site.sends(OWNER, "right"), is_sent);
+    }
+}
+
+#[test]
+fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_from_no_other_purge() {
+    let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
+    site.sends(OWNER, "right");
+    site.wait(1.0);
+    site.right = "nothing";
+    site.sends(OWNER, "right");
+    site.wait(1.0);
+    site.cache.end_failures(&site.cache.name_key(b"a"), site.now);
+    assert!(site.cache.purged_at(&site.cache.name_key(b"a")).is_some());
+    site.unlock();
+    assert_eq!(site.scattered_guesses(), 3);
+    site.flush();
+    site.wait(1.0);
+    assert_eq!(site.scattered_guesses(), 1);
+}
+
+#[test]
+fn a_write_to_the_entry_makes_a_wrong_password_new_only_if_no_failure_has_outlasted_it() {
+    for (began_after, is_sent) in [(0, false), (1, true)] {
+        let mut site = Site::soft(DirectoryServer389, 3);
+        site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
+        site.sends(OWNER, "early");
+        site.change("early");
+        site.sends(GUESSER, "guess");
+        site.state.failures_began =
+            site.state.changed.time().map(|at| at.after(std::time::Duration::from_secs(began_after)));
+        assert_eq!(site.sends(OWNER, "early"), is_sent);
     }
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::site::Site;
-use crate::account::Kind::{FreeIpa, OpenLdap};
+use crate::account::Kind::{DirectoryServer389, FreeIpa, OpenLdap};
+use crate::account::PasswordChange;
 use crate::decision::Found;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
@@ -41,7 +42,7 @@ impl Bind {
     fn prepare(mut self, site: &mut Site) -> Self {
         for _ in 0..20 {
             let happened = match self.step {
-                Step::Lock(_) => Happened::Locked(Ok(())),
+                Step::Lock { .. } => Happened::Locked(Ok(())),
                 Step::TakeSlot(_) => Happened::Slot(SlotResult::Alone),
                 Step::Read { .. } => Happened::Read(Some(site.read())),
                 _ => break,
@@ -210,6 +211,48 @@ fn a_failure_that_a_flush_has_overtaken_still_makes_its_password_stale_to_the_bu
 }
 
 #[test]
+fn a_read_outlasts_a_free_lock_only_at_no_failure_of_an_account_that_nobody_has_met() {
+    for (failures, meanwhile, is_sent) in
+        [(0, None, true), (1, None, false), (0, Some("guess"), false), (0, Some("right"), false)]
+    {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.state.failures = Some(failures);
+        let (mut bind, read) = (Bind::begin(&mut site, "a", "other"), site.read());
+        assert!(matches!(bind.tell(&mut site, Happened::Read(Some(read))), Step::Lock { .. }));
+        if let Some(password) = meanwhile {
+            site.bind("b", password);
+        }
+        assert_eq!(
+            matches!(bind.tell(&mut site, Happened::LockedAtOnce), Step::Send { .. }),
+            is_sent,
+            "{failures} {meanwhile:?}"
+        );
+    }
+}
+
+#[test]
+fn a_good_password_that_fails_under_a_new_name_beside_a_late_read_is_followed_by_a_read() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.bind("a", "right");
+    site.bind("b", "guess");
+    site.change("new");
+    site.found = Some(Found::Late);
+    let mut login = Bind::begin(&mut site, "b", "right").prepare(&mut site);
+    let outcome = site.answer("right");
+    assert!(matches!(login.tell(&mut site, Happened::Answered(outcome)), Step::Read { .. }));
+}
+
+#[test]
+fn a_change_that_only_the_read_after_a_guess_shows_is_noted() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.bind("a", "right");
+    let guess = Bind::begin(&mut site, "a", "guess").prepare(&mut site);
+    site.change("new");
+    guess.send(&mut site);
+    assert!(site.record().changed_since_login().is_some());
+}
+
+#[test]
 fn the_refusal_of_a_good_password_is_followed_by_a_read_although_the_one_before_it_was_late() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
@@ -231,7 +274,7 @@ fn a_name_that_leads_to_another_account_at_each_read_is_answered_busy() {
     while let Step::Read { .. } = bind.step {
         site.state.account.0[0] += 1;
         let read = site.read();
-        if let Step::Lock(_) = bind.tell(site, Happened::Read(Some(read))) {
+        if let Step::Lock { .. } = bind.tell(site, Happened::Read(Some(read))) {
             locks += 1;
             assert!(locks < 10);
             bind.tell(site, Happened::Locked(Ok(())));
@@ -286,7 +329,7 @@ fn a_server_that_is_behind_has_the_last_word_unless_the_password_has_succeeded()
         assert!(!has_succeeded || site.bind("c", "early").ends_with("send"));
         let mut bind = Bind::begin(site, "a", "early");
         let ahead = site.read();
-        assert!(matches!(bind.tell(site, Happened::Read(Some(ahead))), Step::Lock(_)));
+        assert!(matches!(bind.tell(site, Happened::Read(Some(ahead))), Step::Lock { .. }));
         bind.tell(site, Happened::Locked(Ok(())));
         let step = bind.tell(site, Happened::Read(Some(behind)));
         assert_eq!(matches!(step, Step::Refuse { .. }), !has_succeeded, "{step:?}");
@@ -305,4 +348,21 @@ fn a_failure_that_a_change_has_overtaken_is_at_most_the_first_of_a_cleared_count
         bind.finish(site, outcome);
         assert_eq!(site.record().failures().next_back().unwrap().1.spent, spent);
     }
+}
+
+#[test]
+fn an_entry_that_is_written_all_the_time_delays_a_new_password_and_does_not_keep_it_out() {
+    let site = &mut Site::soft(DirectoryServer389, 5);
+    site.state.changed = PasswordChange::Entry(site.state.read_at);
+    let (mut bind, mut pauses) = (Bind::begin(site, "a", "right"), Vec::new());
+    while let Step::Read { .. } = bind.step {
+        site.change_just_now("right");
+        let read = site.read();
+        if let Step::Lock { after, .. } = bind.tell(site, Happened::Read(Some(read))) {
+            pauses.push(after.as_secs());
+            assert!(pauses.len() < 10);
+            bind.tell(site, Happened::Locked(Ok(())));
+        }
+    }
+    assert!(matches!(bind.step, Step::Send { .. }) && pauses == [0, 1, 1, 1], "{pauses:?}");
 }

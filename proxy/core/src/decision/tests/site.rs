@@ -174,14 +174,18 @@ impl Site {
     fn perform(&mut self, step: Step<()>, flow: &Flow, password: &str, is_sent: bool) -> (String, Option<Happened>) {
         let (words, happened) = match step {
             Step::AskOwner => ("owner", Some(Happened::OwnerAnswered(Permit::Go))),
-            Step::Lock(AccountLock::Budget(_)) => ("budget", Some(Happened::Locked(self.lock_result))),
-            Step::Lock(AccountLock::Password(..)) => ("password", Some(Happened::Locked(self.lock_result))),
+            Step::Lock { lock, after } => {
+                self.wait(after.as_secs_f64());
+                let pause = if after.is_zero() { "" } else { "wait " };
+                let lock = if matches!(lock, AccountLock::Budget(_)) { "budget" } else { "password" };
+                return (format!("{pause}{lock}"), Some(Happened::Locked(self.lock_result)));
+            }
             Step::TakeSlot(slots) => return (format!("slot/{}", slots.count), Some(Happened::Slot(self.slot_result))),
             Step::Read { after, is_needed } => {
                 self.wait(after.as_secs_f64());
                 self.last.reads_after.extend(is_sent.then_some(after));
                 let is_glance = !is_needed && self.protection.soft_lockout.is_some();
-                let words = if after.is_zero() { if is_glance { "glance" } else { "read" } } else { "wait read" };
+                let words = if is_glance { "glance" } else { "read" };
                 (words, Some(Happened::Read(Some(self.read()))))
             }
             Step::Send { unprotected } => {

@@ -127,7 +127,7 @@ fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded() {
 #[test]
 fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
     for (members, steps) in
-        [(1, "read budget read slot/1 read send"), (2, "read budget read slot/1 read wait read send")]
+        [(1, "read budget read slot/1 read send"), (2, "read budget read wait budget read slot/1 read send")]
     {
         let mut site = after_login(Site { members, ..Site::soft(OpenLdap, 5) });
         site.change("new");
@@ -140,7 +140,9 @@ fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
         );
     }
 
-    for (password, steps) in [("new", "read password read send"), ("right", "read password read wait read send")] {
+    for (password, steps) in
+        [("new", "read password read send"), ("right", "read password read wait password read send")]
+    {
         let mut site = after_login(Site::reading(OpenLdap, 5));
         site.change("new");
         assert_eq!(site.bind("b", password), steps);
@@ -148,17 +150,47 @@ fn after_a_change_others_wait_for_logins_that_may_be_on_their_way() {
 }
 
 #[test]
+fn with_the_soft_lockout_no_password_is_tried_in_the_second_of_a_change() {
+    for (site, seconds, waited) in [
+        (Site::soft(OpenLdap, 5), 0.0, 1_000),
+        (Site::soft(FreeIpa, 5), 1.49, 500),
+        (Site::soft(OpenLdap, 5), 1.99, 0),
+        (Site::soft(ActiveDirectory, 5), 0.0, 0),
+        (Site::reading(OpenLdap, 5), 0.0, 0),
+    ] {
+        let mut site = site;
+        site.change_just_now("new");
+        site.wait(seconds);
+        let began = site.now;
+        assert!(site.sends(1, "new"));
+        assert_eq!(site.now.since(began).as_millis(), 10 + waited, "{seconds}");
+    }
+    let mut site = Site::soft(OpenLdap, 5);
+    site.change_just_now("new");
+    assert_eq!(site.bind("a", "new"), "read budget read wait budget read send");
+}
+
+#[test]
+fn a_second_change_cannot_hide_in_the_modify_timestamp_of_the_first() {
+    let mut site = Site::soft(DirectoryServer389, 5);
+    site.state.changed = PasswordChange::Entry(site.state.read_at);
+    let began = site.now;
+    assert!(site.sends(1, "right"));
+    assert_eq!(site.now.since(began).as_millis(), 1_010);
+}
+
+#[test]
 fn a_change_comes_after_the_login_before_it_even_by_a_clock_that_is_behind() {
     let mut site = after_login(Site::reading(OpenLdap, 5));
     site.change("new");
     site.now.0 -= 3_100;
-    assert_eq!(site.bind("b", "right"), "read password read wait read send");
+    assert_eq!(site.bind("b", "right"), "read password read wait password read send");
 }
 
 #[test]
 fn a_counter_that_is_late_is_read_twice_more() {
     for (site, reads) in [
-        (Site { counts: false, ..Site::soft(DirectoryServer389, 5) }, &[0, 30, 120][..]),
+        (Site { counts: false, ..Site::soft(DirectoryServer389, 5) }, &[0, 50, 100][..]),
         (Site::soft(DirectoryServer389, 5), &[0]),
         (Site { counts: false, ..Site::soft(OpenLdap, 5) }, &[0]),
         (Site { counts: false, ..Site::reading(DirectoryServer389, 5) }, &[0]),
@@ -239,6 +271,32 @@ fn a_sprayed_password_passes_only_if_it_is_good_or_after_a_flush() {
     site.flush();
     site.wait(1.0);
     assert!(site.sends(1, "other"));
+}
+
+#[test]
+fn neither_a_rename_nor_a_third_password_lets_a_sprayed_one_pass() {
+    let renamed: fn(&mut Site) = |site| {
+        (site.found, site.right) = (Some(Found::Nobody), "nothing");
+        site.bind("a", "right");
+        (site.found, site.right, site.state.lock) = (None, "nothing", Lock::ForGood);
+        site.wait(3.0);
+        site.bind("a", "right");
+    };
+    let changed_twice: fn(&mut Site) = |site| {
+        for password in ["second", "third"] {
+            site.wait(250.0);
+            site.change(password);
+            site.bind("a", password);
+        }
+    };
+    for story in [renamed, changed_twice] {
+        let mut site = after_login(Site::soft(OpenLdap, 5));
+        site.cache.set_policy(StorePolicy { ttl: Duration::from_secs(60), ..fixture::policy() });
+        story(&mut site);
+        assert!(site.cache.purged_at(&site.cache.name_key(b"a")).is_some());
+        site.refuses_sprays = Some(true);
+        assert_eq!(site.bind("a", "other"), "sprayed");
+    }
 }
 
 #[test]

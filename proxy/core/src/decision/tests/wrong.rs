@@ -2,7 +2,7 @@
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
-use crate::account::{Lock, PasswordChange};
+use crate::account::{AccountState, Lock, PasswordChange};
 use crate::decision::Found;
 use crate::decision::step::Protection;
 use crate::store::StoreEffect;
@@ -62,6 +62,36 @@ fn a_failure_holds_briefly_after_a_change_or_for_a_good_password() {
         site.right = "nothing";
     });
     assert_eq!(sent_after(outage, "right", [9.0, 11.0]), [false, true]);
+}
+
+#[test]
+fn with_the_soft_lockout_a_failure_right_after_a_change_holds_until_the_next_one() {
+    for kind in [OpenLdap, ActiveDirectory] {
+        let mut site = Site::soft(kind, 5);
+        site.change_just_now("first");
+        site.bind("a", "second");
+        site.bind("a", "old");
+        site.wait(11.0);
+        assert!(!site.sends(1, "old"));
+        site.change("second");
+        assert!(site.sends(2, "second"));
+    }
+}
+
+#[test]
+fn a_replica_that_is_behind_does_not_make_the_new_password_stale() {
+    for mut site in [Site::reading(OpenLdap, 5), Site::soft(OpenLdap, 5)] {
+        let behind = site.state.clone();
+        site.change("new");
+        assert!(site.sends(1, "new"));
+        let (ahead, read_at) = (site.state.clone(), site.state.read_at);
+        (site.state, site.right) = (AccountState { read_at, ..behind }, "right");
+        assert!(site.sends(1, "new"));
+        (site.state, site.right) = (ahead, "new");
+        site.fail_elsewhere(3);
+        site.wait(3.0);
+        assert!(site.sends(1, "new"));
+    }
 }
 
 #[test]
@@ -280,6 +310,16 @@ fn a_password_that_succeeds_under_the_version_that_refused_it_shows_that_changes
         assert!(site.sends(1, "early"));
         assert_eq!(site.record().changed_unseen(site.state.password_version).is_some(), is_unseen);
     }
+}
+
+#[test]
+fn a_good_password_that_fails_after_a_flush_shows_no_unseen_change() {
+    let mut site = Site::reading(OpenLdap, 5);
+    site.bind("a", "right");
+    site.flush();
+    site.right = "next";
+    assert!(site.sends(1, "right"));
+    assert_eq!(site.record().changed_unseen(site.state.password_version), None);
 }
 
 #[test]

@@ -201,6 +201,15 @@ impl Record {
         self.without_held_back().any(|event| event.at > time && is_one(event))
     }
 
+    /// Returns true if the last success of this password was under this version.
+    #[must_use]
+    pub(crate) fn has_succeeded_under(&self, password: PasswordTags, password_version: PasswordVersion) -> bool {
+        let mut successes = self.without_held_back().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
+        successes.any(|event| {
+            event.kind.version() == Some(password_version) && event.kind.password().is_some_and(|tag| password.has(tag))
+        })
+    }
+
     /// Returns the password version that was read last, before or after a bind.
     #[must_use]
     pub(crate) fn last_version(&self) -> Option<PasswordVersion> {
