@@ -58,7 +58,7 @@ test-slow: ## all other tests that need no cluster: 389 DS, Samba, real clients,
 simulation: ## the simulations with seeds of the day: SEEDS=100000 of them, or those from FROM=20270115000000 on
 	@.ci/need cargo cc
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),100000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
-	  cargo test --locked --package bindproxy-tests --test simulation promises_hold -- --nocapture
+	  cargo test --locked --release --package bindproxy-tests --test simulation promises_hold -- --nocapture
 
 exhaustive: ## the promises of the soft lockout in every order of steps, at each kind of directory and thresholds from 2 to 5
 	@.ci/need cargo cc

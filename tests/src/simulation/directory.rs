@@ -15,7 +15,7 @@ pub(super) enum Kind {
     /// Active Directory: the counter starts over when the last failure is older than the window;
     /// answers tell wrong (52e) from locked (775).
     ActiveDirectory { window: Duration },
-    /// 389 DS: like OpenLDAP with a window, but a locked account answers 19.
+    /// 389 DS: the counter starts over a window after the second of the first failure; a locked account answers 19.
     DirectoryServer389 { window: Duration },
 }
 
@@ -69,7 +69,8 @@ impl Directory {
             return Check::Locked;
         }
         let account = &mut self.accounts[name];
-        if account.locked_at.take().is_some() {
+        // At 389 DS and Samba the failures outlast the lock, so that one more locks again.
+        if account.locked_at.take().is_some() && matches!(kind, Kind::OpenLdap { .. }) {
             account.failures.clear();
         }
         if account.password == password {
@@ -78,8 +79,13 @@ impl Directory {
         }
         match kind {
             Kind::OpenLdap { window: None } => {}
-            Kind::OpenLdap { window: Some(window) } | Kind::DirectoryServer389 { window } => {
+            Kind::OpenLdap { window: Some(window) } => {
                 account.failures.retain(|&failure| now.since(failure) <= window);
+            }
+            Kind::DirectoryServer389 { window } => {
+                if account.failures.first().is_some_and(|first| now.0 / 1000 >= first.after(window).0 / 1000) {
+                    account.failures.clear();
+                }
             }
             Kind::ActiveDirectory { window } => {
                 if account.failures.last().is_some_and(|&last| now.since(last) > window) {
@@ -192,7 +198,7 @@ impl Directory {
                     one("nsUniqueId", Some(id)),
                     one("pwdUpdateTime", changed.map(|at| generalized(at, false))),
                     one("passwordRetryCount", Some(count)),
-                    one("retryCountResetTime", last.map(|last| generalized(last.after(window), false))),
+                    one("retryCountResetTime", failures.first().map(|first| generalized(first.after(window), false))),
                     one("accountUnlockTime", locked_at.map(end)),
                 ]
             }

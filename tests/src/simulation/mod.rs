@@ -17,6 +17,11 @@ pub mod searches;
 
 use std::fmt;
 
+/// Returns how many events a violation is to show.
+fn events_asked_for() -> Option<usize> {
+    std::env::var("BINDPROXY_SIMULATION_EVENTS").ok()?.parse().ok()
+}
+
 /// What runs did, so that a test can tell runs that exercised nothing. A run of one pod leaves much of it at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {

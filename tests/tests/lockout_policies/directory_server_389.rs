@@ -88,6 +88,21 @@ fn a_new_password_ends_a_lock_although_its_time_stays() {
     assert_eq!(login(&server.endpoint(), &dn, "present"), 0);
 }
 
+/// The end of a hold, `explain` and the simulation's model take the time of the first failure from it.
+#[test]
+fn only_the_first_failure_sets_the_end_of_the_window() {
+    const FAR: &[u8] = b"20990101000000Z";
+    let Some(setting) = Setting::new("window-reader") else { return };
+    let (server, dn) = (setting.server, setting.server.add_user("dated", "right"));
+    let is_set_by = |failure| {
+        server.modify(&dn, &[(Change::Replace, "retryCountResetTime", &[FAR])]);
+        assert_eq!(login(&server.endpoint(), &dn, "wrong"), 49);
+        server.assert_failures(&dn, failure);
+        server.values(&dn, "retryCountResetTime") != [FAR]
+    };
+    assert_eq!([1, 2].map(is_set_by), [true, false]);
+}
+
 #[test]
 fn a_local_policy_has_its_own_threshold_and_tracking() {
     let Some(mut setting) = Setting::new("local-reader") else { return };

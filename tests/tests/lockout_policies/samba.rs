@@ -69,6 +69,24 @@ fn a_fine_grained_policy_is_kept_or_said_to_be_hidden() {
     assert!(reading.explain(&reader)["account"]["maxFailures"].is_null());
 }
 
+/// So the budget is not free again when a lock ends, and the simulation's model keeps the failures too.
+#[test]
+fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
+    const SECOND: &str = "-10000000";
+    let Some((samba, _turn)) = with_threshold("2") else { return };
+    let (dn, usual) = (samba.add_user("locked-twice", "right"), samba.admin().values(DOMAIN, "lockoutDuration"));
+    front::replace(&mut samba.admin(), DOMAIN, &[("lockoutDuration", SECOND)]);
+    let mut connection = samba.ldaps().connect();
+    let after_each = [(); 3].map(|()| {
+        let is_checked = || connection.ask(&request::bind(&dn, "wrong")).diagnostic().contains("data 52e");
+        wait::until_true("a refusal without a lock", PATIENCE, is_checked);
+        (samba.failures(&dn), samba.admin().values(&dn, "lockoutTime"))
+    });
+    samba.modify(DOMAIN, &[(Change::Replace, "lockoutDuration", &[&usual[0]])]);
+    samba.unlock(&dn);
+    assert!(matches!(&after_each, [(1, _), (2, first), (3, second)] if first < second), "{after_each:?}");
+}
+
 /// Returns a security descriptor ([MS-DTYP] 2.4.6) that allows everything but to read `badPwdCount`.
 fn all_but_the_counter() -> Vec<u8> {
     const AUTHENTICATED: &[u8] = &[1, 1, 0, 0, 0, 0, 0, 5, 11, 0, 0, 0];

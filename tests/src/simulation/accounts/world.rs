@@ -221,7 +221,8 @@ impl World {
     pub(super) fn violated(&self, account: usize, what: String) {
         let history = self.history.iter().flat_map(|history| history.take());
         let events: Vec<_> = history.filter(|(about, _)| *about == account).map(|(_, event)| event).collect();
-        let latest = events[events.len().saturating_sub(HISTORY)..].join("\n");
+        let latest =
+            events[events.len().saturating_sub(super::super::events_asked_for().unwrap_or(HISTORY))..].join("\n");
         let plan = &self.plan;
         let about = format!(
             "{} members, {:?}, reserve {:?}, lags {:?}, affinity {}, parted {:?}",

@@ -164,7 +164,7 @@ impl World {
         let max_clock_skew = u64::try_from(CLOCKS_APART.as_micros()).unwrap_or(u64::MAX);
         let nothing_is_dropped = plan.faults.overflow == 0.0;
         let tolerance = Tolerance { apart: plan.slowest(), max_clock_skew, nothing_is_dropped };
-        let asked_for = std::env::var("BINDPROXY_SIMULATION_EVENTS").ok().and_then(|number| number.parse().ok());
+        let asked_for = super::super::events_asked_for();
         let mut world = Self {
             seed,
             fault,
