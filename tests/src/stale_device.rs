@@ -83,7 +83,7 @@ pub fn one_stale_password_counts_once(
 pub fn never_from_the_cache(directory: &dyn TestDirectory, front: &Endpoint, name: &str, password: &str, code: u32) {
     for attempt in 1..=3 {
         let before = directory.binds(name);
-        let answer = front.connect().ask(&request::bind(name, password));
+        let answer = directory.bind_and_await_counter(front, name, password);
         assert_eq!(answer.code(), code, "{name}, attempt {attempt}: {answer:?}");
         assert_eq!(directory.binds(name) - before, 1, "{name}, attempt {attempt}: binds in the directory's log");
     }

@@ -2,8 +2,8 @@
 
 use crate::active_directory::ActiveDirectory;
 use crate::directory_server_389::DirectoryServer389;
-use crate::ldap::{Connection, Endpoint};
-use crate::request::Change;
+use crate::ldap::{Connection, Endpoint, Frame};
+use crate::request::{self, Change};
 use crate::samba::Samba;
 use crate::slapd::Slapd;
 use crate::wait::{self, PATIENCE};
@@ -36,6 +36,16 @@ pub trait TestDirectory: Served {
     fn assert_failures(&self, dn: &str, expected: usize) {
         wait::until_true(&format!("{expected} failures of {dn}"), PATIENCE, || self.failures(dn) >= expected);
         assert_eq!(self.failures(dn), expected, "{dn}");
+    }
+
+    /// Binds once at `front`, and waits until the same bind could be repeated without a lock: 389 DS counts an expired
+    /// password as a failure, and clears the counter only after it has answered.
+    fn bind_and_await_counter(&self, front: &Endpoint, name: &str, password: &str) -> Frame {
+        let answer = front.connect().ask(&request::bind(name, password));
+        if answer.diagnostic() == "password expired!" {
+            wait::until_true("the counter to be cleared", PATIENCE, || self.failures(name) + 1 < MAX_FAILURES);
+        }
+        answer
     }
 
     /// Locks an account by wrong passwords.

@@ -11,12 +11,16 @@ use super::unfinished_paging::add_list;
 #[test]
 fn the_refusal_of_an_expired_password_passes_unchanged() {
     let Some((server, proxy)) = setting() else { return };
-    let dn = server.add_user("t-expired", "right");
-    server.modify(&dn, &[(Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"])]);
+    // Each of these refusals counts as a failure, so the scenes have an account each.
+    let [dn, other] = ["t-expired", "t-expired-too"].map(|user| {
+        let dn = server.add_user(user, "right");
+        server.modify(&dn, &[(Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"])]);
+        dn
+    });
     let policy = request::control(PASSWORD_POLICY, false, None);
     let scenes = [
         once("expired", request::bind(&dn, "right"), vec![]),
-        once("expired, policy asked for", request::bind(&dn, "right"), vec![policy]),
+        once("expired, policy asked for", request::bind(&other, "right"), vec![policy]),
     ];
     compare(&server.endpoint(), &proxy.endpoint(), &scenes);
 }

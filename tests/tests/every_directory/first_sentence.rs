@@ -20,7 +20,11 @@ pub(crate) fn sentence(proxy: &Proxy, who: &str) -> String {
 #[track_caller]
 pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &str) -> String {
     let said = sentence(proxy, dn);
-    assert_ne!(login(&directory.endpoint(), dn, "right"), 0, "the premise of {said:?}");
+    assert_ne!(
+        directory.bind_and_await_counter(&directory.endpoint(), dn, "right").code(),
+        0,
+        "the premise of {said:?}"
+    );
     assert!(!said.contains("can log in") && !said.contains("not locked"), "{said}");
     said
 }
@@ -36,7 +40,7 @@ pub(crate) fn tells_obstacle(proxy: &Proxy, user: &str, obstacle: impl FnOnce(&s
     obstacle(&dn);
     let expected = expected.replace("{}", user);
     assert_eq!(about_refused(directory, proxy, &dn), expected);
-    (0..3).for_each(|_| assert_ne!(login(&proxy.endpoint(), &dn, "right"), 0));
+    (0..3).for_each(|_| assert_ne!(directory.bind_and_await_counter(&proxy.endpoint(), &dn, "right").code(), 0));
     assert_eq!(about_refused(directory, proxy, &dn), expected);
 }
 
