@@ -1,10 +1,10 @@
-//! The process's clock. The core receives a [`Tick`], and only the code around it reads a [`Clock`].
+//! The process's clock. The core receives ticks, and only the code around it reads a [`Clock`].
 
 use std::time::{Duration, Instant};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
-/// The only reader of the process's monotonic clock for [`Tick`]s.
+/// The only reader of the process's monotonic clock for [`ProcessTick`]s.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     origin: Instant,
@@ -34,17 +34,17 @@ impl Clock {
 
     /// Converts a precise point in time to a tick.
     #[must_use]
-    pub fn tick_of(&self, Precise(instant): Precise) -> Tick {
-        Tick(ORIGIN_OFFSET_MS).after(instant.duration_since(self.origin))
+    pub fn tick_of(&self, Precise(instant): Precise) -> ProcessTick {
+        ProcessTick(ORIGIN_OFFSET_MS).after(instant.duration_since(self.origin))
     }
 
     #[must_use]
-    pub fn now(&self) -> Tick {
+    pub fn now(&self) -> ProcessTick {
         self.tick_of(self.precise())
     }
 }
 
-/// A precise point in time, for measuring durations. Decisions use [`Tick`].
+/// A precise point in time, for measuring durations. Decisions use ticks.
 #[derive(Clone, Copy, Debug)]
 pub struct Precise(Instant);
 

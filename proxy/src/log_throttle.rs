@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 #[derive(Debug)]
 pub struct LogThrottle {
     interval: Duration,
-    last: Mutex<Option<Tick>>,
+    last: Mutex<Option<ProcessTick>>,
 }
 
 impl LogThrottle {
@@ -18,7 +18,7 @@ impl LogThrottle {
     }
 
     /// Returns whether to log now.
-    pub fn is_due(&self, now: Tick) -> bool {
+    pub fn is_due(&self, now: ProcessTick) -> bool {
         let mut last = self.last.lock();
         let is_due = last.is_none_or(|last| now.since(last) >= self.interval);
         if is_due {
@@ -35,6 +35,6 @@ mod tests {
     #[test]
     fn the_first_line_and_then_one_in_each_interval() {
         let throttle = LogThrottle::every(Duration::from_secs(60));
-        assert_eq!([0, 59_999, 60_000, 60_001].map(|at| throttle.is_due(Tick(at))), [true, false, true, false]);
+        assert_eq!([0, 59_999, 60_000, 60_001].map(|at| throttle.is_due(ProcessTick(at))), [true, false, true, false]);
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use bindproxy_status::StateFileReport;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ pub struct Heartbeat {
 
 impl Heartbeat {
     /// Records a heartbeat at `now`.
-    pub fn beat(&self, now: Tick) {
+    pub fn beat(&self, now: ProcessTick) {
         self.last.store(now.0, Ordering::Relaxed);
     }
 }
@@ -49,7 +49,7 @@ pub struct ConfigState {
 /// The state of the process, shared by all threads.
 #[derive(Debug)]
 pub struct Status {
-    started: Tick,
+    started: ProcessTick,
     listening: AtomicBool,
     draining: AtomicBool,
     loops: Mutex<Vec<(String, Heartbeat)>>,
@@ -60,7 +60,7 @@ pub struct Status {
 impl Status {
     /// Creates the status of a process that started at `started` and does not listen yet.
     #[must_use]
-    pub fn new(started: Tick) -> Self {
+    pub fn new(started: ProcessTick) -> Self {
         Self {
             started,
             listening: AtomicBool::new(false),
@@ -73,7 +73,7 @@ impl Status {
 
     /// Registers an event loop, with a first heartbeat at `now`.
     #[must_use]
-    pub fn heartbeat(&self, name: &str, now: Tick) -> Heartbeat {
+    pub fn heartbeat(&self, name: &str, now: ProcessTick) -> Heartbeat {
         let heartbeat = Heartbeat { last: Arc::new(AtomicU64::new(now.0)) };
         self.loops.lock().push((name.to_owned(), heartbeat.clone()));
         heartbeat
@@ -81,8 +81,8 @@ impl Status {
 
     /// Returns the event loops without a heartbeat within [`STALLED_AFTER`], with the time since the last one.
     #[must_use]
-    pub fn stalled(&self, now: Tick) -> Vec<(String, Duration)> {
-        let age = |heartbeat: &Heartbeat| now.since(Tick(heartbeat.last.load(Ordering::Relaxed)));
+    pub fn stalled(&self, now: ProcessTick) -> Vec<(String, Duration)> {
+        let age = |heartbeat: &Heartbeat| now.since(ProcessTick(heartbeat.last.load(Ordering::Relaxed)));
         let loops = self.loops.lock();
         loops
             .iter()
@@ -119,7 +119,7 @@ impl Status {
     }
 
     #[must_use]
-    pub fn uptime(&self, now: Tick) -> Duration {
+    pub fn uptime(&self, now: ProcessTick) -> Duration {
         now.since(self.started)
     }
 
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn ready_means_listening_and_not_draining() {
-        let status = Status::new(Tick(0));
+        let status = Status::new(ProcessTick(0));
         assert!(!status.ready() && !status.started());
         status.set_listening();
         assert!(status.ready() && status.started());
@@ -181,18 +181,18 @@ mod tests {
 
     #[test]
     fn a_loop_that_stops_turning_is_named() {
-        let status = Status::new(Tick(0));
-        let first = status.heartbeat("core-0", Tick(0));
-        let _second = status.heartbeat("core-1", Tick(0));
-        first.beat(Tick(9_000));
-        assert_eq!(status.stalled(Tick(10_000)), []);
-        assert_eq!(status.stalled(Tick(10_001)), [("core-1".to_owned(), Duration::from_millis(10_001))]);
-        assert_eq!(status.stalled(Tick(19_001)).len(), 2);
+        let status = Status::new(ProcessTick(0));
+        let first = status.heartbeat("core-0", ProcessTick(0));
+        let _second = status.heartbeat("core-1", ProcessTick(0));
+        first.beat(ProcessTick(9_000));
+        assert_eq!(status.stalled(ProcessTick(10_000)), []);
+        assert_eq!(status.stalled(ProcessTick(10_001)), [("core-1".to_owned(), Duration::from_millis(10_001))]);
+        assert_eq!(status.stalled(ProcessTick(19_001)).len(), 2);
     }
 
     #[test]
     fn a_refused_configuration_leaves_the_hash_of_the_one_that_serves() {
-        let status = Status::new(Tick(0));
+        let status = Status::new(ProcessTick(0));
         status.set_config("abc", 0);
         status.set_config_error("upstreams[0]: neither host nor socket", 60);
         status.set_config_error("upstreams[0].host: missing", 120);

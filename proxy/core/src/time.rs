@@ -1,37 +1,52 @@
-//! Time as a value.
+//! Time as a value, with a type for each of the two clocks.
 
 use std::time::Duration;
 
-/// A point in time in milliseconds, on the monotonic clock of this process.
-///
-/// The bind guard uses ticks too, but of the clock that the members of a cluster share.
-/// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Tick(pub u64);
+macro_rules! tick {
+    ($(#[$doc:meta])* $name:ident) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $name(pub u64);
+
+        impl $name {
+            /// Returns the tick `duration` later. Saturates instead of wrapping.
+            #[must_use]
+            pub fn after(self, duration: Duration) -> Self {
+                Self(self.0.saturating_add(millis(duration)))
+            }
+
+            /// Returns the time since `earlier`, or zero if it is in the future.
+            #[must_use]
+            pub fn since(self, earlier: Self) -> Duration {
+                Duration::from_millis(self.0.saturating_sub(earlier.0))
+            }
+
+            /// Returns the time until `later`, or zero if it has passed.
+            #[must_use]
+            pub fn until(self, later: Self) -> Duration {
+                later.since(self)
+            }
+        }
+    };
+}
+
+tick! {
+    /// A point in cluster time, in milliseconds: members can compare it, and it jumps when a member adopts the others' time.
+    ///
+    /// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
+    Tick
+}
+
+tick! {
+    /// A point in time in milliseconds, on the monotonic clock of this process. It never jumps, so time limits use it.
+    ProcessTick
+}
 
 impl Tick {
-    /// Returns the tick `duration` later. Saturates instead of wrapping.
-    #[must_use]
-    pub fn after(self, duration: Duration) -> Self {
-        Self(self.0.saturating_add(millis(duration)))
-    }
-
     /// Returns the first tick that sorts after this one.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0.saturating_add(1))
-    }
-
-    /// Returns the time since `earlier`, or zero if it is in the future.
-    #[must_use]
-    pub fn since(self, earlier: Self) -> Duration {
-        Duration::from_millis(self.0.saturating_sub(earlier.0))
-    }
-
-    /// Returns the time until `later`, or zero if it has passed.
-    #[must_use]
-    pub fn until(self, later: Self) -> Duration {
-        later.since(self)
     }
 }
 

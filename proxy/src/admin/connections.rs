@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::response::Response;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -117,7 +117,7 @@ fn has_closed(stream: &TcpStream) -> bool {
 /// The time of the last request on a connection.
 struct LastUse {
     clock: Clock,
-    /// The [`Tick`] of the accept or of the last answer, or [`ASKING`] while a request is in progress.
+    /// The [`ProcessTick`] of the accept or of the last answer, or [`ASKING`] while a request is in progress.
     tick: AtomicU64,
 }
 
@@ -136,8 +136,8 @@ impl LastUse {
         self.tick.store(self.clock.now().0, Ordering::Relaxed);
     }
 
-    fn can_be_spared(&self, now: Tick) -> bool {
-        now.since(Tick(self.tick.load(Ordering::Relaxed))) >= SPARED_AFTER
+    fn can_be_spared(&self, now: ProcessTick) -> bool {
+        now.since(ProcessTick(self.tick.load(Ordering::Relaxed))) >= SPARED_AFTER
     }
 }
 
@@ -152,7 +152,7 @@ struct Connections {
 
 impl Connections {
     /// Closes the oldest idle connections until there is room for a new one.
-    fn make_room(&mut self, now: Tick) {
+    fn make_room(&mut self, now: ProcessTick) {
         while self.tasks.try_join_next().is_some() {}
         self.by_age.retain(|(task, _)| !task.is_finished());
         while self.by_age.len() >= self.crowded_at

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
@@ -50,7 +50,7 @@ pub(super) struct Output {
     connection: Option<(SyslogServer, Transport)>,
     /// The last lines for a file or the standard output. A full pipe blocks the thread that writes them, and no other.
     writing: Option<JoinHandle<Result<(), OutputError>>>,
-    complained: Option<Tick>,
+    complained: Option<ProcessTick>,
 }
 
 impl Output {
@@ -119,7 +119,7 @@ impl Output {
     }
 
     /// Logs a problem, unless one was logged a moment ago.
-    pub(super) fn complain(&mut self, error: &OutputError, now: Tick) {
+    pub(super) fn complain(&mut self, error: &OutputError, now: ProcessTick) {
         if self.complained.is_none_or(|last| now.since(last) >= COMPLAIN_EVERY) {
             tracing::warn!(%error, "audit events are lost; logins continue");
             self.complained = Some(now);

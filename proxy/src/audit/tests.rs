@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bindproxy_core::store::Source;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use elastic_common_schema::ecs as schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -44,8 +44,9 @@ fn events() -> Vec<Event> {
         flush: Flush { name: name.map(str::to_owned), by: by.map(str::to_owned) },
         at: NOW,
     };
-    let spray = Spray { number: 1, names: 10, refused: 0, source: mail_server, first: Tick(0), last: Tick(9) };
-    let Attempted { name, source, listener, last, .. } = attempted(mail_server, 0);
+    let spray =
+        Spray { number: 1, names: 10, refused: 0, source: mail_server, first: ProcessTick(0), last: ProcessTick(9) };
+    let (Attempted { name, source, listener, .. }, last) = (attempted(mail_server, 0), spray.last);
     let hit = Hit { name, source, listener, password: 1, count: 1, last, told: last };
     vec![
         Event::Attempts { attempted: attempted(mail_server, 1), now: NOW, tick: Tick(160_000) },

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 
 use crate::clock::Clock;
 
@@ -48,7 +48,7 @@ impl ClusterClock {
     /// Converts a tick of the process's own clock to cluster time.
     #[inline]
     #[must_use]
-    pub fn of(&self, process: Tick) -> Tick {
+    pub fn of(&self, process: ProcessTick) -> Tick {
         Tick(process.0.wrapping_add(self.ahead.load(Ordering::Relaxed)))
     }
 
@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn without_a_cluster_cluster_time_is_process_time() {
         let clock = Clock::start();
-        assert_eq!(ClusterClock::alone(clock).of(Tick(77)), Tick(77));
+        assert_eq!(ClusterClock::alone(clock).of(ProcessTick(77)), Tick(77));
     }
 
     #[test]

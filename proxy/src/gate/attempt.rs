@@ -8,7 +8,7 @@ use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
 use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{self, Driver, Happened, Output, Protection, Request, SprayCheck};
 use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Outcome, Release, Source, Verdict};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
 use super::{Gate, unknown_refusal};
@@ -24,8 +24,7 @@ pub type Step = step::Step<Ticket>;
 pub struct Presented<'a> {
     pub gate: &'a Arc<Gate>,
     pub request: Request<'a>,
-    /// A tick of this process's clock.
-    pub now: Tick,
+    pub now: ProcessTick,
     pub sprays: Option<&'a dyn SprayCheck>,
 }
 

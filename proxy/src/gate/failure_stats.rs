@@ -9,7 +9,7 @@ use bindproxy_core::stats::days::{Day, Days};
 use bindproxy_core::stats::lockouts::Lockouts;
 use bindproxy_core::stats::{Device, Failed, Offenders};
 use bindproxy_core::store::NameKey;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -77,14 +77,14 @@ impl FailureStats {
     }
 
     /// Converts a tick of the process's clock to seconds since 1970.
-    fn unix(&self, now: Tick) -> u64 {
+    fn unix(&self, now: ProcessTick) -> u64 {
         self.epoch + now.0 / 1000
     }
 }
 
 impl Gate {
-    /// Counts a failed bind. `now` is a tick of this process's clock.
-    pub fn record_failure(&self, worker: usize, device: &Device<'_>, failed: Failed, now: Tick) {
+    /// Counts a failed bind.
+    pub fn record_failure(&self, worker: usize, device: &Device<'_>, failed: Failed, now: ProcessTick) {
         if let Some(counted) = self.failure_stats.counted.get(worker) {
             let mut counted = counted.lock();
             counted.days.record(Day::of_unix(self.failure_stats.unix(now)), failed);

@@ -22,7 +22,7 @@ use std::sync::{Arc, OnceLock};
 
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::store::{BindCache, FlushScope, Flushed, Outcome, Release, StoreEffect, UnknownChanges};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
@@ -91,8 +91,8 @@ impl Gate {
     }
 
     /// Forgets the failed binds of `name` after its password or lock state changed, because a rejected password may be
-    /// right now. `now` is a tick of this process's clock.
-    pub fn password_changed(&self, name: &[u8], now: Tick) {
+    /// right now.
+    pub fn password_changed(&self, name: &[u8], now: ProcessTick) {
         self.learned(self.cache.password_changed(name, self.time.of(now)));
     }
 

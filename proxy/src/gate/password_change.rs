@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bindproxy_core::store::{LdapVersion, UnknownChange};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::Gate;
 use crate::codec::code;
@@ -32,10 +32,9 @@ impl PasswordChange {
         self.is_under_way = true;
     }
 
-    /// Returns whether failures were forgotten. An unreadable result counts as a success. `now` is a tick of this
-    /// process's clock.
+    /// Returns whether failures were forgotten. An unreadable result counts as a success.
     #[must_use]
-    pub fn answered(mut self, result: Option<u32>, now: Tick) -> bool {
+    pub fn answered(mut self, result: Option<u32>, now: ProcessTick) -> bool {
         // Another proxy on the way says this when it has lost the answer.
         self.is_under_way = result == Some(code::UNAVAILABLE);
         let is_set = result.is_none_or(|result| result == code::SUCCESS);

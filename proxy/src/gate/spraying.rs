@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bindproxy_core::store::sprays::{Insertion, Login, PasswordHash, Sprays};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 use zeroize::Zeroizing;
@@ -56,25 +56,25 @@ impl SprayWatch {
 
     /// Returns false if no password is refused now.
     #[must_use]
-    pub fn may_refuse(&self, now: Tick) -> bool {
+    pub fn may_refuse(&self, now: ProcessTick) -> bool {
         self.refuses.load(Ordering::Relaxed) && self.has_any(now)
     }
 
     /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
     #[must_use]
-    pub fn refuse(&self, password: &[u8], login: &Login<'_>, now: Tick) -> bool {
+    pub fn refuse(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) -> bool {
         self.with_hash(password, |tables, hash| tables.refuse(hash, login, now))
     }
 
     /// Counts a password that was wrong.
-    pub fn failed(&self, password: &[u8], login: &Login<'_>, now: Tick) {
+    pub fn failed(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) {
         if self.with_hash(password, |tables, hash| tables.failed(hash, login, now) == Insertion::Evicted) {
             self.metrics.evictions.inc();
         }
     }
 
     /// Records a hit if a password that was right is sprayed. While none is, the password is not hashed.
-    pub fn accepted(&self, password: &[u8], login: &Login<'_>, now: Tick) {
+    pub fn accepted(&self, password: &[u8], login: &Login<'_>, now: ProcessTick) {
         if self.has_any(now) && self.with_hash(password, |tables, hash| tables.accepted(hash, login, now)) {
             self.metrics.hits.inc();
         }
@@ -91,7 +91,7 @@ impl SprayWatch {
         Some(result)
     }
 
-    fn has_any(&self, now: Tick) -> bool {
+    fn has_any(&self, now: ProcessTick) -> bool {
         now.0 < self.quiet_from.load(Ordering::Relaxed)
     }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 use bindproxy_core::account::people::login_of;
 use bindproxy_core::decision::step::Request;
 use bindproxy_core::store::Verdict;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use crate::log_throttle::LogThrottle;
 
 const MAX_CHARACTERS: usize = 200;
 
-pub(super) fn warn(verdict: &Verdict, upstream: &str, request: Request<'_>, now: Tick) {
+pub(super) fn warn(verdict: &Verdict, upstream: &str, request: Request<'_>, now: ProcessTick) {
     static LOG: LogThrottle = LogThrottle::every(Duration::from_secs(60));
     if LOG.is_due(now) {
         let [text, name, password] =

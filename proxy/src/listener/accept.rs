@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::time::MissedTickBehavior;
@@ -178,7 +178,7 @@ fn place(worker: &Rc<Worker>, socket: AcceptedSocket, listener: &Arc<ListenerCon
 
 /// Tells a client that there are too many connections. The client of a relay does not speak LDAP, and an LDAPS client
 /// would need a handshake first, so these two get no message.
-fn turn_away(socket: AcceptedSocket, listener: &ListenerContext, end: &End, now: Tick) {
+fn turn_away(socket: AcceptedSocket, listener: &ListenerContext, end: &End, now: ProcessTick) {
     end.record(&listener.metrics, Client { source: socket.source(), listener: &listener.name, now });
     if listener.relay.is_some() || listener.tls == ListenerTls::LDAPS {
         return;

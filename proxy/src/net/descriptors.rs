@@ -6,7 +6,7 @@
 use std::io;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -85,7 +85,7 @@ pub fn is_exhausted(error: &io::Error) -> bool {
 }
 
 /// Logs that the limit of open files was reached, at most once in `TOLD_EVERY`.
-pub fn tell_exhausted(now: Tick) {
+pub fn tell_exhausted(now: ProcessTick) {
     static THROTTLE: LogThrottle = LogThrottle::every(TOLD_EVERY);
     if THROTTLE.is_due(now) {
         tracing::error!("the limit of open files has no room for another connection; {REMEDY}");

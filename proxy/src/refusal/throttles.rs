@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_core::store::Source;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use crate::log_throttle::LogThrottle;
 
@@ -12,7 +12,7 @@ use crate::log_throttle::LogThrottle;
 pub struct Client<'a> {
     pub source: Source,
     pub listener: &'a str,
-    pub now: Tick,
+    pub now: ProcessTick,
 }
 
 /// One throttle for each cause.
@@ -23,7 +23,7 @@ impl<const CAUSES: usize> Throttles<CAUSES> {
         Self([const { LogThrottle::every(Duration::from_secs(60)) }; CAUSES])
     }
 
-    pub(super) fn is_due(&self, cause: usize, now: Tick) -> bool {
+    pub(super) fn is_due(&self, cause: usize, now: ProcessTick) -> bool {
         self.0.get(cause).is_none_or(|throttle| throttle.is_due(now))
     }
 }

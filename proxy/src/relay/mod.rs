@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use tokio::task::JoinHandle;
 
 pub use self::targets::RelayError;
@@ -37,7 +37,7 @@ pub struct Relay {
 
 impl Relay {
     /// Returns the targets for a new client, best first.
-    fn targets_for_client(&self, now: Tick) -> (Arc<Targets>, Vec<Arc<target::Target>>) {
+    fn targets_for_client(&self, now: ProcessTick) -> (Arc<Targets>, Vec<Arc<target::Target>>) {
         let targets = self.targets.load_full();
         let clients = self.clients.fetch_add(1, Ordering::Relaxed);
         let rebalance = u64::from(targets.config.rebalance_after_sessions);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 use crate::config::HealthCheck;
@@ -59,7 +59,7 @@ impl Target {
     }
 
     /// Returns whether a client may try this target although it is down.
-    pub(super) fn may_probe(&self, now: Tick) -> bool {
+    pub(super) fn may_probe(&self, now: ProcessTick) -> bool {
         self.state.lock().health.may_probe(now)
     }
 

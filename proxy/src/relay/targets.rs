@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 use std::sync::Arc;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use rand::Rng;
 use thiserror::Error;
 
@@ -83,7 +83,7 @@ impl Targets {
     }
 
     /// Returns the targets that may be tried now, best first.
-    pub(super) fn in_order(&self, turn: u64, now: Tick, rng: &mut impl Rng) -> Vec<Arc<Target>> {
+    pub(super) fn in_order(&self, turn: u64, now: ProcessTick, rng: &mut impl Rng) -> Vec<Arc<Target>> {
         let strategy = match self.config.strategy {
             RelayStrategy::Priority => Strategy::Priority,
             RelayStrategy::RoundRobin => Strategy::RoundRobin,

@@ -3,7 +3,7 @@
 
 use std::task::Context;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::paging::Paging;
 use super::sharing::{Class, is_harmless, is_listing};
@@ -47,7 +47,7 @@ impl Session {
     }
 
     /// Returns whether an anonymous session gives its connection back before the next request, so that the pool probes it.
-    pub(super) fn should_leave_rested_connection(&self, now: Tick) -> bool {
+    pub(super) fn should_leave_rested_connection(&self, now: ProcessTick) -> bool {
         self.login == Login::Anonymous
             && self.attached.as_ref().is_some_and(|attached| attached.has_rested(now))
             && self.dedicated.is_none()
@@ -144,7 +144,7 @@ impl Session {
     }
 
     /// Records the result of a paged search.
-    pub(super) fn note_page(&mut self, result: &[u8], peek: &Peek, now: Tick) {
+    pub(super) fn note_page(&mut self, result: &[u8], peek: &Peek, now: ProcessTick) {
         self.paging.answer(result, peek);
         if let Some(Attachment::Shared(channel)) = &self.attached {
             channel.note_page(self.paging.endings(), now);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_core::decision::step::{Protection, Request};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
 use bindproxy_core::store::{NameKey, Verdict};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::Session;
 use super::simple_bind::SimpleBind;
@@ -61,7 +61,7 @@ const LAYERLESS_PREFIX: &[u8] = b"SCRAM-";
 impl Session {
     /// Decides what happens to a bind. `bind` is `None` if the request could not be parsed. `now` is a tick of this
     /// process's clock.
-    pub(super) fn plan_bind(&self, bind: Option<&BindRequest<'_>>, now: Tick) -> BindPlan {
+    pub(super) fn plan_bind(&self, bind: Option<&BindRequest<'_>>, now: ProcessTick) -> BindPlan {
         let Some(bind) = bind else { return BindPlan::ForwardOpaque(Layer::Possible) };
         if let Some(simple) = SimpleBind::of(bind) {
             return self.present(&simple, now, |presented| self.look_up(presented));
@@ -144,14 +144,13 @@ impl Session {
     }
 
     /// Counts a bind that was answered from the cache. The directory would have counted it as another failed attempt.
-    /// `now` is a tick of this process's clock.
     pub(super) fn record_suppressed(
         &self,
         key: NameKey,
         name: &[u8],
         password: PasswordCounter,
         decision: BindDecision,
-        now: Tick,
+        now: ProcessTick,
     ) {
         self.count_bind(decision, BindResult::InvalidCredentials);
         self.worker.shared.metrics.lockout_attempt_prevented();
@@ -159,7 +158,7 @@ impl Session {
     }
 
     /// Records a wrong password for the report about devices.
-    pub(super) fn record_failure(&self, key: NameKey, name: &[u8], failed: Failed, now: Tick) {
+    pub(super) fn record_failure(&self, key: NameKey, name: &[u8], failed: Failed, now: ProcessTick) {
         let device = Device { key, name, source: self.source, listener: &self.listener.name };
         self.worker.shared.gate.record_failure(self.worker.id, &device, failed, now);
     }

@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::{Flow, Session};
 use crate::net::carry::{Broken, Exchange};
@@ -26,7 +26,7 @@ impl Session {
         let from_directory =
             self.attached.as_mut().and_then(Attachment::own).map(ExclusiveConnection::take_held).unwrap_or_default();
         let mut exchange = Exchange::beginning_with(std::mem::take(&mut self.client.unread), from_directory);
-        let mut announced = Tick(0);
+        let mut announced = ProcessTick(0);
         self.handle.note_own_connection(true);
         loop {
             let command = match poll_fn(|cx| self.poll_carry(cx, &mut exchange, &mut announced)).await {
@@ -56,7 +56,7 @@ impl Session {
         &mut self,
         cx: &mut Context<'_>,
         exchange: &mut Exchange,
-        announced: &mut Tick,
+        announced: &mut ProcessTick,
     ) -> Poll<Result<Command, End>> {
         if let Some(command) = self.handle.take_command() {
             return Poll::Ready(Ok(command));

@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use tokio::task::yield_now;
 use zeroize::Zeroize as _;
 
@@ -226,7 +226,7 @@ impl Session {
 
     /// Returns the deadline for the rest of the request at the start of `unread`. A long request gets more time,
     /// because it may come over a slow line.
-    fn rest_deadline(&self) -> Tick {
+    fn rest_deadline(&self) -> ProcessTick {
         let total = frame::peek_tolerant(&self.client.unread, usize::MAX).ok().flatten().map_or(0, |peek| peek.total);
         let parts = 1 + u32::try_from(total / READ_BYTES).unwrap_or(u32::MAX);
         let timeout = self.worker.with_settings(|settings| settings.config.limits.message_timeout_seconds.duration());

@@ -1,6 +1,6 @@
 //! Processes the client's requests: answers them, forwards them, or leaves them to a [`Step`].
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::bind_plan::BindPlan;
 use super::sharing::Class;
@@ -32,7 +32,7 @@ pub(super) struct Taken {
 #[derive(Clone, Copy)]
 struct Moment {
     began: Precise,
-    now: Tick,
+    now: ProcessTick,
 }
 
 pub(super) enum Handled {
@@ -204,7 +204,7 @@ impl Session {
         }
     }
 
-    fn take_extended(&mut self, request: &[u8], peek: &Peek, now: Tick, to_upstream: &mut Vec<u8>) -> Handled {
+    fn take_extended(&mut self, request: &[u8], peek: &Peek, now: ProcessTick, to_upstream: &mut Vec<u8>) -> Handled {
         let Ok(ExtendedRequest { oid: name, value }) = extended::parse_request(request, peek) else {
             return self.forward_tainting(request, peek, now, to_upstream);
         };
@@ -250,7 +250,13 @@ impl Session {
         OnSuccess::PasswordSet(Box::new(PasswordChange::new(&self.worker.shared.gate, name, new)))
     }
 
-    fn forward_tainting(&mut self, request: &[u8], peek: &Peek, now: Tick, to_upstream: &mut Vec<u8>) -> Handled {
+    fn forward_tainting(
+        &mut self,
+        request: &[u8],
+        peek: &Peek,
+        now: ProcessTick,
+        to_upstream: &mut Vec<u8>,
+    ) -> Handled {
         self.searches.is_unusual = true;
         let handled = self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         if let Some(attached) = &mut self.attached {
@@ -264,7 +270,7 @@ impl Session {
         request: &[u8],
         peek: &Peek,
         mut on_success: OnSuccess,
-        now: Tick,
+        now: ProcessTick,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         let class = Class::of(request, peek);
@@ -307,7 +313,7 @@ impl Session {
         let now = self.worker.now();
         let timeout = self.worker.with_settings(|settings| settings.request_timeout);
         let deadline =
-            Tick(now.0.saturating_sub(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)).saturating_add(1));
+            ProcessTick(now.0.saturating_sub(u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)).saturating_add(1));
         for operation in self.operations.take_overdue_extended(deadline) {
             self.answer_between_messages(&self.error_for(operation.message_id, operation.request, Refusal::TimedOut));
             if let Some(attached) = &mut self.attached {

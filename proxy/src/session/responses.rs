@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::Session;
 use super::state::OnSuccess;
@@ -129,7 +129,7 @@ impl Session {
         self.worker.shared.metrics.forwarded(kind, result, taken, count);
     }
 
-    fn take_answer(&mut self, message: &[u8], peek: &Peek, now: Tick, tally: &mut Tally) -> Passing {
+    fn take_answer(&mut self, message: &[u8], peek: &Peek, now: ProcessTick, tally: &mut Tally) -> Passing {
         if peek.message_id == 0 {
             let notice = peek.op == op::EXTENDED_RESPONSE
                 && extended::response_name(message, peek) == Some(oid::NOTICE_OF_DISCONNECTION);

@@ -7,7 +7,7 @@ use std::task::{Poll, ready};
 use bindproxy_core::search_cache::invalidations::UNANSWERED_WRITE_DURATION;
 use bindproxy_core::search_cache::rule::Identity;
 use bindproxy_core::search_cache::store::COALESCE_TIMEOUT;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
 use super::requests::Handled;
@@ -26,7 +26,7 @@ use crate::upstream::attachment::Attachment;
 #[derive(Default)]
 pub(super) struct Searches {
     /// Set once the next search has waited for an equal one.
-    waits_until: Option<Tick>,
+    waits_until: Option<ProcessTick>,
     /// True after an unknown extended operation. After Active Directory's fast bind, a login has no rights.
     pub(super) is_unusual: bool,
     /// True if the proxy did not ask at the last login whether the password must be changed. A reload does not tell.
@@ -40,7 +40,7 @@ impl Session {
         &mut self,
         request: &[u8],
         peek: &Peek,
-        now: Tick,
+        now: ProcessTick,
         to_client: &mut Vec<u8>,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
@@ -151,7 +151,14 @@ impl Session {
     }
 
     /// Takes the final answer to an operation with the tag `request`, before the client gets it.
-    pub(super) fn finish_watched(&mut self, watched: Watched, request: u8, answer: &[u8], peek: &Peek, now: Tick) {
+    pub(super) fn finish_watched(
+        &mut self,
+        watched: Watched,
+        request: u8,
+        answer: &[u8],
+        peek: &Peek,
+        now: ProcessTick,
+    ) {
         match watched {
             Watched::Search(_) if self.attached.as_ref().is_some_and(|it| it.address().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time.of(now)),
@@ -164,7 +171,7 @@ impl Session {
     }
 
     /// Tells the cache that octets under a SASL security layer are about to pass, at most once a second.
-    pub(super) fn announce_sealed(&mut self, announced: &mut Tick) {
+    pub(super) fn announce_sealed(&mut self, announced: &mut ProcessTick) {
         let now = self.worker.now();
         if now.since(*announced) >= UNANSWERED_WRITE_DURATION / 10 && self.worker.shared.searches.sealed_traffic() {
             *announced = now;

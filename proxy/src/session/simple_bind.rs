@@ -5,7 +5,7 @@ use bindproxy_core::decision::account_lock::without_reserved;
 use bindproxy_core::decision::step::{Request, SprayCheck};
 use bindproxy_core::store::sprays::{Login, SprayEvidence};
 use bindproxy_core::store::{LdapVersion, NameKey};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use zeroize::Zeroizing;
 
 use super::Session;
@@ -25,7 +25,7 @@ pub(super) struct SimpleBind<'a> {
 struct Sprayed<'a> {
     session: &'a Session,
     bind: &'a SimpleBind<'a>,
-    now: Tick,
+    now: ProcessTick,
 }
 
 impl<'a> SimpleBind<'a> {
@@ -55,8 +55,13 @@ impl SprayCheck for Sprayed<'_> {
 }
 
 impl Session {
-    /// Calls `then` with the bind as it stands at the gate. `now` is a tick of this process's clock.
-    pub(super) fn present<R>(&self, bind: &SimpleBind<'_>, now: Tick, then: impl FnOnce(&Presented<'_>) -> R) -> R {
+    /// Calls `then` with the bind as it stands at the gate.
+    pub(super) fn present<R>(
+        &self,
+        bind: &SimpleBind<'_>,
+        now: ProcessTick,
+        then: impl FnOnce(&Presented<'_>) -> R,
+    ) -> R {
         let (gate, sprayed) = (&self.worker.shared.gate, Sprayed { session: self, bind, now });
         let sprays = gate.sprays.is_on().then_some::<&dyn SprayCheck>(&sprayed);
         then(&Presented { gate, request: bind.request(), now, sprays })

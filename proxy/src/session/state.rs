@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bindproxy_core::store::Verdict;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, op};
@@ -82,7 +82,7 @@ pub struct Outstanding {
     /// The tag of the request.
     pub request: u8,
     pub on_success: OnSuccess,
-    pub since: Tick,
+    pub since: ProcessTick,
     pub is_endless: bool,
     pub watched: Option<Box<Watched>>,
 }
@@ -174,7 +174,7 @@ impl Operations {
     }
 
     /// Removes the extended operations that were forwarded before `deadline`.
-    pub fn take_overdue_extended(&mut self, deadline: Tick) -> Vec<Outstanding> {
+    pub fn take_overdue_extended(&mut self, deadline: ProcessTick) -> Vec<Outstanding> {
         let overdue = |operation: &Outstanding| operation.request == op::EXTENDED_REQUEST && operation.since < deadline;
         let (overdue, kept): (Vec<_>, Vec<_>) = self.take_all().into_iter().partition(overdue);
         self.list = kept.into();
@@ -189,7 +189,7 @@ impl Operations {
 
     /// Returns the time at which the oldest extended operation was forwarded.
     #[must_use]
-    pub fn oldest_extended(&self) -> Option<Tick> {
+    pub fn oldest_extended(&self) -> Option<ProcessTick> {
         self.list.iter().find(|operation| operation.request == op::EXTENDED_REQUEST).map(|operation| operation.since)
     }
 
@@ -213,7 +213,7 @@ mod tests {
             message_id,
             request,
             on_success: OnSuccess::Nothing,
-            since: Tick(since),
+            since: ProcessTick(since),
             is_endless: false,
             watched: None,
         }
@@ -235,7 +235,7 @@ mod tests {
         operations.start(operation(1, op::SEARCH_REQUEST, 1));
         operations.start(operation(2, op::EXTENDED_REQUEST, 1));
         operations.start(operation(3, op::EXTENDED_REQUEST, 50));
-        let overdue = operations.take_overdue_extended(Tick(10));
+        let overdue = operations.take_overdue_extended(ProcessTick(10));
         assert_eq!(overdue.iter().map(|operation| operation.message_id).collect::<Vec<_>>(), [2]);
         assert_eq!(operations.len(), 2);
     }

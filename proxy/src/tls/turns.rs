@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use crate::clock::{Clock, Precise};
 
@@ -60,11 +60,11 @@ impl Round {
 /// Decides when handshakes pause for the directory.
 #[derive(Debug, Default)]
 struct Backpressure {
-    long_since: Option<Tick>,
+    long_since: Option<ProcessTick>,
 }
 
 impl Backpressure {
-    fn pauses(&mut self, queued: usize, now: Tick) -> bool {
+    fn pauses(&mut self, queued: usize, now: ProcessTick) -> bool {
         self.long_since = (queued >= LONG_QUEUE_SESSIONS).then(|| self.long_since.unwrap_or(now));
         self.long_since.is_some_and(|since| now.since(since) < LONGEST_PAUSE)
     }
@@ -185,7 +185,7 @@ mod tests {
         let mut backpressure = Backpressure::default();
         let seen =
             [(63, 0), (64, 1), (63, 2), (64, 1_000), (900, 2_999), (900, 3_000), (64, 9_000), (0, 9_001), (64, 9_002)];
-        let pauses = seen.map(|(queued, now)| backpressure.pauses(queued, Tick(now)));
+        let pauses = seen.map(|(queued, now)| backpressure.pauses(queued, ProcessTick(now)));
         assert_eq!(pauses, [false, true, false, true, true, false, false, false, true]);
     }
 

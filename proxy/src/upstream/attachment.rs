@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::connection::{PROBE_AFTER_IDLE, ServerState};
 use super::pool::exclusive::ExclusiveConnection;
@@ -66,7 +66,7 @@ impl Attachment {
 
     /// Returns whether the session's own connection would have to prove that it still works.
     #[must_use]
-    pub fn has_rested(&self, now: Tick) -> bool {
+    pub fn has_rested(&self, now: ProcessTick) -> bool {
         matches!(self, Self::Own(own, _) if own.connection.idle_for(now) >= PROBE_AFTER_IDLE)
     }
 

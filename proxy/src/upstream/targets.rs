@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bindproxy_core::account::safety::TtlRange;
 use bindproxy_core::account::{Kind, Lockout};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
 use super::reader::Reader;
@@ -108,7 +108,7 @@ impl Targets {
 
     /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
     #[must_use]
-    pub fn in_order(&self, name: Option<NameHash>, now: Tick) -> Vec<Arc<Target>> {
+    pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<Arc<Target>> {
         let turn = self.list.first().map_or(0, |target| target.state.next_turn());
         let mut up: Vec<_> = self.order(name, turn, TargetState::is_first_choice).cloned().collect();
         if up.len() < self.list.len() {
@@ -212,7 +212,7 @@ impl Targets {
 
     /// Returns what a session should do about its connection to `address`.
     #[must_use]
-    pub fn advice(&self, address: &Address, opened: Tick, now: Tick) -> Advice {
+    pub fn advice(&self, address: &Address, opened: ProcessTick, now: ProcessTick) -> Advice {
         if address.is_well() {
             return Advice::Stay;
         }

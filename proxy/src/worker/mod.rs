@@ -17,7 +17,7 @@ use std::time::Duration;
 use bindproxy_core::search_cache::rule_set::RuleSet;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{BindCache, Keys, NameHashCache};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use rand::RngExt as _;
 use tokio::sync::{Notify, mpsc};
 
@@ -238,7 +238,7 @@ impl Worker {
     }
 
     #[must_use]
-    pub fn now(&self) -> Tick {
+    pub fn now(&self) -> ProcessTick {
         self.shared.clock.now()
     }
 

@@ -8,7 +8,7 @@ use std::rc::{Rc, Weak};
 use std::task::Waker;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 /// An anonymous session keeps its upstream connection for this long after its last operation.
 const ANONYMOUS_ATTACHMENT_IDLE: Duration = Duration::from_secs(30);
@@ -86,27 +86,27 @@ pub enum Phase {
 /// The part of a session that the table can reach.
 #[derive(Debug)]
 pub struct SessionHandle {
-    opened: Tick,
-    last_activity: Cell<Tick>,
+    opened: ProcessTick,
+    last_activity: Cell<ProcessTick>,
     /// Replaces [`TimeLimits::idle`].
     idle_limit: Cell<Option<Duration>>,
     phase: Cell<Phase>,
     has_own_connection: Cell<bool>,
-    oldest_extended: Cell<Option<Tick>>,
+    oldest_extended: Cell<Option<ProcessTick>>,
     /// Deadline for the rest of a request that has arrived in part.
-    rest_due: Cell<Option<Tick>>,
+    rest_due: Cell<Option<ProcessTick>>,
     command: Cell<Option<Command>>,
     waker: RefCell<Option<Waker>>,
 }
 
 impl SessionHandle {
     /// Records activity at `now`.
-    pub fn touch(&self, now: Tick) {
+    pub fn touch(&self, now: ProcessTick) {
         self.last_activity.set(now);
     }
 
     /// Returns the time since the last activity.
-    pub fn quiet_for(&self, now: Tick) -> Duration {
+    pub fn quiet_for(&self, now: ProcessTick) -> Duration {
         now.since(self.last_activity.get())
     }
 
@@ -121,7 +121,7 @@ impl SessionHandle {
     }
 
     /// Records the session's phase before it sleeps, and how to wake it.
-    pub fn sleep(&self, phase: Phase, oldest_extended: Option<Tick>, waker: &Waker) {
+    pub fn sleep(&self, phase: Phase, oldest_extended: Option<ProcessTick>, waker: &Waker) {
         self.phase.set(phase);
         self.oldest_extended.set(oldest_extended);
         let mut held = self.waker.borrow_mut();
@@ -131,7 +131,7 @@ impl SessionHandle {
     }
 
     /// Starts the time limit for the rest of a request. Further octets do not extend it.
-    pub fn await_rest(&self, deadline: impl FnOnce() -> Tick) {
+    pub fn await_rest(&self, deadline: impl FnOnce() -> ProcessTick) {
         if self.rest_due.get().is_none() {
             self.rest_due.set(Some(deadline()));
         }
@@ -167,7 +167,7 @@ pub struct SessionTable {
 
 impl SessionTable {
     /// Registers a session. The first sweep after the handle was dropped removes it.
-    pub fn enter(&self, now: Tick) -> Rc<SessionHandle> {
+    pub fn enter(&self, now: ProcessTick) -> Rc<SessionHandle> {
         let handle = Rc::new(SessionHandle {
             opened: now,
             last_activity: Cell::new(now),
@@ -184,7 +184,7 @@ impl SessionTable {
     }
 
     /// Leaves a command for every session that has exceeded a limit.
-    pub fn sweep(&self, now: Tick, limits: &TimeLimits) {
+    pub fn sweep(&self, now: ProcessTick, limits: &TimeLimits) {
         let TimeLimits { age: max_age, request: request_timeout, draining, .. } = *limits;
         let upstream_is_short = limits.upstream_is_waited_for || limits.upstream_is_nearly_full;
         self.sessions.borrow_mut().retain(|session| {
@@ -261,10 +261,10 @@ mod tests {
 
     fn command_after(seconds: u64, phase: Phase, has_own_connection: bool, limits: TimeLimits) -> Option<Command> {
         let table = SessionTable::default();
-        let session = table.enter(Tick(0));
+        let session = table.enter(ProcessTick(0));
         session.note_own_connection(has_own_connection);
         session.sleep(phase, None, Waker::noop());
-        table.sweep(Tick(seconds * 1_000), &limits);
+        table.sweep(ProcessTick(seconds * 1_000), &limits);
         session.take_command()
     }
 

@@ -54,7 +54,7 @@ impl Member {
 
     /// The directory refuses this password; then it is presented so often again.
     fn refused(&self, name: &str, password: &str, again: u64) {
-        let now = self.shared.clock.now();
+        let now = self.shared.gate.time.now();
         let cache = &self.shared.gate.cache;
         let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let source = Source::from(IpAddr::from([10, 0, 0, 7]));
@@ -64,13 +64,14 @@ impl Member {
         for _ in 0..again {
             assert!(matches!(decide(), Decision::Answer(_)));
             let device = Device { key: credential.name, name: name.as_bytes(), source, listener: &"ldap".into() };
-            self.shared.gate.record_failure(0, &device, Failed::Here(PasswordCounter::one(&credential.digest)), now);
+            let failed = Failed::Here(PasswordCounter::one(&credential.digest));
+            self.shared.gate.record_failure(0, &device, failed, self.shared.clock.now());
         }
     }
 
     /// The directory accepts a password.
     fn logs_in(&self, name: &str) {
-        let now = self.shared.clock.now();
+        let now = self.shared.gate.time.now();
         let cache = &self.shared.gate.cache;
         let credential = cache.credential(LdapVersion::V3, name.as_bytes(), b"right");
         let Decision::Lead(lease) = cache.decide(&credential, Source::local(), now, || unreachable!("nobody asks"))

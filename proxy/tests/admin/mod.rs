@@ -21,7 +21,7 @@ use bindproxy::cluster::peers::Awaited;
 use bindproxy::config::AdminToken;
 use bindproxy::metrics::{BindDecision, BindResult, Metrics};
 use bindproxy::status::{Heartbeat, Status};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use bindproxy_process::http_port::listen;
 use bindproxy_status::{Access, AccessReason, PodCertificate, PodStatus, Safety, UpstreamHealth, UpstreamReason};
 use bindproxy_testkit::socket;
@@ -383,7 +383,7 @@ fn health_follows_the_life_of_the_process() {
     server.status.set_draining();
     assert_eq!(codes(), [200, 503, 200], "draining");
     assert!(server.get("/readyz").body.contains("draining"));
-    server.heartbeat.beat(Tick(server.clock.now().0 - 10_500));
+    server.heartbeat.beat(ProcessTick(server.clock.now().0 - 10_500));
     let livez = server.get("/livez");
     assert_eq!((livez.status, livez.body.contains("core-0")), (503, true));
     server.heartbeat.beat(server.clock.now());

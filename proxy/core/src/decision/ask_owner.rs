@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::cluster::event::Permission;
 use crate::store::Verdict;
-use crate::time::Tick;
+use crate::time::ProcessTick;
 
 /// Time limit for an owner's first reply under `coordination: Lease`. After it the next owner is asked, and then the
 /// directory. Many times longer than a round trip within one site.
@@ -20,8 +20,8 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug)]
 pub struct AskOwner {
     strict: bool,
-    give_up_at: Tick,
-    first_reply_by: Tick,
+    give_up_at: ProcessTick,
+    first_reply_by: ProcessTick,
     told_to_wait: bool,
     one_was_silent: bool,
 }
@@ -69,14 +69,14 @@ pub enum Permit {
 impl AskOwner {
     /// Starts an attempt that ends after `limit`. The first step is [`AskOwnerStep::Ask`].
     #[must_use]
-    pub fn new(strict: bool, now: Tick, limit: Duration) -> Self {
+    pub fn new(strict: bool, now: ProcessTick, limit: Duration) -> Self {
         let give_up_at = now.after(limit);
         let mut attempt = Self { strict, give_up_at, first_reply_by: now, told_to_wait: false, one_was_silent: false };
         attempt.start_over(now);
         attempt
     }
 
-    fn start_over(&mut self, now: Tick) -> AskOwnerStep {
+    fn start_over(&mut self, now: ProcessTick) -> AskOwnerStep {
         self.told_to_wait = false;
         self.first_reply_by = now.after(if self.strict { STRICT_DEADLINE } else { LEASE_DEADLINE });
         AskOwnerStep::Ask
@@ -84,12 +84,12 @@ impl AskOwner {
 
     /// Returns the time at which [`Self::late`] must be called.
     #[must_use]
-    pub fn due(&self) -> Tick {
+    pub fn due(&self) -> ProcessTick {
         if self.told_to_wait { self.give_up_at } else { self.first_reply_by.min(self.give_up_at) }
     }
 
     /// Processes the owner's reply.
-    pub fn told(&mut self, permission: Permission, now: Tick) -> AskOwnerStep {
+    pub fn told(&mut self, permission: Permission, now: ProcessTick) -> AskOwnerStep {
         let went = if self.told_to_wait { LeaseResult::Waited } else { LeaseResult::Granted };
         match permission {
             Permission::Waiting => {
@@ -108,7 +108,7 @@ impl AskOwner {
     }
 
     /// Processes the absence of a reply until [`Self::due`].
-    pub fn late(&mut self, now: Tick) -> AskOwnerStep {
+    pub fn late(&mut self, now: ProcessTick) -> AskOwnerStep {
         if now >= self.give_up_at {
             AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited)
         } else if self.strict {
@@ -131,37 +131,37 @@ mod tests {
 
     #[test]
     fn two_silent_owners_are_enough() {
-        let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
-        assert_eq!(attempt.due(), Tick(100));
-        assert_eq!(attempt.late(Tick(100)), AskOwnerStep::Ask);
-        assert_eq!(attempt.due(), Tick(200));
-        assert_eq!(attempt.late(Tick(200)), AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
+        let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
+        assert_eq!(attempt.due(), ProcessTick(100));
+        assert_eq!(attempt.late(ProcessTick(100)), AskOwnerStep::Ask);
+        assert_eq!(attempt.due(), ProcessTick(200));
+        assert_eq!(attempt.late(ProcessTick(200)), AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
     }
 
     #[test]
     fn a_lease_is_not_waited_for_from_an_owner_that_cannot_answer() {
-        let step = AskOwner::new(false, Tick(0), LIMIT).told(Permission::Unable, Tick(1));
+        let step = AskOwner::new(false, ProcessTick(0), LIMIT).told(Permission::Unable, ProcessTick(1));
         assert_eq!(step, AskOwnerStep::Decided(Permit::Go, LeaseResult::Unleased));
     }
 
     #[test]
     fn strict_never_goes_on_without_an_owner() {
-        let mut attempt = AskOwner::new(true, Tick(0), LIMIT);
-        assert_eq!(attempt.told(Permission::Unable, Tick(1)), AskOwnerStep::AskAfter(RETRY_PAUSE));
-        assert_eq!(attempt.due(), Tick(2_000));
-        assert_eq!(attempt.late(Tick(2_000)), AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy));
+        let mut attempt = AskOwner::new(true, ProcessTick(0), LIMIT);
+        assert_eq!(attempt.told(Permission::Unable, ProcessTick(1)), AskOwnerStep::AskAfter(RETRY_PAUSE));
+        assert_eq!(attempt.due(), ProcessTick(2_000));
+        assert_eq!(attempt.late(ProcessTick(2_000)), AskOwnerStep::Decided(Permit::Busy, LeaseResult::Busy));
     }
 
     #[test]
     fn a_waiter_asks_the_next_owner_when_its_owner_goes_away() {
         for gone in [Permission::Unable, Permission::AskAgain] {
-            let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
-            assert_eq!(attempt.told(Permission::Waiting, Tick(1)), AskOwnerStep::Await);
-            assert_eq!(attempt.due(), Tick(10_000));
-            assert_eq!(attempt.told(gone, Tick(5_000)), AskOwnerStep::Ask);
-            assert_eq!(attempt.due(), Tick(5_100));
+            let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
+            assert_eq!(attempt.told(Permission::Waiting, ProcessTick(1)), AskOwnerStep::Await);
+            assert_eq!(attempt.due(), ProcessTick(10_000));
+            assert_eq!(attempt.told(gone, ProcessTick(5_000)), AskOwnerStep::Ask);
+            assert_eq!(attempt.due(), ProcessTick(5_100));
             assert_eq!(
-                attempt.told(Permission::Granted, Tick(5_001)),
+                attempt.told(Permission::Granted, ProcessTick(5_001)),
                 AskOwnerStep::Decided(Permit::Go, LeaseResult::Granted)
             );
         }
@@ -169,8 +169,8 @@ mod tests {
 
     #[test]
     fn nobody_waits_longer_than_a_request_may_take() {
-        let mut attempt = AskOwner::new(false, Tick(0), LIMIT);
-        attempt.told(Permission::Waiting, Tick(1));
-        assert_eq!(attempt.late(Tick(10_000)), AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited));
+        let mut attempt = AskOwner::new(false, ProcessTick(0), LIMIT);
+        attempt.told(Permission::Waiting, ProcessTick(1));
+        assert_eq!(attempt.late(ProcessTick(10_000)), AskOwnerStep::Decided(Permit::TimedOut, LeaseResult::Waited));
     }
 }

@@ -13,7 +13,7 @@ use bindproxy_config::{Spraying, SprayingMode};
 use super::key::NameKey;
 use super::source::Source;
 use crate::account::AccountId;
-use crate::time::Tick;
+use crate::time::ProcessTick;
 
 /// The passwords that are being counted. The hash selects a set, and a password displaces one of its own set.
 const SETS: usize = 1024;
@@ -67,8 +67,8 @@ pub struct Spray {
     pub refused: u64,
     /// Of the latest bind.
     pub source: Source,
-    pub first: Tick,
-    pub last: Tick,
+    pub first: ProcessTick,
+    pub last: ProcessTick,
 }
 
 /// The binds of one name from one source in which a sprayed password was right.
@@ -80,9 +80,9 @@ pub struct Hit {
     /// See [`Spray::number`].
     pub password: u64,
     pub count: u64,
-    pub last: Tick,
+    pub last: ProcessTick,
     /// When it was last news.
-    pub told: Tick,
+    pub told: ProcessTick,
 }
 
 /// An event for the audit output.
@@ -95,7 +95,7 @@ pub enum SprayEvent {
 /// A password that has failed for too few accounts.
 struct CountedPassword {
     hash: PasswordHash,
-    last: Tick,
+    last: ProcessTick,
     /// The bits of each account, and the second of its latest failure.
     accounts: Vec<(u32, u32)>,
 }
@@ -135,7 +135,7 @@ pub struct Sprays {
     sprayed: HashMap<PasswordHash, Sprayed>,
     latest_number: u64,
     /// The latest bind with any sprayed password.
-    latest: Option<Tick>,
+    latest: Option<ProcessTick>,
     hits: HashMap<(NameKey, Source), Hit>,
     /// The second of the latest refusal by the short hash of the name: the newer names, then the older ones.
     refused: [HashMap<u32, u32>; 2],
@@ -175,12 +175,12 @@ impl Sprays {
 
     /// Returns the time from which no password is sprayed any longer.
     #[must_use]
-    pub fn quiet_from(&self) -> Tick {
-        self.latest.map_or(Tick(0), |latest| latest.after(self.window()))
+    pub fn quiet_from(&self) -> ProcessTick {
+        self.latest.map_or(ProcessTick(0), |latest| latest.after(self.window()))
     }
 
     /// Counts a password that was wrong.
-    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Insertion {
+    pub fn failed(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> Insertion {
         if self.seen(hash, login, now).is_some() {
             return Insertion::Enough;
         }
@@ -212,7 +212,7 @@ impl Sprays {
     }
 
     /// Returns true if a bind with this password must not reach the directory, and counts the refusal.
-    pub fn refuse(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> bool {
+    pub fn refuse(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> bool {
         if self.rules.mode == SprayingMode::Report {
             return false;
         }
@@ -227,7 +227,7 @@ impl Sprays {
     }
 
     /// Returns true if a password that was right is sprayed, and records the hit. The hash is not kept.
-    pub fn accepted(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> bool {
+    pub fn accepted(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> bool {
         let sprayed = self.sprayed.get(&hash).filter(|sprayed| now.since(sprayed.spray.last) < self.window());
         let Some(password) = sprayed.map(|sprayed| sprayed.spray.number) else { return false };
         let hit = self.hits.entry((login.key, login.source)).or_insert_with(|| Hit {
@@ -256,7 +256,7 @@ impl Sprays {
         (self.latest, self.refused) = (None, Default::default());
     }
 
-    pub fn sprayed(&self, now: Tick) -> impl Iterator<Item = Spray> {
+    pub fn sprayed(&self, now: ProcessTick) -> impl Iterator<Item = Spray> {
         self.sprayed.values().map(|sprayed| sprayed.spray).filter(move |spray| now.since(spray.last) < self.window())
     }
 
@@ -266,7 +266,7 @@ impl Sprays {
 
     /// Returns the time since a sprayed password was refused for the name with this short hash, in whole seconds.
     #[must_use]
-    pub fn refused_ago(&self, name: u32, now: Tick) -> Option<Duration> {
+    pub fn refused_ago(&self, name: u32, now: ProcessTick) -> Option<Duration> {
         let at = self.refused.iter().find_map(|names| names.get(&name))?;
         Some(Duration::from_secs(now.since(tick(*at)).as_secs())).filter(|ago| *ago < self.window())
     }
@@ -281,7 +281,7 @@ impl Sprays {
     }
 
     /// Records another attempt with a password, if it is sprayed.
-    fn seen(&mut self, hash: PasswordHash, login: &Login<'_>, now: Tick) -> Option<&mut Spray> {
+    fn seen(&mut self, hash: PasswordHash, login: &Login<'_>, now: ProcessTick) -> Option<&mut Spray> {
         let window = self.window();
         let sprayed = self.sprayed.get_mut(&hash).filter(|sprayed| now.since(sprayed.spray.last) < window)?;
         sprayed.add(login.account_bits());
@@ -300,7 +300,12 @@ impl Sprays {
 }
 
 /// Returns the place of a password in its set. In a full set, it displaces the oldest of those with the fewest accounts.
-fn place_in(set: &mut Vec<CountedPassword>, hash: PasswordHash, window: Duration, now: Tick) -> (usize, Insertion) {
+fn place_in(
+    set: &mut Vec<CountedPassword>,
+    hash: PasswordHash,
+    window: Duration,
+    now: ProcessTick,
+) -> (usize, Insertion) {
     if let Some(place) = set.iter().position(|counted| counted.hash == hash) {
         return (place, Insertion::Enough);
     }
@@ -321,8 +326,8 @@ fn place_in(set: &mut Vec<CountedPassword>, hash: PasswordHash, window: Duration
 fn remove_oldest<K: Copy + Eq + std::hash::Hash, V>(
     table: &mut HashMap<K, V>,
     most: usize,
-    last: impl Fn(&V) -> Tick,
-) -> Option<Tick> {
+    last: impl Fn(&V) -> ProcessTick,
+) -> Option<ProcessTick> {
     if table.len() <= most {
         return None;
     }
@@ -330,12 +335,12 @@ fn remove_oldest<K: Copy + Eq + std::hash::Hash, V>(
     table.remove(&oldest).map(|value| last(&value))
 }
 
-fn second(tick: Tick) -> u32 {
+fn second(tick: ProcessTick) -> u32 {
     u32::try_from(tick.0 / 1000).unwrap_or(u32::MAX)
 }
 
-fn tick(second: u32) -> Tick {
-    Tick(u64::from(second) * 1000)
+fn tick(second: u32) -> ProcessTick {
+    ProcessTick(u64::from(second) * 1000)
 }
 
 #[cfg(test)]

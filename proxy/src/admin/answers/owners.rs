@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bindproxy_core::store::NameKey;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 use super::directory_lookup::DirectoryLookup;
@@ -19,7 +19,7 @@ const MAX_KEPT: usize = 10_000;
 
 /// The owners that were found lately. `None`: the directory knows none.
 #[derive(Default)]
-pub(super) struct Owners(Mutex<HashMap<NameKey, (Tick, Option<Person>)>>);
+pub(super) struct Owners(Mutex<HashMap<NameKey, (ProcessTick, Option<Person>)>>);
 
 impl Owners {
     /// Fills in the people behind `devices`, as far as a directory knows them.
@@ -28,7 +28,7 @@ impl Owners {
         devices: &mut [Offender],
         lookup: &DirectoryLookup,
         key_of: impl Fn(&[u8]) -> NameKey,
-        now: Tick,
+        now: ProcessTick,
     ) {
         let unknown = self.unknown(devices, &key_of, now);
         if !unknown.is_empty() {
@@ -50,7 +50,7 @@ impl Owners {
         self.0.lock().get(name)?.1.clone()
     }
 
-    fn unknown(&self, devices: &[Offender], key_of: impl Fn(&[u8]) -> NameKey, now: Tick) -> Vec<String> {
+    fn unknown(&self, devices: &[Offender], key_of: impl Fn(&[u8]) -> NameKey, now: ProcessTick) -> Vec<String> {
         let mut known = self.0.lock();
         known.retain(|_, (at, _)| now.since(*at) < KEPT);
         if known.len() > MAX_KEPT {

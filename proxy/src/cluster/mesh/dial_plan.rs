@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use rand::{Rng, RngExt as _};
 
 /// The most addresses that are used of one result of discovery.
@@ -40,7 +40,7 @@ pub enum Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// To be dialled at this time.
-    Waiting(Tick),
+    Waiting(ProcessTick),
     Dialling,
     Linked,
 }
@@ -58,7 +58,7 @@ struct Place {
 }
 
 impl Place {
-    fn new(now: Tick) -> Self {
+    fn new(now: ProcessTick) -> Self {
         Self { state: State::Waiting(now), failure: None, failures: 0, listed: false, calls: 0 }
     }
 
@@ -85,7 +85,7 @@ pub struct DialPlan {
 impl DialPlan {
     /// Takes a complete result of discovery. Addresses that it no longer contains are forgotten, unless they are in
     /// use.
-    pub fn learn(&mut self, found: &BTreeSet<SocketAddr>, now: Tick) -> Learned {
+    pub fn learn(&mut self, found: &BTreeSet<SocketAddr>, now: ProcessTick) -> Learned {
         // Known addresses come first, so that a result in another order does not displace members.
         let (known, new): (Vec<_>, Vec<_>) = found.iter().partition(|address| self.places.contains_key(address));
         let kept: BTreeSet<SocketAddr> = known.into_iter().chain(new).copied().take(MAX_ADDRESSES).collect();
@@ -111,7 +111,7 @@ impl DialPlan {
     /// Returns whether [`Self::hung_up`] has to follow. A new address is not remembered if its member is reached
     /// elsewhere, or if there are too many.
     #[must_use]
-    pub fn called(&mut self, address: SocketAddr, reached: bool, now: Tick) -> bool {
+    pub fn called(&mut self, address: SocketAddr, reached: bool, now: ProcessTick) -> bool {
         let room = !reached && self.places.len() < MAX_PLACES;
         let place = match self.places.entry(address) {
             Entry::Occupied(known) => known.into_mut(),
@@ -138,7 +138,7 @@ impl DialPlan {
     }
 
     /// Returns the addresses to dial now. None is returned again before its attempt has ended.
-    pub fn due(&mut self, now: Tick) -> Vec<SocketAddr> {
+    pub fn due(&mut self, now: ProcessTick) -> Vec<SocketAddr> {
         let mut due = Vec::new();
         for (address, place) in &mut self.places {
             if let State::Waiting(at) = place.state
@@ -153,7 +153,7 @@ impl DialPlan {
 
     /// Returns the time at which the next address is due; `None` if none waits.
     #[must_use]
-    pub fn next_due(&self) -> Option<Tick> {
+    pub fn next_due(&self) -> Option<ProcessTick> {
         let waiting = |place: &Place| match place.state {
             State::Waiting(at) => Some(at),
             State::Dialling | State::Linked => None,
@@ -169,7 +169,7 @@ impl DialPlan {
     }
 
     /// Notes that an attempt has failed, and schedules the next one.
-    pub fn failed(&mut self, address: SocketAddr, failure: Failure, now: Tick, random: &mut impl Rng) {
+    pub fn failed(&mut self, address: SocketAddr, failure: Failure, now: ProcessTick, random: &mut impl Rng) {
         let Some(place) = self.places.get_mut(&address) else { return };
         let longest = match failure {
             Failure::Unreachable => FIRST_BACKOFF.saturating_mul(1 << place.failures.min(16)).min(LONGEST_BACKOFF),
@@ -187,7 +187,7 @@ impl DialPlan {
 
     /// Notes that the connection to `address` is lost. It is dialled again soon, and so are the addresses that led to
     /// members already connected, because one of them may lead to the same member.
-    pub fn lost(&mut self, address: SocketAddr, now: Tick, random: &mut impl Rng) {
+    pub fn lost(&mut self, address: SocketAddr, now: ProcessTick, random: &mut impl Rng) {
         if let Some(place) = self.places.get_mut(&address) {
             if !place.listed && place.calls == 0 {
                 self.places.remove(&address);
@@ -205,7 +205,7 @@ impl DialPlan {
 
     /// Dials addresses now that did not answer or were refused before. Called when a member shows up that this process
     /// has no connection to, and when this process gets a new certificate.
-    pub fn hurry(&mut self, now: Tick) {
+    pub fn hurry(&mut self, now: ProcessTick) {
         for place in self.places.values_mut() {
             if let State::Waiting(at) = place.state
                 && matches!(place.failure, None | Some(Failure::Unreachable | Failure::NotAMember))
@@ -256,16 +256,16 @@ mod tests {
     #[test]
     fn each_address_is_dialled_once_until_its_attempt_has_ended() {
         let mut plan = DialPlan::default();
-        assert_eq!(plan.learn(&found([1, 2]), Tick(0)), Learned { ignored: 0, changed: true });
-        assert_eq!(plan.due(Tick(0)), [address(1), address(2)]);
-        assert_eq!(plan.learn(&found([1, 2]), Tick(1)), Learned { ignored: 0, changed: false });
-        assert!(plan.due(Tick(1_000_000)).is_empty());
+        assert_eq!(plan.learn(&found([1, 2]), ProcessTick(0)), Learned { ignored: 0, changed: true });
+        assert_eq!(plan.due(ProcessTick(0)), [address(1), address(2)]);
+        assert_eq!(plan.learn(&found([1, 2]), ProcessTick(1)), Learned { ignored: 0, changed: false });
+        assert!(plan.due(ProcessTick(1_000_000)).is_empty());
         assert_eq!((plan.others(), plan.next_due()), (2, None));
     }
 
     #[test]
     fn backoff_grows_to_five_seconds_and_a_connection_forgets_it() {
-        let (mut plan, mut random, mut now) = (DialPlan::default(), random(), Tick(0));
+        let (mut plan, mut random, mut now) = (DialPlan::default(), random(), ProcessTick(0));
         plan.learn(&found([1]), now);
         let mut waits = Vec::new();
         for _ in 0..12 {
@@ -288,117 +288,117 @@ mod tests {
     fn strangers_and_the_process_itself_are_no_others_and_are_left_alone_for_long() {
         for failure in [Failure::NotAMember, Failure::Myself, Failure::Alias] {
             let mut plan = DialPlan::default();
-            plan.learn(&found([1, 2]), Tick(0));
-            plan.due(Tick(0));
-            plan.failed(address(1), failure, Tick(0), &mut random());
+            plan.learn(&found([1, 2]), ProcessTick(0));
+            plan.due(ProcessTick(0));
+            plan.failed(address(1), failure, ProcessTick(0), &mut random());
             assert_eq!(plan.others(), 1);
-            assert!(plan.next_due().unwrap() >= Tick(30_000));
+            assert!(plan.next_due().unwrap() >= ProcessTick(30_000));
         }
     }
 
     #[test]
     fn another_way_to_a_member_is_tried_when_the_first_is_lost() {
         let mut plan = DialPlan::default();
-        plan.learn(&found([1, 2]), Tick(0));
-        plan.due(Tick(0));
+        plan.learn(&found([1, 2]), ProcessTick(0));
+        plan.due(ProcessTick(0));
         plan.linked(address(1));
-        plan.failed(address(2), Failure::Alias, Tick(0), &mut random());
-        plan.lost(address(1), Tick(5), &mut random());
-        assert!(plan.next_due().unwrap() <= Tick(105));
-        assert_eq!((plan.due(Tick(200)).len(), plan.others()), (2, 2));
+        plan.failed(address(2), Failure::Alias, ProcessTick(0), &mut random());
+        plan.lost(address(1), ProcessTick(5), &mut random());
+        assert!(plan.next_due().unwrap() <= ProcessTick(105));
+        assert_eq!((plan.due(ProcessTick(200)).len(), plan.others()), (2, 2));
     }
 
     #[test]
     fn a_member_that_shows_up_ends_the_wait_for_those_that_did_not_answer_or_were_refused() {
         let mut plan = DialPlan::default();
-        plan.learn(&found([1, 2]), Tick(0));
-        plan.due(Tick(0));
-        plan.failed(address(1), Failure::Unreachable, Tick(0), &mut random());
-        plan.failed(address(2), Failure::NotAMember, Tick(0), &mut random());
-        assert!(plan.due(Tick(1)).is_empty());
-        plan.hurry(Tick(1));
-        assert_eq!(plan.due(Tick(1)), [address(1), address(2)]);
+        plan.learn(&found([1, 2]), ProcessTick(0));
+        plan.due(ProcessTick(0));
+        plan.failed(address(1), Failure::Unreachable, ProcessTick(0), &mut random());
+        plan.failed(address(2), Failure::NotAMember, ProcessTick(0), &mut random());
+        assert!(plan.due(ProcessTick(1)).is_empty());
+        plan.hurry(ProcessTick(1));
+        assert_eq!(plan.due(ProcessTick(1)), [address(1), address(2)]);
     }
 
     #[test]
     fn what_is_no_longer_listed_is_forgotten_unless_it_is_connected() {
         let mut plan = DialPlan::default();
-        plan.learn(&found([1, 2]), Tick(0));
-        plan.due(Tick(0));
+        plan.learn(&found([1, 2]), ProcessTick(0));
+        plan.due(ProcessTick(0));
         plan.linked(address(1));
-        plan.failed(address(2), Failure::Unreachable, Tick(0), &mut random());
-        assert!(plan.learn(&found([3]), Tick(1)).changed);
-        assert_eq!((plan.others(), plan.due(Tick(10_000))), (1, vec![address(3)]));
-        plan.lost(address(1), Tick(2), &mut random());
-        plan.failed(address(1), Failure::Unreachable, Tick(2), &mut random());
-        assert!(!plan.due(Tick(10_000)).contains(&address(1)), "a ghost is not dialled");
+        plan.failed(address(2), Failure::Unreachable, ProcessTick(0), &mut random());
+        assert!(plan.learn(&found([3]), ProcessTick(1)).changed);
+        assert_eq!((plan.others(), plan.due(ProcessTick(10_000))), (1, vec![address(3)]));
+        plan.lost(address(1), ProcessTick(2), &mut random());
+        plan.failed(address(1), Failure::Unreachable, ProcessTick(2), &mut random());
+        assert!(!plan.due(ProcessTick(10_000)).contains(&address(1)), "a ghost is not dialled");
     }
 
     #[test]
     fn a_member_that_calls_is_dialled_back_until_it_hangs_up() {
         let (mut plan, mut random) = (DialPlan::default(), random());
-        plan.learn(&found([1]), Tick(0));
-        plan.due(Tick(0));
-        assert!(plan.called(address(2), false, Tick(1)));
-        assert_eq!((plan.due(Tick(1)), plan.others()), (vec![address(2)], 2));
-        plan.failed(address(2), Failure::Unreachable, Tick(1), &mut random);
+        plan.learn(&found([1]), ProcessTick(0));
+        plan.due(ProcessTick(0));
+        assert!(plan.called(address(2), false, ProcessTick(1)));
+        assert_eq!((plan.due(ProcessTick(1)), plan.others()), (vec![address(2)], 2));
+        plan.failed(address(2), Failure::Unreachable, ProcessTick(1), &mut random);
         assert_eq!(plan.others(), 1, "it is not where it seemed to be, or not yet");
-        assert!(!plan.learn(&found([1]), Tick(2)).changed);
+        assert!(!plan.learn(&found([1]), ProcessTick(2)).changed);
         let next = plan.next_due().unwrap();
         assert_eq!(plan.due(next), [address(2)]);
         plan.linked(address(2));
         plan.hung_up(address(2));
-        assert!(!plan.learn(&found([1]), Tick(3)).changed, "a connection is not given up for that");
-        plan.lost(address(2), Tick(4), &mut random);
+        assert!(!plan.learn(&found([1]), ProcessTick(3)).changed, "a connection is not given up for that");
+        plan.lost(address(2), ProcessTick(4), &mut random);
         assert_eq!((plan.next_due(), plan.others()), (None, 1));
     }
 
     #[test]
     fn a_member_that_calls_anew_before_its_old_connection_ends_is_still_dialled_back() {
         let (mut plan, mut random) = (DialPlan::default(), random());
-        assert!(plan.called(address(2), false, Tick(0)));
-        plan.due(Tick(0));
+        assert!(plan.called(address(2), false, ProcessTick(0)));
+        plan.due(ProcessTick(0));
         plan.linked(address(2));
-        assert!(plan.called(address(2), true, Tick(1)));
+        assert!(plan.called(address(2), true, ProcessTick(1)));
         plan.hung_up(address(2));
-        plan.lost(address(2), Tick(2), &mut random);
+        plan.lost(address(2), ProcessTick(2), &mut random);
         assert!(plan.next_due().is_some());
-        assert!(!plan.called(address(3), true, Tick(2)), "it is reached elsewhere");
-        assert_eq!(plan.due(Tick(200)), [address(2)]);
+        assert!(!plan.called(address(3), true, ProcessTick(2)), "it is reached elsewhere");
+        assert_eq!(plan.due(ProcessTick(200)), [address(2)]);
     }
 
     #[test]
     fn a_call_ends_the_wait_for_a_listed_address_and_leaves_it_listed() {
         let (mut plan, mut random) = (DialPlan::default(), random());
-        plan.learn(&found([1]), Tick(0));
-        plan.due(Tick(0));
-        plan.failed(address(1), Failure::Unreachable, Tick(0), &mut random);
-        assert!(plan.called(address(1), false, Tick(1)));
-        assert_eq!(plan.due(Tick(1)), [address(1)]);
+        plan.learn(&found([1]), ProcessTick(0));
+        plan.due(ProcessTick(0));
+        plan.failed(address(1), Failure::Unreachable, ProcessTick(0), &mut random);
+        assert!(plan.called(address(1), false, ProcessTick(1)));
+        assert_eq!(plan.due(ProcessTick(1)), [address(1)]);
         plan.hung_up(address(1));
-        plan.failed(address(1), Failure::Unreachable, Tick(1), &mut random);
+        plan.failed(address(1), Failure::Unreachable, ProcessTick(1), &mut random);
         assert_eq!((plan.next_due().is_some(), plan.others()), (true, 1));
     }
 
     #[test]
     fn calls_beyond_the_bound_are_dialled_only_when_they_are_listed() {
         let mut plan = DialPlan::default();
-        let remembered = (0..5_000).filter(|&last| plan.called(address(last), false, Tick(0))).count();
+        let remembered = (0..5_000).filter(|&last| plan.called(address(last), false, ProcessTick(0))).count();
         assert_eq!(remembered, MAX_PLACES);
-        assert_eq!(plan.due(Tick(0)).len(), MAX_PLACES);
-        plan.learn(&found([5_000]), Tick(1));
-        assert_eq!(plan.due(Tick(1)), [address(5_000)]);
+        assert_eq!(plan.due(ProcessTick(0)).len(), MAX_PLACES);
+        plan.learn(&found([5_000]), ProcessTick(1));
+        assert_eq!(plan.due(ProcessTick(1)), [address(5_000)]);
     }
 
     #[test]
     fn five_thousand_addresses_are_cut_to_the_bound_and_members_keep_their_place() {
         let mut plan = DialPlan::default();
-        plan.learn(&found([4_000]), Tick(0));
-        plan.due(Tick(0));
+        plan.learn(&found([4_000]), ProcessTick(0));
+        plan.due(ProcessTick(0));
         plan.linked(address(4_000));
-        let learned = plan.learn(&found(1..=5_000), Tick(1));
+        let learned = plan.learn(&found(1..=5_000), ProcessTick(1));
         assert_eq!(learned, Learned { ignored: 5_000 - MAX_ADDRESSES, changed: true });
         assert_eq!(plan.others(), MAX_ADDRESSES);
-        assert_eq!(plan.due(Tick(1)).len(), MAX_ADDRESSES - 1);
+        assert_eq!(plan.due(ProcessTick(1)).len(), MAX_ADDRESSES - 1);
     }
 }

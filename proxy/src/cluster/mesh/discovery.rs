@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bindproxy_core::cluster::event::Direction;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use rand::RngExt as _;
 
 use super::dial_plan::{Failure, MAX_ADDRESSES};
@@ -96,7 +96,7 @@ pub(in crate::cluster) async fn dial_when_due(mesh: Rc<Mesh>) {
 struct Sources {
     answers: BTreeMap<Place, BTreeSet<SocketAddr>>,
     /// The time of the latest log entry about a source that fails.
-    complained: BTreeMap<Place, Tick>,
+    complained: BTreeMap<Place, ProcessTick>,
 }
 
 impl Sources {

@@ -7,30 +7,30 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bindproxy_core::cluster::message::NodeId;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 /// The shortest time for which [`super::dial_plan`] leaves such a member alone, so that the next attempt is a real one.
 const REFUSED_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]
 pub(super) struct Incompatible {
-    until: BTreeMap<NodeId, Tick>,
+    until: BTreeMap<NodeId, ProcessTick>,
 }
 
 impl Incompatible {
     /// Notes that a member cannot be read. Returns false if that was known.
-    pub(super) fn insert(&mut self, node: NodeId, now: Tick) -> bool {
+    pub(super) fn insert(&mut self, node: NodeId, now: ProcessTick) -> bool {
         self.until.retain(|_, until| now < *until);
         let is_new = !self.contains(node, now);
         self.until.entry(node).or_insert(now.after(REFUSED_FOR));
         is_new
     }
 
-    pub(super) fn contains(&self, node: NodeId, now: Tick) -> bool {
+    pub(super) fn contains(&self, node: NodeId, now: ProcessTick) -> bool {
         self.until.get(&node).is_some_and(|until| now < *until)
     }
 
-    pub(super) fn is_empty(&self, now: Tick) -> bool {
+    pub(super) fn is_empty(&self, now: ProcessTick) -> bool {
         self.until.values().all(|until| *until <= now)
     }
 }
@@ -42,11 +42,11 @@ mod tests {
     #[test]
     fn one_run_of_a_member_is_refused_for_half_a_minute() {
         let mut incompatible = Incompatible::default();
-        assert!(incompatible.insert(NodeId(1), Tick(0)));
-        assert!(!incompatible.insert(NodeId(1), Tick(29_999)));
-        assert!(incompatible.contains(NodeId(1), Tick(29_999)) && !incompatible.is_empty(Tick(29_999)));
-        assert!(!incompatible.contains(NodeId(2), Tick(1)));
-        assert!(!incompatible.contains(NodeId(1), Tick(30_000)) && incompatible.is_empty(Tick(30_000)));
-        assert!(incompatible.insert(NodeId(1), Tick(30_000)));
+        assert!(incompatible.insert(NodeId(1), ProcessTick(0)));
+        assert!(!incompatible.insert(NodeId(1), ProcessTick(29_999)));
+        assert!(incompatible.contains(NodeId(1), ProcessTick(29_999)) && !incompatible.is_empty(ProcessTick(29_999)));
+        assert!(!incompatible.contains(NodeId(2), ProcessTick(1)));
+        assert!(!incompatible.contains(NodeId(1), ProcessTick(30_000)) && incompatible.is_empty(ProcessTick(30_000)));
+        assert!(incompatible.insert(NodeId(1), ProcessTick(30_000)));
     }
 }

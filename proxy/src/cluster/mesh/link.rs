@@ -8,7 +8,7 @@ use std::time::Duration;
 use bindproxy_core::cluster::event::{Direction, LinkId};
 use bindproxy_core::cluster::message::{Message, NodeId};
 use bindproxy_core::cluster::wire::{self, DecodeError};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::sync::Notify;
@@ -55,18 +55,18 @@ pub(super) struct Link {
     pub(super) name: String,
     pub(super) outbox: Outbox,
     /// The time of the first ping since the other side last sent something.
-    pub(super) unanswered: Cell<Option<Tick>>,
+    pub(super) unanswered: Cell<Option<ProcessTick>>,
     /// The time at which data last came. The side that opened the connection pings on it, so silence means that it is
     /// gone.
-    pub(super) heard: Cell<Tick>,
+    pub(super) heard: Cell<ProcessTick>,
     pub(super) why: Cell<Option<&'static str>>,
     /// The deadline of a closing connection.
-    close_by: Cell<Option<Tick>>,
+    close_by: Cell<Option<ProcessTick>>,
     pub(super) ended: Notify,
 }
 
 impl Link {
-    pub(super) fn new(id: LinkId, direction: Direction, node: NodeId, name: String, now: Tick) -> Rc<Self> {
+    pub(super) fn new(id: LinkId, direction: Direction, node: NodeId, name: String, now: ProcessTick) -> Rc<Self> {
         Rc::new(Self {
             id,
             direction,
@@ -82,7 +82,7 @@ impl Link {
     }
 
     /// Queues a message.
-    pub(super) fn send(&self, message: &Message, frame: &Frame, repairable: bool, now: Tick) -> Pushed {
+    pub(super) fn send(&self, message: &Message, frame: &Frame, repairable: bool, now: ProcessTick) -> Pushed {
         if matches!(message, Message::Ping { .. }) && self.unanswered.get().is_none() {
             self.unanswered.set(Some(now));
         }
@@ -93,7 +93,7 @@ impl Link {
     }
 
     /// Closes the connection once its queue is written, or after [`LAST_WORDS`].
-    pub(super) fn close(&self, why: &'static str, now: Tick) {
+    pub(super) fn close(&self, why: &'static str, now: ProcessTick) {
         if self.close_by.get().is_none() {
             self.why.set(Some(why));
             self.close_by.set(Some(now.after(LAST_WORDS)));
@@ -108,7 +108,7 @@ impl Link {
     }
 
     /// Closes the connection if one of its deadlines has passed.
-    pub(super) fn look(&self, now: Tick) {
+    pub(super) fn look(&self, now: ProcessTick) {
         if self.unanswered.get().is_some_and(|since| now.since(since) > SILENCE) {
             self.abort("the member did not answer pings");
         }

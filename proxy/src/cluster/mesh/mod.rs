@@ -30,7 +30,7 @@ use bindproxy_core::cluster::message::{AskId, Hello, NodeId, OLDEST_PROTOCOL, PR
 use bindproxy_core::cluster::node::{Node, NodeSettings};
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{BindCache, Release, StoreEffect};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use tokio::sync::{Notify, mpsc};
 
 use self::admission::{Greetings, Place};
@@ -132,7 +132,7 @@ impl Mesh {
     }
 
     /// Returns the present tick of the process's own clock, for timers.
-    pub(super) fn process_now(&self) -> Tick {
+    pub(super) fn process_now(&self) -> ProcessTick {
         self.process.clock.now()
     }
 

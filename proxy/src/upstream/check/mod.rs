@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::survey;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer, Handshake};
@@ -80,7 +80,7 @@ impl CheckError {
     }
 
     /// Counts the error against its address, and logs it if only that address is lost by it.
-    fn note(&self, target: &Target, address: &Address, policy: &HealthCheck, now: Tick) {
+    fn note(&self, target: &Target, address: &Address, policy: &HealthCheck, now: ProcessTick) {
         let Some(failure) = self.failure() else { return };
         let has_gone = target.update(address, |health| {
             let was_in_use = health.has_worked() && !health.is_down();

@@ -93,7 +93,7 @@ mod tests {
     use std::net::IpAddr;
     use std::time::Duration;
 
-    use bindproxy_core::time::Tick;
+    use bindproxy_core::time::ProcessTick;
 
     use super::*;
     use crate::metrics::Metrics;
@@ -122,7 +122,7 @@ mod tests {
         let found = Records::Found { records: records.collect(), ttl };
         let answer = Answer::Services { targets: found, refusals: Vec::new(), left_out: 0 };
         let before = targets.upstreams()[0].clone();
-        let after = before.with(before.listing().unwrap().after(answer, Tick(0)), &targets.policy).unwrap();
+        let after = before.with(before.listing().unwrap().after(answer, ProcessTick(0)), &targets.policy).unwrap();
         Change { before, after: Arc::new(after) }
     }
 
@@ -131,7 +131,7 @@ mod tests {
     }
 
     fn order(targets: &Targets) -> Vec<String> {
-        targets.in_order(None, Tick(0)).iter().map(|target| target.name.to_string()).collect()
+        targets.in_order(None, ProcessTick(0)).iter().map(|target| target.name.to_string()).collect()
     }
 
     #[test]

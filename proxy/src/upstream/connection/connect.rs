@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::net::{TcpSocket, TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
@@ -134,7 +134,7 @@ impl Dialer {
         target: &Arc<Target>,
         address: Arc<Address>,
         handshake: Handshake,
-        deadline: Tick,
+        deadline: ProcessTick,
         limit: Duration,
     ) -> Result<UpstreamConnection, ConnectError> {
         let left = || self.clock.now().until(deadline);

@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bindproxy_core::store::Verdict;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
@@ -69,7 +69,7 @@ pub struct UpstreamConnection {
     pub(super) transport: Transport,
     pub(super) target: Arc<Target>,
     pub(super) address: Arc<Address>,
-    pub(super) opened: Tick,
+    pub(super) opened: ProcessTick,
     /// Octets that were received but not passed on yet: at most the start of a message.
     pub(super) unread: Vec<u8>,
     /// The right to keep the connection for longer than a bind takes.
@@ -81,7 +81,7 @@ pub struct UpstreamConnection {
     /// The name of the domain controller at the other end, once it was asked.
     pub(super) controller: Option<Arc<str>>,
     clock: Clock,
-    last_answer: Tick,
+    last_answer: ProcessTick,
     state: PoolState,
     /// True if sharing has made the connection unnecessary, and no session has needed it since.
     pub(super) is_surplus: bool,
@@ -196,12 +196,12 @@ impl UpstreamConnection {
 
     /// Returns the time since the directory last sent something.
     #[must_use]
-    pub fn idle_for(&self, now: Tick) -> Duration {
+    pub fn idle_for(&self, now: ProcessTick) -> Duration {
         now.since(self.last_answer)
     }
 
     /// Returns whether so long a rest may have let a firewall forget the connection.
-    pub(super) fn has_rested_too_long(&self, now: Tick) -> bool {
+    pub(super) fn has_rested_too_long(&self, now: ProcessTick) -> bool {
         let rest = self.idle_for(now);
         rest >= PROBE_AFTER_IDLE && !self.address.safe_rest.lock().covers(rest, now)
     }

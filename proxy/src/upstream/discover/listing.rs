@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::rank::Rank;
 use super::source::{MAX_ENDPOINTS, Source};
@@ -50,8 +50,8 @@ pub struct Listing {
     /// What was wrong with the last answer.
     pub problems: Vec<String>,
     /// The time of the next lookup; `None` before the first.
-    pub due: Option<Tick>,
-    empty_since: Option<Tick>,
+    pub due: Option<ProcessTick>,
+    empty_since: Option<ProcessTick>,
 }
 
 impl Listing {
@@ -62,7 +62,7 @@ impl Listing {
 
     /// Returns the listing that follows from this one and an answer.
     #[must_use]
-    pub fn after(&self, answer: Answer, now: Tick) -> Self {
+    pub fn after(&self, answer: Answer, now: ProcessTick) -> Self {
         let mut reading = Reading { before: self, ttl: LONGEST_INTERVAL, problems: Vec::new(), has_failed: false };
         let (servers, left_out) = reading.servers(answer);
         let Reading { before: _, ttl, mut problems, has_failed } = reading;
@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn the_next_lookup_follows_the_shortest_ttl_within_bounds() {
         for (ttl, due) in [(0, 5_000), (30, 30_000), (86_400, 300_000)] {
-            assert_eq!(unasked().after(two_targets(found([1], ttl)), Tick(0)).due, Some(Tick(due)));
+            assert_eq!(unasked().after(two_targets(found([1], ttl)), ProcessTick(0)).due, Some(ProcessTick(due)));
         }
     }
 
@@ -210,10 +210,10 @@ mod tests {
             (two_targets(found([1], 5)), || two_targets(failed())),
         ];
         for (first, outage) in outages {
-            let mut listing = unasked().after(first, Tick(0));
+            let mut listing = unasked().after(first, ProcessTick(0));
             let servers = listing.servers.clone();
             assert_eq!(servers.len(), 2);
-            for now in (5_000..=605_000).step_by(5_000).map(Tick) {
+            for now in (5_000..=605_000).step_by(5_000).map(ProcessTick) {
                 assert_eq!(listing.due, Some(now));
                 listing = listing.after(outage(), now);
                 assert_eq!(listing.servers, servers);
@@ -234,23 +234,25 @@ mod tests {
             (700, Records::Empty, 0),
             (705, found([1, 2], 5), 2),
         ] {
-            listing = listing.after(addresses(records), Tick(second * 1_000));
+            listing = listing.after(addresses(records), ProcessTick(second * 1_000));
             assert_eq!(listing.servers.len(), servers, "at {second} s");
         }
     }
 
     #[test]
     fn a_target_without_an_address_is_dropped_and_named() {
-        let listing = unasked().after(two_targets(found([1], 5)), Tick(0)).after(two_targets(Records::Empty), Tick(1));
+        let listing = unasked()
+            .after(two_targets(found([1], 5)), ProcessTick(0))
+            .after(two_targets(Records::Empty), ProcessTick(1));
         assert_eq!(listing.servers.iter().map(|server| &server.place).collect::<Vec<_>>(), ["dc2:389"]);
         assert!(listing.problems[0].contains("dc1 has no address"));
     }
 
     #[test]
     fn addresses_beyond_the_limit_are_counted() {
-        let listing = unasked().after(addresses(found(1..=70, 5)), Tick(0));
+        let listing = unasked().after(addresses(found(1..=70, 5)), ProcessTick(0));
         assert_eq!(listing.servers.len(), 64);
         assert_eq!(listing.remarks(), ["only 64 of 70 servers are used"]);
-        assert_eq!(listing.after(addresses(found((1..=70).rev(), 5)), Tick(1)).servers, listing.servers);
+        assert_eq!(listing.after(addresses(found((1..=70).rev(), 5)), ProcessTick(1)).servers, listing.servers);
     }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
@@ -142,7 +142,7 @@ impl Pool {
         drop(all);
     }
 
-    pub(super) fn take_idle(&self, target: &Arc<Target>, need: Need, now: Tick) -> Option<UpstreamConnection> {
+    pub(super) fn take_idle(&self, target: &Arc<Target>, need: Need, now: ProcessTick) -> Option<UpstreamConnection> {
         loop {
             let mut connection = {
                 let mut idle = self.idle.borrow_mut();

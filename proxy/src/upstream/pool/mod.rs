@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::Notify;
 
@@ -156,7 +156,7 @@ impl Pool {
         self.targets.borrow().iter().map(|target| target.state.permits.waiting()).sum()
     }
 
-    pub(super) fn now(&self) -> Tick {
+    pub(super) fn now(&self) -> ProcessTick {
         self.dialer.clock.now()
     }
 

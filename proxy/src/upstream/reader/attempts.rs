@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::refusal::Refusal;
 
@@ -50,11 +50,11 @@ enum Answer {
 /// What the servers have answered to one password.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
-    last: HashMap<Arc<str>, (Answer, Tick)>,
+    last: HashMap<Arc<str>, (Answer, ProcessTick)>,
     /// When a login last gave up waiting for its turn, or would have.
-    missed_turn_at: Option<Tick>,
+    missed_turn_at: Option<ProcessTick>,
     /// When the logins that went without turns would have ended with them.
-    turns_end_at: Tick,
+    turns_end_at: ProcessTick,
     /// True once any server has accepted it.
     is_known_good: bool,
     /// The time after which the directory has forgotten a failure and ended its lock. `None`: never, or not known.
@@ -64,7 +64,7 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    pub(super) fn permit(&mut self, server: &str, group: Group, now: Tick) -> Permit {
+    pub(super) fn permit(&mut self, server: &str, group: Group, now: ProcessTick) -> Permit {
         self.end_forgotten(group, now);
         if let Some(refusal) = self.last.values().find_map(|(answer, _)| answer.counted_in(group)) {
             return Permit::Refused(refusal);
@@ -79,12 +79,12 @@ impl Attempts {
         }
     }
 
-    pub(super) fn missed_turn(&mut self, now: Tick) {
+    pub(super) fn missed_turn(&mut self, now: ProcessTick) {
         self.missed_turn_at = Some(now);
     }
 
     /// Notes a login that went without its turn. While turns could not keep up, nobody has to find that out by waiting.
-    pub(super) fn skipped_turn(&mut self, taken: Duration, now: Tick) {
+    pub(super) fn skipped_turn(&mut self, taken: Duration, now: ProcessTick) {
         if now.until(self.turns_end_at) >= TURN_WAIT {
             return self.missed_turn(now);
         }
@@ -92,7 +92,7 @@ impl Attempts {
     }
 
     /// A password that was never right is not tried again. One that was may have met a lock or a replica that was behind.
-    fn end_forgotten(&mut self, group: Group, now: Tick) {
+    fn end_forgotten(&mut self, group: Group, now: ProcessTick) {
         let Some(time) = self.forgotten_after.filter(|_| self.is_known_good) else { return };
         let counted = self.last.values().filter(|(answer, _)| answer.counted_in(group).is_some());
         if counted.map(|(_, at)| *at).max().is_none_or(|latest| now.since(latest) < time) {
@@ -108,8 +108,9 @@ impl Attempts {
     /// That ends when another server still accepts it a minute later, because this one may have been filled.
     pub(super) fn may_lack_account(&mut self, server: &str) -> bool {
         let Some(&(Answer::MayHaveCounted(refusal, group), at)) = self.last.get(server) else { return false };
-        let is_right =
-            |(answer, then): &(Answer, Tick)| matches!(answer, Answer::Accepted) && then.since(at) >= FILLED_RETRY;
+        let is_right = |(answer, then): &(Answer, ProcessTick)| {
+            matches!(answer, Answer::Accepted) && then.since(at) >= FILLED_RETRY
+        };
         if self.last.values().any(is_right) {
             self.last.insert(server.into(), (Answer::Ended(refusal), at));
             self.retries[group as usize] += 1;
@@ -129,7 +130,7 @@ impl Attempts {
     }
 
     /// Returns the refusal that this success ends.
-    pub(super) fn accepted(&mut self, server: &Arc<str>, now: Tick) -> Option<Refusal> {
+    pub(super) fn accepted(&mut self, server: &Arc<str>, now: ProcessTick) -> Option<Refusal> {
         // A login that was sent before the refusal says nothing about the time after it.
         if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
             return None;
@@ -144,7 +145,7 @@ impl Attempts {
         server: &Arc<str>,
         refusal: Refusal,
         counted_in: Option<Group>,
-        now: Tick,
+        now: ProcessTick,
     ) -> Option<Refusal> {
         let answer = counted_in.map_or(Answer::Uncounted(refusal), |group| Answer::MayHaveCounted(refusal, group));
         self.note(server, answer, now)
@@ -160,7 +161,7 @@ impl Attempts {
         self.last.retain(|server, (answer, _)| is_kept(server) || matches!(answer, Answer::MayHaveCounted(..)));
     }
 
-    fn note(&mut self, server: &Arc<str>, answer: Answer, now: Tick) -> Option<Refusal> {
+    fn note(&mut self, server: &Arc<str>, answer: Answer, now: ProcessTick) -> Option<Refusal> {
         match self.last.insert(Arc::clone(server), (answer, now))? {
             (Answer::Accepted, _) => None,
             (Answer::Uncounted(refusal) | Answer::MayHaveCounted(refusal, _) | Answer::Ended(refusal), _) => {
@@ -191,47 +192,53 @@ mod tests {
     #[test]
     fn logins_take_turns_unless_that_is_slow_and_the_server_has_just_accepted_the_password() {
         let mut attempts = Attempts::default();
-        attempts.accepted(&"a".into(), Tick(0));
-        assert_eq!(attempts.permit("a", Preferred, Tick(1)), Permit::InTurn);
-        attempts.missed_turn(Tick(500));
-        assert_eq!([999, 1_000].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
-        assert_eq!(attempts.permit("b", Others, Tick(501)), Permit::InTurn);
-        attempts.accepted(&"a".into(), Tick(1_400));
-        assert_eq!([1_499, 1_500].map(|at| attempts.permit("a", Preferred, Tick(at))), [Permit::Free, Permit::InTurn]);
+        attempts.accepted(&"a".into(), ProcessTick(0));
+        assert_eq!(attempts.permit("a", Preferred, ProcessTick(1)), Permit::InTurn);
+        attempts.missed_turn(ProcessTick(500));
+        assert_eq!(
+            [999, 1_000].map(|at| attempts.permit("a", Preferred, ProcessTick(at))),
+            [Permit::Free, Permit::InTurn]
+        );
+        assert_eq!(attempts.permit("b", Others, ProcessTick(501)), Permit::InTurn);
+        attempts.accepted(&"a".into(), ProcessTick(1_400));
+        assert_eq!(
+            [1_499, 1_500].map(|at| attempts.permit("a", Preferred, ProcessTick(at))),
+            [Permit::Free, Permit::InTurn]
+        );
     }
 
     #[test]
     fn turns_return_when_they_can_keep_up_and_not_before() {
         let free_until = |every_ms: usize| {
             let mut attempts = Attempts::default();
-            attempts.missed_turn(Tick(0));
-            (0..10_000).step_by(every_ms).map(Tick).find(|now| {
+            attempts.missed_turn(ProcessTick(0));
+            (0..10_000).step_by(every_ms).map(ProcessTick).find(|now| {
                 attempts.accepted(&"a".into(), *now);
                 attempts.skipped_turn(Duration::from_millis(40), *now);
                 attempts.permit("a", Preferred, *now) == Permit::InTurn
             })
         };
-        assert_eq!([4, 20, 40, 100].map(free_until), [None, None, Some(Tick(1_000)), Some(Tick(1_000))]);
+        assert_eq!([4, 20, 40, 100].map(free_until), [None, None, Some(ProcessTick(1_000)), Some(ProcessTick(1_000))]);
     }
 
     #[test]
     fn an_uncounted_refusal_holds_for_its_server_and_ends() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), None, Tick(0));
-        assert_eq!(attempts.permit("c", Others, Tick(1)), Permit::InTurn);
-        let permits = [4_999, 5_000].map(|at| attempts.permit("b", Others, Tick(at)));
+        attempts.refused(&"b".into(), wrong(), None, ProcessTick(0));
+        assert_eq!(attempts.permit("c", Others, ProcessTick(1)), Permit::InTurn);
+        let permits = [4_999, 5_000].map(|at| attempts.permit("b", Others, ProcessTick(at)));
         assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
-        assert_eq!(attempts.accepted(&"b".into(), Tick(5_001)), Some(wrong()));
+        assert_eq!(attempts.accepted(&"b".into(), ProcessTick(5_001)), Some(wrong()));
     }
 
     #[test]
     fn a_server_that_may_be_empty_is_asked_again_only_while_the_password_is_right_elsewhere() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), Some(Others), Tick(0));
+        attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
         let permits = [59_999, 60_000].map(|at| {
-            attempts.accepted(&"a".into(), Tick(at));
+            attempts.accepted(&"a".into(), ProcessTick(at));
             assert_eq!(["a", "b", "c"].map(|server| attempts.may_lack_account(server)), [false, true, false]);
-            attempts.permit("b", Others, Tick(900_000))
+            attempts.permit("b", Others, ProcessTick(900_000))
         });
         assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
     }
@@ -242,8 +249,8 @@ mod tests {
         attempts.set_forgotten_after(Some(Duration::from_secs(1)));
         for hour in 0..3 {
             for (server, group) in [("b", Others), ("a", Preferred), ("c", Others), ("d", Others)] {
-                if attempts.permit(server, group, Tick(hour * 3_600_000)) == Permit::InTurn {
-                    attempts.refused(&server.into(), wrong(), Some(group), Tick(hour * 3_600_000));
+                if attempts.permit(server, group, ProcessTick(hour * 3_600_000)) == Permit::InTurn {
+                    attempts.refused(&server.into(), wrong(), Some(group), ProcessTick(hour * 3_600_000));
                     failures.push(server);
                 }
             }
@@ -255,12 +262,16 @@ mod tests {
     #[test]
     fn a_password_that_is_right_elsewhere_is_tried_again_when_its_failure_is_forgotten() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), Some(Others), Tick(0));
-        attempts.accepted(&"a".into(), Tick(1));
+        attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
+        attempts.accepted(&"a".into(), ProcessTick(1));
         let first = attempts.suffix(Others);
-        assert_eq!(attempts.permit("b", Others, Tick(900_000)), Permit::Refused(wrong()), "the policy is not known");
+        assert_eq!(
+            attempts.permit("b", Others, ProcessTick(900_000)),
+            Permit::Refused(wrong()),
+            "the policy is not known"
+        );
         attempts.set_forgotten_after(Some(Duration::from_secs(1_000)));
-        let permits = [999_999, 1_000_000].map(|at| attempts.permit("b", Others, Tick(at)));
+        let permits = [999_999, 1_000_000].map(|at| attempts.permit("b", Others, ProcessTick(at)));
         assert_eq!(permits, [Permit::Refused(wrong()), Permit::InTurn]);
         assert_ne!(attempts.suffix(Others), first, "the members still remember the first attempt");
     }

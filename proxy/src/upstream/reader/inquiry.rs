@@ -6,7 +6,7 @@ use bindproxy_core::account::lookup::{self, Lookup};
 use bindproxy_core::account::read::{self, Reading};
 use bindproxy_core::account::visible_entry::{self, VisibleEntry};
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::{Answer, ReadError, Reader};
 use crate::codec::code;
@@ -21,7 +21,7 @@ const INVALID_DN: u32 = 34;
 pub(super) struct Inquiry<'a> {
     pub(super) reader: &'a Reader,
     pub(super) connection: &'a mut UpstreamConnection,
-    pub(super) deadline: Tick,
+    pub(super) deadline: ProcessTick,
     /// It is copied when the searches teach something about it.
     pub(super) directory: Arc<Directory>,
 }

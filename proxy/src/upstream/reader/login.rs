@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::{Directory, Kind, ROUNDING, survey};
 use bindproxy_core::store::Verdict;
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
@@ -130,7 +130,11 @@ impl Reader {
         }
     }
 
-    pub(super) async fn log_in(&self, connection: &mut UpstreamConnection, deadline: Tick) -> Result<(), ReadError> {
+    pub(super) async fn log_in(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: ProcessTick,
+    ) -> Result<(), ReadError> {
         let Some(login) = &self.login else {
             let anonymous = connection.is_anonymous() || connection.become_anonymous(self.left(deadline)).await?;
             return if anonymous { Ok(()) } else { Err(ReadError::AnonymousRefused) };
@@ -156,7 +160,7 @@ impl Reader {
         login: &'l Login,
         server: &Arc<str>,
         group: Group,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
         if login.is_free(server, group)? {
             return Ok(None);
@@ -185,7 +189,7 @@ impl Reader {
         login: &Login,
         server: &Arc<str>,
         group: Group,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Option<Report>, ReadError> {
         let Some(coordinator) = self.coordinator.get() else { return Ok(None) };
         let DirectoryLogin { name, password } = &login.account;
@@ -208,7 +212,7 @@ impl Reader {
         login: &Login,
         group: Group,
         report: Option<Report>,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<(), ReadError> {
         let DirectoryLogin { name, password } = &login.account;
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
@@ -261,7 +265,7 @@ impl Reader {
         connection: &mut UpstreamConnection,
         name: &str,
         verdict: Option<&Verdict>,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<bool, ReadError> {
         let root = self.search(connection, Search::of_entry("", survey::ROOT), deadline).await?;
         let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), survey::kind);

@@ -20,7 +20,7 @@ use std::time::Duration;
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::survey::Configured;
 use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -70,7 +70,7 @@ pub struct Reader {
     /// By name of the server, for those that do not tell their time. A reload keeps them.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
     /// When a login last got no slot.
-    too_many_logins_at: Mutex<Option<Tick>>,
+    too_many_logins_at: Mutex<Option<ProcessTick>>,
     /// One survey at a time.
     surveying: Semaphore,
 }
@@ -155,7 +155,7 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         name: &[u8],
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<AccountState, ReadError> {
         let (directory, controller) = self.begin_read(connection, deadline).await?;
         let server = connection.target.name.clone();
@@ -193,7 +193,7 @@ impl Reader {
     async fn begin_read(
         &self,
         connection: &mut UpstreamConnection,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<(Arc<Directory>, Option<Arc<str>>), ReadError> {
         let directory = self.begin(connection, deadline).await?;
         if self.soft_lockout.is_none() || !directory.kind.counts_apart() {
@@ -206,7 +206,7 @@ impl Reader {
     pub(super) async fn begin(
         &self,
         connection: &mut UpstreamConnection,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Arc<Directory>, ReadError> {
         // First, so that a refused reading account is reported as such.
         self.log_in(connection, deadline).await?;
@@ -217,7 +217,11 @@ impl Reader {
     }
 
     /// Returns the name that a domain controller gives itself. One address may be several, so each connection asks.
-    async fn controller(&self, connection: &mut UpstreamConnection, deadline: Tick) -> Result<Arc<str>, ReadError> {
+    async fn controller(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: ProcessTick,
+    ) -> Result<Arc<str>, ReadError> {
         const NAME: &str = "dsServiceName";
         if let Some(known) = &connection.controller {
             return Ok(Arc::clone(known));
@@ -240,7 +244,7 @@ impl Reader {
         self.too_many_logins_at.lock().is_some_and(|at| self.clock.now().since(at) < TOO_MANY_LOGINS_SHOW_FOR)
     }
 
-    pub(super) fn deadline(&self, limit: Duration) -> Tick {
+    pub(super) fn deadline(&self, limit: Duration) -> ProcessTick {
         self.clock.now().after(limit)
     }
 
@@ -253,7 +257,7 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         search: Search,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Answer, ReadError> {
         self.search_for(connection, search, time_limit_seconds(self.left(deadline)), deadline).await
     }
@@ -264,7 +268,7 @@ impl Reader {
         connection: &mut UpstreamConnection,
         search: Search,
         seconds: u32,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Answer, ReadError> {
         let request = build::search(MESSAGE_ID, search, seconds);
         let mut entries = Vec::new();
@@ -280,13 +284,13 @@ impl Reader {
     async fn take<'s>(
         &self,
         turn: &'s Semaphore,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<tokio::sync::SemaphorePermit<'s>, ReadError> {
         let taken = tokio::time::timeout(self.left(deadline), turn.acquire()).await;
         taken.ok().and_then(Result::ok).ok_or(ReadError::Busy)
     }
 
-    fn left(&self, deadline: Tick) -> Duration {
+    fn left(&self, deadline: ProcessTick) -> Duration {
         self.clock.now().until(deadline)
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime, Kind, survey};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use bindproxy_status::{Access, READER};
 
 use super::inquiry::Inquiry;
@@ -18,7 +18,7 @@ use crate::upstream::connection::UpstreamConnection;
 #[derive(Clone)]
 pub(super) enum Survey {
     Known(Arc<Directory>),
-    Failed { at: Tick, access: Access, is_unknown_kind: bool },
+    Failed { at: ProcessTick, access: Access, is_unknown_kind: bool },
 }
 
 /// A failed survey is repeated after this time.
@@ -90,7 +90,7 @@ impl Reader {
     pub(super) async fn survey_once(
         &self,
         connection: &mut UpstreamConnection,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Arc<Directory>, ReadError> {
         let _turn = self.take(&self.surveying, deadline).await?;
         let last = self.surveys.lock().get(&connection.target.name).cloned();
@@ -107,7 +107,7 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         depth: Depth,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Arc<Directory>, ReadError> {
         let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
         if let (Ok(directory), Some(login)) = (&asked, &self.login) {
@@ -134,7 +134,7 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         depth: Depth,
-        deadline: Tick,
+        deadline: ProcessTick,
     ) -> Result<Directory, ReadError> {
         self.log_in(connection, deadline).await?;
         let asked_at = DirectoryTime::of_unix(self.clock.since_1970());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::connection::{PagingPlace, SharedConnection};
 use super::group::Kind;
@@ -124,7 +124,7 @@ impl Channel {
     }
 
     /// Restarts the time for the request of the next page. `endings` are sent if the session leaves its place now.
-    pub fn note_page(&self, endings: Vec<Vec<u8>>, now: Tick) {
+    pub fn note_page(&self, endings: Vec<Vec<u8>>, now: ProcessTick) {
         if self.has_paging_place() {
             self.queue.endings.set(endings.into());
             self.connection.paging.replace(PagingPlace::Taken(self.queue.clone(), now));

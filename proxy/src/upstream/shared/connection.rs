@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::pace::{Pace, Pacer};
 use super::queue::{Backlog, ChannelQueue, Serial};
@@ -46,7 +46,7 @@ pub enum Role {
 pub enum PagingPlace {
     Free,
     /// With the time of the last page.
-    Taken(Rc<ChannelQueue>, Tick),
+    Taken(Rc<ChannelQueue>, ProcessTick),
     /// Free as soon as the directory has dropped the last client's requests and searches, and answered the proxy's own. A
     /// late page would replace the next cookie.
     Left,
@@ -56,7 +56,7 @@ pub struct SharedConnection {
     pub bound: Serial,
     pub target: Arc<Target>,
     pub address: Arc<Address>,
-    pub opened: Tick,
+    pub opened: ProcessTick,
     pub role: Cell<Role>,
     /// False if the server should get no more requests from the group.
     pub is_wanted: Cell<bool>,
@@ -82,7 +82,7 @@ struct Open {
     /// The sessions whose requests wait for room, in the order of their turns.
     turns: VecDeque<Rc<ChannelQueue>>,
     /// `None` if something was written since the last sweep.
-    idle_since: Option<Tick>,
+    idle_since: Option<ProcessTick>,
     /// The sessions whose large requests are not written yet.
     large_senders: Vec<Rc<ChannelQueue>>,
     expects_paging: bool,
@@ -173,7 +173,7 @@ impl SharedConnection {
     }
 
     /// Returns whether the connection is unused, and would have to prove that it still works.
-    pub fn has_rested(&self, now: Tick) -> bool {
+    pub fn has_rested(&self, now: ProcessTick) -> bool {
         !self.is_used() && self.if_open(|open| open.connection.idle_for(now) >= PROBE_AFTER_IDLE) == Some(true)
     }
 
@@ -248,7 +248,7 @@ impl SharedConnection {
 
     /// Applies a changed limit, and keeps the directory from closing an idle connection: without the password, the proxy
     /// could not replace it.
-    pub fn sweep(&self, now: Tick, max_in_flight: usize, max_idle: Duration) {
+    pub fn sweep(&self, now: ProcessTick, max_in_flight: usize, max_idle: Duration) {
         self.if_open(|open| {
             open.max_in_flight = max_in_flight;
             // Requests that were sent may hold new passwords, and memory is wiped when it is freed.
@@ -277,7 +277,13 @@ impl SharedConnection {
     /// Returns whether to read answers now. If not, the task is woken when a slow client has read.
     ///
     /// Call it before the read, so that only answers count that the sessions had a chance to pass on.
-    pub fn may_read(&self, cx: &Context<'_>, backlog: &Backlog, limit: usize, now: impl FnOnce() -> Tick) -> bool {
+    pub fn may_read(
+        &self,
+        cx: &Context<'_>,
+        backlog: &Backlog,
+        limit: usize,
+        now: impl FnOnce() -> ProcessTick,
+    ) -> bool {
         let mut open = self.open.borrow_mut();
         let Some(Open { multiplexer, turns, pacer, .. }) = open.as_deref_mut() else { return true };
         let slow = || multiplexer.clients().filter(|queue| queue.is_slow());

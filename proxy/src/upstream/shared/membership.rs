@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::group::{Group, Kind};
 use super::queue::Serial;
@@ -20,7 +20,7 @@ const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
-    since: Tick,
+    since: ProcessTick,
     /// Set while a logged-in member has a connection of its own to this server. Boxed, to keep idle sessions small.
     offer: Option<Box<(Candidate, Arc<TargetState>)>>,
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 /// A client at the limit is cut off when the others on its connection have received nothing for this long.
 const BLOCKING_TIMEOUT: Duration = Duration::from_secs(2);
@@ -19,12 +19,12 @@ pub enum Pace {
 
 #[derive(Debug, Default)]
 pub struct Pacer {
-    others_blocked_since: Option<Tick>,
+    others_blocked_since: Option<ProcessTick>,
 }
 
 impl Pacer {
     /// `is_full` is true if the slow client may not leave more unread.
-    pub fn decide(&mut self, others_wait: bool, is_full: bool, now: Tick) -> Pace {
+    pub fn decide(&mut self, others_wait: bool, is_full: bool, now: ProcessTick) -> Pace {
         match (others_wait, is_full) {
             (false, _) => {
                 self.unblock();
@@ -52,23 +52,23 @@ mod tests {
     #[test]
     fn a_client_that_is_alone_is_never_cut_off() {
         let mut pacer = Pacer::default();
-        assert_eq!([0, 1_000_000].map(|at| pacer.decide(false, true, Tick(at))), [Pace::Pause; 2]);
+        assert_eq!([0, 1_000_000].map(|at| pacer.decide(false, true, ProcessTick(at))), [Pace::Pause; 2]);
     }
 
     #[test]
     fn others_wait_only_at_the_limit_and_not_for_long() {
         let mut pacer = Pacer::default();
-        assert_eq!(pacer.decide(true, false, Tick(0)), Pace::Read);
-        assert_eq!(pacer.decide(true, true, Tick(5_000)), Pace::Pause);
-        assert_eq!(pacer.decide(true, false, Tick(6_000)), Pace::Read, "a sip gives no new time");
-        assert_eq!(pacer.decide(true, true, Tick(7_000)), Pace::CutOff);
+        assert_eq!(pacer.decide(true, false, ProcessTick(0)), Pace::Read);
+        assert_eq!(pacer.decide(true, true, ProcessTick(5_000)), Pace::Pause);
+        assert_eq!(pacer.decide(true, false, ProcessTick(6_000)), Pace::Read, "a sip gives no new time");
+        assert_eq!(pacer.decide(true, true, ProcessTick(7_000)), Pace::CutOff);
     }
 
     #[test]
     fn two_large_answers_at_once_cut_nobody_off() {
         let mut pacer = Pacer::default();
         for second in 0..10 {
-            assert_eq!(pacer.decide(true, true, Tick(second * 1_000)), Pace::Pause);
+            assert_eq!(pacer.decide(true, true, ProcessTick(second * 1_000)), Pace::Pause);
             pacer.unblock();
         }
     }

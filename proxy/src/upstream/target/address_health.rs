@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_core::store::{DoubtfulFailure, DoubtfulFailures};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use super::sickness::{ReaderView, Sickness, View};
 use crate::config::HealthCheck;
@@ -33,11 +33,11 @@ pub enum Advice {
 /// A connection that a session has, and the state of everything else.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
-    pub opened: Tick,
+    pub opened: ProcessTick,
     /// When any client last got an octet from the address.
-    pub last_heard: Tick,
+    pub last_heard: ProcessTick,
     pub is_another_well: bool,
-    pub now: Tick,
+    pub now: ProcessTick,
 }
 
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ pub struct AddressHealth {
     /// What the checks show.
     diagnosed: Option<Sickness>,
     /// What clients' binds have shown, and when.
-    passed_over: Option<(Sickness, Tick)>,
+    passed_over: Option<(Sickness, ProcessTick)>,
     bind_timeouts: u32,
     logins_without_base: Logins,
     /// True once a request has failed for the sickness that the checks show.
@@ -60,7 +60,7 @@ pub struct AddressHealth {
 
 #[derive(Clone, Copy, Debug)]
 struct Failing {
-    since: Tick,
+    since: ProcessTick,
     count: u32,
     last: Failure,
     is_down: bool,
@@ -70,9 +70,9 @@ struct Failing {
 struct Seen {
     latest: View,
     previous: Option<View>,
-    at: Tick,
+    at: ProcessTick,
     /// The time of the last check that saw something else.
-    changed_after: Tick,
+    changed_after: ProcessTick,
 }
 
 /// The names that have logged in at a server that denies its base entry. One may be its administrator, who needs no entry.
@@ -149,7 +149,7 @@ impl AddressHealth {
         (self.has_worked, self.failing) = (true, None);
     }
 
-    pub fn failed(&mut self, last: Failure, policy: &HealthCheck, now: Tick) {
+    pub fn failed(&mut self, last: Failure, policy: &HealthCheck, now: ProcessTick) {
         let (since, count) = self.failing.map_or((now, 1), |failing| (failing.since, failing.count.saturating_add(1)));
         self.failing = Some(Failing { since, count, last, is_down: count >= policy.failure_threshold });
         // It may come back with another database.
@@ -157,7 +157,7 @@ impl AddressHealth {
     }
 
     /// Takes the result of a check that began at `began`.
-    pub fn saw(&mut self, view: View, began: Tick) {
+    pub fn saw(&mut self, view: View, began: ProcessTick) {
         let before = self.seen.take();
         if !view.misses_base() {
             self.logins_without_base = Logins::None;
@@ -174,7 +174,7 @@ impl AddressHealth {
         earlier.append(std::mem::take(recent));
         let changed_after = before
             .as_ref()
-            .map_or(Tick(0), |it| if it.latest.has_same_entries(&view) { it.changed_after } else { it.at });
+            .map_or(ProcessTick(0), |it| if it.latest.has_same_entries(&view) { it.changed_after } else { it.at });
         self.seen = Some(Seen { latest: view, previous: before.map(|it| it.latest), at: began, changed_after });
     }
 
@@ -206,14 +206,14 @@ impl AddressHealth {
     }
 
     /// Such a server does not count as down: people who do not answer their phone for a second factor look the same.
-    pub fn bind_timed_out(&mut self, policy: &HealthCheck, now: Tick) {
+    pub fn bind_timed_out(&mut self, policy: &HealthCheck, now: ProcessTick) {
         self.bind_timeouts = self.bind_timeouts.saturating_add(1);
         if self.bind_timeouts >= policy.failure_threshold {
             self.passed_over = Some((Sickness::BindsUnanswered, now));
         }
     }
 
-    pub fn refused_good_password(&mut self, now: Tick) {
+    pub fn refused_good_password(&mut self, now: ProcessTick) {
         self.passed_over = Some((Sickness::Distrusted, now));
     }
 
@@ -227,7 +227,7 @@ impl AddressHealth {
 
     /// Gives the server its next chance when that is due. Returns its failures, once, if it has turned out to have answered
     /// without its entries.
-    pub fn sweep(&mut self, is_distrusted: bool, is_any_well: bool, now: Tick) -> Option<DoubtfulFailures> {
+    pub fn sweep(&mut self, is_distrusted: bool, is_any_well: bool, now: ProcessTick) -> Option<DoubtfulFailures> {
         self.passed_over.take_if(|(sickness, at)| {
             now.since(*at) >= PASSED_OVER || (*sickness == Sickness::Distrusted && !is_distrusted)
         });
@@ -298,13 +298,17 @@ mod tests {
 
     fn check(health: &mut AddressHealth, answer: BaseAnswer, at: u64) {
         health.worked();
-        health.saw(view(&[answer]), Tick(at));
+        health.saw(view(&[answer]), ProcessTick(at));
         health.diagnose(&[&view(&[Entry])], &HealthCheck::default());
     }
 
     fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_well: bool, now: u64) -> Advice {
-        let situation =
-            Situation { opened: Tick(opened), last_heard: Tick(last_heard), is_another_well, now: Tick(now) };
+        let situation = Situation {
+            opened: ProcessTick(opened),
+            last_heard: ProcessTick(last_heard),
+            is_another_well,
+            now: ProcessTick(now),
+        };
         health.advice(situation, &HealthCheck::default())
     }
 
@@ -322,7 +326,7 @@ mod tests {
             names.iter().for_each(|name| health.bind_answered(Some(NameHash::of(name.as_bytes()))));
             check(&mut health, Missing, 15_000);
             assert_eq!(health.is_well(), is_well);
-            health.failed(Failure::Other, &HealthCheck::default(), Tick(20_000));
+            health.failed(Failure::Other, &HealthCheck::default(), ProcessTick(20_000));
             check(&mut health, Missing, 25_000);
             assert!(!health.is_well(), "after a restart");
         }
@@ -331,7 +335,8 @@ mod tests {
     #[test]
     fn the_failures_of_an_empty_server_are_withdrawn_when_another_takes_its_binds() {
         let mut health = checked(&[Missing, Missing]);
-        let withdrawn = [false, true, true].map(|is_any_well| health.sweep(false, is_any_well, Tick(11_000)).is_some());
+        let withdrawn =
+            [false, true, true].map(|is_any_well| health.sweep(false, is_any_well, ProcessTick(11_000)).is_some());
         assert_eq!(withdrawn, [false, true, false]);
     }
 
@@ -339,13 +344,13 @@ mod tests {
     fn timeouts_in_a_row_pass_a_server_over_until_its_next_chance() {
         let (mut health, policy) = (AddressHealth::default(), HealthCheck::default());
         let mut time_out = |at| {
-            health.bind_timed_out(&policy, Tick(at));
+            health.bind_timed_out(&policy, ProcessTick(at));
             health.is_well()
         };
         assert_eq!([3, 4, 5].map(&mut time_out), [true, true, false]);
-        let mut sweep = |at| health.sweep(false, true, Tick(at)).is_none() && health.is_well();
+        let mut sweep = |at| health.sweep(false, true, ProcessTick(at)).is_none() && health.is_well();
         assert_eq!([60_004, 60_005].map(&mut sweep), [false, true]);
-        health.bind_timed_out(&policy, Tick(70_000));
+        health.bind_timed_out(&policy, ProcessTick(70_000));
         assert!(!health.is_well());
         health.bind_answered(None);
         assert!(health.is_well());
@@ -355,7 +360,7 @@ mod tests {
     fn requests_are_cut_off_only_at_a_server_from_which_no_client_hears() {
         let down = |failure| {
             let mut health = AddressHealth::default();
-            (0..3).for_each(|_| health.failed(failure, &HealthCheck::default(), Tick(20_000)));
+            (0..3).for_each(|_| health.failed(failure, &HealthCheck::default(), ProcessTick(20_000)));
             health
         };
         let (frozen, full) = (down(Failure::Timeout), down(Failure::Other));

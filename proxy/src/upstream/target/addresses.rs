@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::address_health::AddressHealth;
@@ -121,13 +121,13 @@ impl Address {
         self.connections.fetch_sub(1, Ordering::Relaxed);
     }
 
-    pub fn note_heard(&self, now: Tick) {
+    pub fn note_heard(&self, now: ProcessTick) {
         if now.0 >= self.last_heard.load(Ordering::Relaxed) + HEARD_STEP_MILLISECONDS {
             self.last_heard.store(now.0, Ordering::Relaxed);
         }
     }
 
-    pub fn note_loss(&self, now: Tick) {
+    pub fn note_loss(&self, now: ProcessTick) {
         self.last_loss.store(now.0, Ordering::Relaxed);
         *self.safe_rest.lock() = SafeRest::default();
     }
@@ -137,12 +137,12 @@ impl Address {
         self.has_loss_since(self.last_heard()) || self.health().is_in_doubt()
     }
 
-    pub(in crate::upstream) fn has_loss_since(&self, time: Tick) -> bool {
+    pub(in crate::upstream) fn has_loss_since(&self, time: ProcessTick) -> bool {
         self.last_loss.load(Ordering::Relaxed) >= time.0.max(1)
     }
 
-    pub(in crate::upstream) fn last_heard(&self) -> Tick {
-        Tick(self.last_heard.load(Ordering::Relaxed))
+    pub(in crate::upstream) fn last_heard(&self) -> ProcessTick {
+        ProcessTick(self.last_heard.load(Ordering::Relaxed))
     }
 }
 
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
         addresses.prefer(&listed[1]);
         assert_eq!(order(&addresses, &[3, 1, 2]), [2, 3, 1]);
-        listed[1].update(|health| health.failed(Failure::Timeout, &HealthCheck::default(), Tick(0)));
+        listed[1].update(|health| health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(0)));
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
     }
 

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 /// A session that still has requests to finish this long after it was asked is busy, and another is asked besides it.
@@ -33,8 +33,8 @@ struct Inner {
 struct Entry {
     signals: Arc<Signals>,
     group_size: Arc<AtomicUsize>,
-    since: Tick,
-    asked: Option<Tick>,
+    since: ProcessTick,
+    asked: Option<ProcessTick>,
 }
 
 /// What a session reads and writes without the lock.
@@ -67,7 +67,7 @@ pub struct Demand {
 
 impl Candidates {
     /// Adds a session. `group_size` counts the members of its group, including those that share already.
-    pub fn offer(self: &Arc<Self>, group_size: Arc<AtomicUsize>, now: Tick) -> Candidate {
+    pub fn offer(self: &Arc<Self>, group_size: Arc<AtomicUsize>, now: ProcessTick) -> Candidate {
         let signals = Arc::<Signals>::default();
         let mut inner = self.inner.lock();
         inner.last_number += 1;
@@ -77,12 +77,12 @@ impl Candidates {
     }
 
     /// Returns whether asking could free a connection soon.
-    pub fn can_relieve(&self, group_connections: usize, now: Tick) -> bool {
+    pub fn can_relieve(&self, group_connections: usize, now: ProcessTick) -> bool {
         self.inner.lock().entries.values().any(|entry| entry.size() > group_connections && !entry.is_busy(now))
     }
 
     /// Asks the sessions whose turn it is, and no others. Returns false if there is no such session.
-    pub fn ask(&self, demand: Demand, now: Tick) -> bool {
+    pub fn ask(&self, demand: Demand, now: ProcessTick) -> bool {
         let mut inner = self.inner.lock();
         let mut ranked = Vec::new();
         for (number, entry) in &mut inner.entries {
@@ -112,13 +112,13 @@ impl Entry {
         self.group_size.load(Ordering::Relaxed)
     }
 
-    fn is_busy(&self, now: Tick) -> bool {
+    fn is_busy(&self, now: ProcessTick) -> bool {
         self.signals.is_asked.load(Ordering::Relaxed)
             && self.signals.has_declined.load(Ordering::Relaxed)
             && self.asked.is_some_and(|asked| now.since(asked) >= BUSY_AFTER)
     }
 
-    fn ask(&mut self, now: Tick) {
+    fn ask(&mut self, now: ProcessTick) {
         if !self.signals.is_asked.swap(true, Ordering::Relaxed) {
             self.asked = Some(now);
             self.signals.has_declined.store(false, Ordering::Relaxed);
@@ -165,11 +165,11 @@ mod tests {
 
     fn group(candidates: &Arc<Candidates>, size: usize, since: u64) -> Vec<Candidate> {
         let members = Arc::new(AtomicUsize::new(size));
-        (0..size).map(|_| candidates.offer(members.clone(), Tick(since))).collect()
+        (0..size).map(|_| candidates.offer(members.clone(), ProcessTick(since))).collect()
     }
 
     fn ask(candidates: &Candidates, excess: usize, now: u64) -> bool {
-        candidates.ask(Demand { excess, group_connections: 2, min_age: Duration::from_millis(500) }, Tick(now))
+        candidates.ask(Demand { excess, group_connections: 2, min_age: Duration::from_millis(500) }, ProcessTick(now))
     }
 
     fn asked(group: &[Candidate]) -> Vec<usize> {
@@ -192,7 +192,7 @@ mod tests {
     fn a_group_that_would_save_nothing_is_never_asked() {
         let candidates = Arc::default();
         let pair = group(&candidates, 2, 0);
-        assert!(!ask(&candidates, 2, 500) && !candidates.can_relieve(2, Tick(500)));
+        assert!(!ask(&candidates, 2, 500) && !candidates.can_relieve(2, ProcessTick(500)));
         assert!(asked(&pair).is_empty());
     }
 

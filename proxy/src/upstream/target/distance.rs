@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 /// A server is far away if no answer has ever come faster.
 const FAR: Duration = Duration::from_millis(20);
@@ -45,7 +45,7 @@ impl Distance {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SafeRest {
     longest: Duration,
-    vouched_until: Tick,
+    vouched_until: ProcessTick,
 }
 
 impl SafeRest {
@@ -53,12 +53,12 @@ impl SafeRest {
         self.longest = self.longest.max(rest.min(LONGEST_REST));
     }
 
-    pub fn vouch_until(&mut self, time: Tick) {
+    pub fn vouch_until(&mut self, time: ProcessTick) {
         self.vouched_until = time;
     }
 
     #[must_use]
-    pub fn covers(&self, rest: Duration, now: Tick) -> bool {
+    pub fn covers(&self, rest: Duration, now: ProcessTick) -> bool {
         rest <= self.longest && now < self.vouched_until
     }
 }
@@ -83,14 +83,14 @@ mod tests {
         let (mut rest, seconds) = (SafeRest::default(), Duration::from_secs);
         rest.survived(seconds(9));
         rest.survived(seconds(5));
-        assert!(!rest.covers(seconds(4), Tick(1)));
-        rest.vouch_until(Tick(10));
+        assert!(!rest.covers(seconds(4), ProcessTick(1)));
+        rest.vouch_until(ProcessTick(10));
         assert!(
-            rest.covers(seconds(9), Tick(9))
-                && !rest.covers(seconds(10), Tick(9))
-                && !rest.covers(seconds(4), Tick(10))
+            rest.covers(seconds(9), ProcessTick(9))
+                && !rest.covers(seconds(10), ProcessTick(9))
+                && !rest.covers(seconds(4), ProcessTick(10))
         );
         rest.survived(seconds(600));
-        assert!(rest.covers(LONGEST_REST, Tick(9)) && !rest.covers(LONGEST_REST + seconds(1), Tick(9)));
+        assert!(rest.covers(LONGEST_REST, ProcessTick(9)) && !rest.covers(LONGEST_REST + seconds(1), ProcessTick(9)));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 
 use crate::config::HealthCheck;
 
@@ -15,7 +15,7 @@ pub struct Health {
     up: bool,
     successes: u32,
     failures: u32,
-    last_probe: Option<Tick>,
+    last_probe: Option<ProcessTick>,
     /// The upstream leads to this proxy, so every request sent there comes back.
     leads_back: bool,
 }
@@ -95,7 +95,7 @@ impl Health {
 
     /// Returns whether a client may try this upstream although it is down: one per `PROBE_INTERVAL`, and none while it
     /// leads back.
-    pub fn may_probe(&mut self, now: Tick) -> bool {
+    pub fn may_probe(&mut self, now: ProcessTick) -> bool {
         if self.leads_back {
             return false;
         }
@@ -128,12 +128,12 @@ mod tests {
         let policy = HealthCheck::default();
         let mut health = Health::default();
         assert_eq!(health.record(Finding::LeadsBack, &policy), Some(Transition::Down));
-        assert!(!health.may_probe(Tick(5_000)));
+        assert!(!health.may_probe(ProcessTick(5_000)));
         assert_eq!(health.record(Finding::LeadsBack, &policy), None);
         assert_eq!(health.record(Finding::Serves, &policy), Some(Transition::Up));
         assert_eq!(health.record(Finding::LeadsBack, &policy), Some(Transition::Down));
         assert_eq!(health.record(Finding::Fails, &policy), None);
-        assert!(health.may_probe(Tick(5_000)), "it is a server that is down now");
+        assert!(health.may_probe(ProcessTick(5_000)), "it is a server that is down now");
     }
 
     #[test]
@@ -148,8 +148,8 @@ mod tests {
     #[test]
     fn one_client_a_second_probes_a_dead_upstream() {
         let mut health = Health::default();
-        assert!(health.may_probe(Tick(5_000)));
-        assert!(!health.may_probe(Tick(5_999)));
-        assert!(health.may_probe(Tick(6_000)));
+        assert!(health.may_probe(ProcessTick(5_000)));
+        assert!(!health.may_probe(ProcessTick(5_999)));
+        assert!(health.may_probe(ProcessTick(6_000)));
     }
 }

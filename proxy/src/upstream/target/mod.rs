@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UpstreamReason;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -285,7 +285,7 @@ impl TargetState {
     }
 
     /// Returns whether a client may try this upstream although it is down.
-    pub fn may_probe(&self, now: Tick) -> bool {
+    pub fn may_probe(&self, now: ProcessTick) -> bool {
         self.health.lock().may_probe(now)
     }
 

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -42,7 +42,7 @@ struct Inner {
 struct Waiter {
     core: usize,
     serial: u64,
-    since: Tick,
+    since: ProcessTick,
     grant: oneshot::Sender<Grant>,
 }
 
@@ -98,7 +98,7 @@ impl Permits {
     }
 
     /// Queues a waiter of worker `core`. Fails if [`MAX_WAITERS`] are waiting already.
-    pub fn wait(&self, core: usize, now: Tick) -> Result<Place, QueueFull> {
+    pub fn wait(&self, core: usize, now: ProcessTick) -> Result<Place, QueueFull> {
         let mut inner = self.inner.lock();
         forget_closed(&mut inner.waiters, |waiter| waiter.grant.is_closed());
         if inner.waiters.len() >= MAX_WAITERS {
@@ -123,7 +123,7 @@ impl Permits {
     }
 
     /// Decides what happens to a connection that worker `core` gives back.
-    pub(crate) fn next_local(&self, core: usize, now: Tick) -> Handover {
+    pub(crate) fn next_local(&self, core: usize, now: ProcessTick) -> Handover {
         let mut inner = self.inner.lock();
         forget_closed(&mut inner.waiters, |waiter| waiter.grant.is_closed());
         let Some(oldest) = inner.waiters.front() else { return Handover::Nobody };
@@ -190,8 +190,8 @@ mod tests {
         let permits = Permits::new(1);
         let held = permits.try_take().unwrap();
         assert!(permits.try_take().is_none());
-        let mut first = permits.wait(0, Tick(0)).unwrap();
-        let mut second = permits.wait(1, Tick(1)).unwrap();
+        let mut first = permits.wait(0, ProcessTick(0)).unwrap();
+        let mut second = permits.wait(1, ProcessTick(1)).unwrap();
         drop(held);
         assert!(matches!(first.granted.try_recv(), Ok(Grant::Permit(_))));
         // The permit just received was dropped again by the assertion, so it moved on.
@@ -203,8 +203,8 @@ mod tests {
     fn waiters_that_gave_up_are_skipped() {
         let permits = Permits::new(1);
         let held = permits.try_take().unwrap();
-        drop(permits.wait(0, Tick(0)).unwrap());
-        let mut patient = permits.wait(0, Tick(1)).unwrap();
+        drop(permits.wait(0, ProcessTick(0)).unwrap());
+        let mut patient = permits.wait(0, ProcessTick(1)).unwrap();
         drop(held);
         assert!(matches!(patient.granted.try_recv(), Ok(Grant::Permit(_))));
     }
@@ -213,18 +213,18 @@ mod tests {
     fn a_local_waiter_is_preferred_within_the_slack() {
         let permits = Permits::new(1);
         let _held = permits.try_take().unwrap();
-        let _other = permits.wait(1, Tick(0)).unwrap();
-        let _local = permits.wait(0, Tick(50)).unwrap();
-        assert!(matches!(permits.next_local(0, Tick(60)), Handover::Local { .. }));
-        let _late = permits.wait(0, Tick(500)).unwrap();
-        assert!(matches!(permits.next_local(0, Tick(501)), Handover::OtherCore));
+        let _other = permits.wait(1, ProcessTick(0)).unwrap();
+        let _local = permits.wait(0, ProcessTick(50)).unwrap();
+        assert!(matches!(permits.next_local(0, ProcessTick(60)), Handover::Local { .. }));
+        let _late = permits.wait(0, ProcessTick(500)).unwrap();
+        assert!(matches!(permits.next_local(0, ProcessTick(501)), Handover::OtherCore));
     }
 
     #[test]
     fn a_raised_limit_serves_waiters_at_once() {
         let permits = Permits::new(1);
         let _held = permits.try_take().unwrap();
-        let mut waiter = permits.wait(0, Tick(0)).unwrap();
+        let mut waiter = permits.wait(0, ProcessTick(0)).unwrap();
         permits.set_limit(2);
         assert!(waiter.granted.try_recv().is_ok());
     }

@@ -11,7 +11,7 @@ use bindproxy_core::store::{
     Conclusion, Credential, Decision, FlushScope, Lease, NotRecorded, Outcome, PurgeCause, Release, Settled, Source,
     StoreEffect, VerdictClass,
 };
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use rand::RngExt;
 
 use super::super::directory::Check;
@@ -134,8 +134,8 @@ impl World {
         self.go_by(slot, AskId(0), Asking { session, lease, rules, told_to_wait: false }, AskOwnerStep::Ask)
     }
 
-    fn process_time(&self) -> Tick {
-        Tick(self.now / MILLISECOND)
+    fn process_time(&self) -> ProcessTick {
+        ProcessTick(self.now / MILLISECOND)
     }
 
     /// Does what the product's rules say about an attempt that the owner was asked about as `ask`.

@@ -81,7 +81,7 @@ fn a_hit_is_news_once_in_an_interval_also_beyond_the_table() {
         [SprayEvent::Sprayed(_), SprayEvent::Hit(Hit { count: 1, .. }), SprayEvent::Hit(Hit { count: 301, .. })]
     ));
     for name in 0..MAX_NEWS as u32 + 5 {
-        sprays.accepted(WINTER, &login(100 + name), Tick(301_000 + u64::from(name)));
+        sprays.accepted(WINTER, &login(100 + name), ProcessTick(301_000 + u64::from(name)));
     }
     let (news, lost) = sprays.take_events();
     assert_eq!((sprays.hits().count(), news.len(), lost), (MAX_HITS, MAX_NEWS, 5));
