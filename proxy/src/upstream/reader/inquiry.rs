@@ -89,8 +89,8 @@ impl Inquiry<'_> {
         let mut hidden = Vec::new();
         if !self.lacks(&entry, &missing).await? {
             for attribute in missing {
-                // A value may have been written since the entry was read, and then it can be seen.
-                if !self.lacks(&entry, &[attribute]).await? && !self.shows(&entry, attribute).await? {
+                // Since the entry was read, it may have got a value, or have been renamed or deleted.
+                if !self.lacks(&entry, &[attribute]).await? && self.comes_without(&entry, attribute).await? {
                     hidden.push(attribute);
                 }
             }
@@ -103,9 +103,9 @@ impl Inquiry<'_> {
         Ok(attributes.is_empty() || !self.entries(visible_entry::proof_of_absence(entry, attributes)).await?.is_empty())
     }
 
-    async fn shows(&mut self, entry: &Entry, attribute: &str) -> Result<bool, ReadError> {
+    async fn comes_without(&mut self, entry: &Entry, attribute: &str) -> Result<bool, ReadError> {
         let found = self.entries(Search::of_entry(&entry.dn, &[attribute])).await?;
-        Ok(found.iter().any(|entry| !entry.values(attribute).is_empty()))
+        Ok(found.iter().any(|entry| entry.values(attribute).is_empty()))
     }
 
     /// Returns the state of an account under its own policy. `now` is a time before its entry was read.

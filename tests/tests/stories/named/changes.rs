@@ -1,16 +1,22 @@
 //! An account is changed at the directory, and whoever has its right password gets in.
 
+use std::io;
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
 
+use bindproxy_tests::front::{Front, Request, Script, Server};
+use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{front, request};
+use parking_lot::Mutex;
 
 use super::{OWNER, fixture};
-use crate::directory::openldap;
+use crate::directory::{Directory as _, openldap};
 use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
 use crate::play::PAUSE;
+use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
 fn reset(fixture: &Fixture<'_>, password: &str) {
@@ -119,6 +125,36 @@ fn the_phones_of_people_who_have_left_lock_nobody_else() {
         sleep(Duration::from_millis(300));
     }
     assert_eq!(fixture.counter().failures, 1);
+}
+
+/// Deletes an account as soon as a search has returned its state.
+struct Leaver {
+    dn: String,
+    admin: Mutex<Option<Connection>>,
+}
+
+impl Script for Leaver {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        let answer = server.pass(request)?.octets();
+        let is_shown = String::from_utf8_lossy(&answer).contains(&self.dn) && request.asks_for("pwdFailureTime");
+        if let Some(mut admin) = self.admin.lock().take_if(|_| is_shown) {
+            assert_eq!(admin.ask(&request::delete(&self.dn)).code(), 0);
+        }
+        Ok(answer)
+    }
+}
+
+#[test]
+fn an_account_that_is_deleted_during_the_survey_does_not_seem_to_hide_its_counter() {
+    let Some(slapd) = &openldap::start(Settings::default()) else { return };
+    let setup = Setup::under(Policy::for_good(5));
+    slapd.set_default(&mut slapd.admin(), setup.policy);
+    let leaver = Arc::new(Leaver { dn: slapd.add_user("leaving", "right"), admin: Mutex::new(Some(slapd.admin())) });
+    let front = Front::before(slapd.endpoint(), leaver.clone());
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    wait::until_true("the survey", PATIENCE, || proxies.say_safe());
+    let log = proxies.member(0).log();
+    assert!(leaver.admin.lock().is_none() && !log.contains("hides"), "{log}");
 }
 
 #[test]
