@@ -72,6 +72,7 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change,
+        last_write: None,
         key_version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure,

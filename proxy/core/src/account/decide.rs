@@ -264,6 +264,7 @@ pub(crate) mod tests {
             dn: "cn=alice".into(),
             password_version: PasswordVersion::of(account, change),
             changed: change,
+            last_write: None,
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),

@@ -59,6 +59,7 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change: change(sight, policy, directory),
+        last_write: sight.time("modifyTimestamp"),
         key_version: None,
         failures: count.map(|count| if counting { count } else { 0 }),
         last_failure: policy.read.zip(count).and_then(|(read, count)| last_failure(sight, read, count)),

@@ -51,6 +51,7 @@ pub(super) fn facts(
     Ok(EntryFacts {
         id: id.ok_or(Unreadable::Hidden("ipaUniqueID"))?,
         change,
+        last_write: None,
         key_version: None,
         failures: count.map(|count| if counting || lock.is_in_force() { count } else { 0 }),
         last_failure,

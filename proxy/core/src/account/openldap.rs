@@ -60,6 +60,7 @@ pub(super) fn facts<'e>(
     Ok(EntryFacts {
         id,
         change,
+        last_write: None,
         key_version: None,
         failures: (!sight.hides("pwdFailureTime")).then_some(counting),
         aged_failures: listed - counting,

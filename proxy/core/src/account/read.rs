@@ -158,6 +158,7 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
     let EntryFacts {
         id,
         change,
+        last_write,
         key_version,
         failures,
         aged_failures,
@@ -186,6 +187,7 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
         dn: sight.entry.dn.as_str().into(),
         password_version: PasswordVersion::of_version(account, change, key_version),
         changed: change,
+        last_write,
         failures,
         doubtful_failures: aged_failures,
         last_failure,
@@ -297,6 +299,8 @@ mod tests {
         ] {
             assert_eq!(read(Kind::DirectoryServer389, &attributes), expected, "{attributes:?}");
         }
+        let tracked = state(&entry(&[id, changed, modified]), &directory(Kind::DirectoryServer389), at(NOW));
+        assert_eq!(tracked.unwrap().last_write, Some(at(NOW - 1800)));
         let untracked = Directory { tracks_passwords: false, ..directory(Kind::DirectoryServer389) };
         let changed = |attributes: Vec<_>| state(&entry(&attributes), &untracked, at(NOW)).map(|state| state.changed);
         assert_eq!(changed(vec![id, modified]), Ok(PasswordChange::Entry(at(NOW - 1800))));

@@ -27,6 +27,7 @@ pub enum Unreadable {
 pub(super) struct EntryFacts<'e> {
     pub(super) id: &'e [u8],
     pub(super) change: PasswordChange,
+    pub(super) last_write: Option<DirectoryTime>,
     /// Tells passwords apart whose `change` is the same.
     pub(super) key_version: Option<u32>,
     pub(super) failures: Option<u32>,
@@ -47,6 +48,9 @@ pub struct AccountState {
     /// Changes whenever the password may have changed. Failed binds, locks and unlocks do not change it.
     pub password_version: PasswordVersion,
     pub changed: PasswordChange,
+    /// The last write to the entry, where that may have been a change of the password whatever `changed` says: 389 DS dates
+    /// a change only after it has answered.
+    pub last_write: Option<DirectoryTime>,
     /// The failed binds to which the next one would be added. `None`: the counter is hidden.
     pub failures: Option<u32>,
     /// Further failures that the entry lists, which are too old to count only if the directory's clock agrees with ours.

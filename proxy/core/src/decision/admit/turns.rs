@@ -40,7 +40,8 @@ impl<W> Admit<'_, W> {
         self.admission.is_good = self.is_known_good(&record, password, record.last_version());
         let is_trusted = self.admission.is_good && is_last_good;
         // After a change, the former password would otherwise fail under all of its names at the same moment.
-        let may_race = self.has_other_logins(&record) && !self.cache.has_just_succeeded(self.credential, self.now);
+        let may_race =
+            self.has_other_logins(&record) && !self.cache.has_just_succeeded(self.credential, self.now);
         if let Some(lock) =
             self.missing_lock(record_key, password, self.admission.is_good).filter(|_| may_race || !is_trusted)
         {
@@ -108,16 +109,15 @@ impl<W> Admit<'_, W> {
     }
 
     /// A second change within the second of the last one would not show, and leave a password good whose failure can lock.
+    /// A change that is not dated yet would make the new password look like the former one.
     fn pause_for_change(&mut self, read: &Read) -> Duration {
         let (Some(state), Some(_)) = (read.state(), self.protection.enforced_soft_lockout()) else {
             return Duration::ZERO;
         };
-        let changed = match state.changed {
-            PasswordChange::Password(changed) => changed,
-            // A job may write to the entry all the time, which must not keep its owner out.
-            PasswordChange::Entry(changed) if self.admission.locks_taken < MAX_LOCKS => changed,
-            PasswordChange::Entry(_) | PasswordChange::Never | PasswordChange::Hidden => return Duration::ZERO,
-        };
+        let dated = if let PasswordChange::Password(changed) = state.changed { Some(changed) } else { None };
+        // A job may write to the entry all the time, which must not keep its owner out.
+        let written = state.last_write.filter(|_| self.admission.locks_taken < MAX_LOCKS);
+        let Some(changed) = dated.max(written) else { return Duration::ZERO };
         let has_waited = self.admission.settled.replace(state.password_version) == Some(state.password_version);
         if has_waited || !state.directory.dates_changes_by_the_second() {
             return Duration::ZERO;

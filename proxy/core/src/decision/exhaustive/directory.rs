@@ -29,6 +29,8 @@ pub(super) enum Distortion {
     ClockBehind,
     /// A change of the password looks like any other write to the entry, as at 389 DS by default.
     OnlyModifyTimestamp,
+    /// The first read after a change shows the write, but still the date of the change before, as at 389 DS.
+    LateDate,
 }
 
 #[derive(Clone, Debug)]
@@ -42,6 +44,8 @@ pub(super) struct ModelDirectory {
     pub(super) right: Password,
     pub(super) version: u64,
     pub(super) changed: Tick,
+    /// The version and the time that the next read still shows, for [`Distortion::LateDate`].
+    pub(super) undated: Option<(u64, Tick)>,
     failures: u32,
     first_failure: Option<Tick>,
     pub(super) last_failure: Option<Tick>,
@@ -61,6 +65,7 @@ impl ModelDirectory {
             right: 0,
             version: 0,
             changed: Tick(0),
+            undated: None,
             failures: 0,
             first_failure: None,
             last_failure: None,
@@ -75,6 +80,7 @@ impl ModelDirectory {
 
     pub(super) fn change(&mut self, password: Password, now: Tick) {
         self.former = Some(self.right).filter(|_| self.kind == Kind::ActiveDirectory);
+        self.undated = (self.distortion == Distortion::LateDate).then_some((self.version, self.changed));
         let is_same_second = self.kind != Kind::ActiveDirectory && self.changed.0 / 1_000 == now.0 / 1_000;
         (self.right, self.version, self.changed) = (password, self.version + u64::from(!is_same_second), now);
         if !self.kind.keeps_failures_after_change() {
@@ -107,7 +113,9 @@ impl ModelDirectory {
     pub(super) fn read(&mut self, member: usize, now: Tick) -> Read {
         let own_time = |at: Tick| DirectoryTime::of_unix(Duration::from_millis(at.0));
         let (failures, server, behind) = match self.distortion {
-            Distortion::None | Distortion::OnlyModifyTimestamp => (self.failures(now), 1, Duration::ZERO),
+            Distortion::None | Distortion::OnlyModifyTimestamp | Distortion::LateDate => {
+                (self.failures(now), 1, Duration::ZERO)
+            }
             Distortion::ControllerForEachMember => (self.local_failures[member], member as u32 + 1, Duration::ZERO),
             Distortion::ClockBehind => (0, 1, WINDOW * 2),
         };
@@ -115,14 +123,17 @@ impl ModelDirectory {
         let lockout =
             Lockout::After(LockoutPolicy { max_failures: self.threshold, window: Some(WINDOW), lockout: None });
         let is_late = std::mem::take(&mut self.is_counting);
+        let undated = self.undated.take().filter(|_| now.since(self.changed) < Duration::from_secs(1));
+        let (version, changed) = undated.unwrap_or((self.version, self.changed));
         let state = AccountState {
             account: AccountId([1; 16]),
             dn: "uid=alice".into(),
-            password_version: PasswordVersion::from_bits(self.version + 2).unwrap(),
+            password_version: PasswordVersion::from_bits(version + 2).unwrap(),
             changed: match self.distortion {
-                Distortion::OnlyModifyTimestamp => PasswordChange::Entry(time(self.changed)),
-                _ => PasswordChange::Password(time(self.changed)),
+                Distortion::OnlyModifyTimestamp => PasswordChange::Entry(time(changed)),
+                _ => PasswordChange::Password(time(changed)),
             },
+            last_write: (self.kind == Kind::DirectoryServer389).then(|| time(self.changed)),
             failures: Some(failures.saturating_sub(is_late.into())),
             last_failure: self.last_failure.filter(|_| !is_late).map(time),
             doubtful_failures: 0,

@@ -25,7 +25,7 @@ impl Fingerprint {
     pub(super) fn add_site(&mut self, site: &ModelSite) {
         let (directory, now) = (&site.directory, site.now);
         self.add((directory.right, directory.failures(now), directory.is_counting, directory.is_locked));
-        self.add((directory.local_failures, directory.version));
+        self.add((directory.local_failures, directory.version, directory.undated.is_some()));
         self.times.extend([Some(directory.changed), directory.last_failure]);
         site.members.iter().for_each(|member| self.add_member(member, now, directory.threshold));
         let mut binds: Vec<_> = site.binds.iter().map(progress).collect();

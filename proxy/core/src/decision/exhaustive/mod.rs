@@ -110,12 +110,22 @@ fn promises_hold_when_two_changes_come_within_a_second() {
     check("two changes", |world| Some(with_two_changes(world)));
 }
 
+/// Returns the world with a distortion that only 389 DS has. It takes the place of one kind at each threshold.
+fn at_389(world: World, distortion: Distortion) -> Option<World> {
+    (world.kind == Kind::FreeIpa).then_some(World { kind: Kind::DirectoryServer389, distortion, ..world })
+}
+
 #[test]
 fn promises_hold_where_a_change_looks_like_any_write() {
-    check("only modifyTimestamp", |world| {
-        // Only 389 DS has this, so it takes the place of one kind at each threshold.
-        let (kind, distortion) = (Kind::DirectoryServer389, Distortion::OnlyModifyTimestamp);
-        (world.kind == Kind::FreeIpa).then(|| with_two_changes(World { kind, distortion, ..world }))
+    check("only modifyTimestamp", |world| at_389(world, Distortion::OnlyModifyTimestamp).map(with_two_changes));
+}
+
+#[test]
+fn promises_hold_where_a_change_is_dated_after_its_answer() {
+    check("late dates", |world| {
+        let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
+        let cast = guesses.chain([(Change(1), 1), (OWNER, 2), (PHONE, 1), (Pause, times(0, 1))]).collect();
+        at_389(World { prologue: Vec::new(), cast, ..world }, Distortion::LateDate)
     });
 }
 

@@ -351,9 +351,21 @@ fn a_failure_that_a_change_has_overtaken_is_at_most_the_first_of_a_cleared_count
 }
 
 #[test]
+fn a_new_password_that_comes_before_its_change_is_dated_stays_good() {
+    let site = &mut Site::soft(DirectoryServer389, 3);
+    (site.right, site.state.last_write) = ("new", Some(site.state.read_at));
+    let (mut bind, undated) = (Bind::begin(site, "a", "new"), site.read());
+    site.change_just_now("new");
+    bind.tell(site, Happened::Read(Some(undated)));
+    bind.tell(site, Happened::LockedAtOnce);
+    bind.prepare(site).send(site);
+    assert!(site.sends(1, "guess") && site.sends(1, "new"));
+}
+
+#[test]
 fn an_entry_that_is_written_all_the_time_delays_a_new_password_and_does_not_keep_it_out() {
     let site = &mut Site::soft(DirectoryServer389, 5);
-    site.state.changed = PasswordChange::Entry(site.state.read_at);
+    (site.state.changed, site.state.last_write) = (PasswordChange::Entry(site.state.read_at), Some(site.state.read_at));
     let (mut bind, mut pauses) = (Bind::begin(site, "a", "right"), Vec::new());
     while let Step::Read { .. } = bind.step {
         site.change_just_now("right");

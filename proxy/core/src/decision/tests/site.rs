@@ -115,6 +115,7 @@ impl Site {
             PasswordChange::Entry(_) => PasswordChange::Entry(self.state.read_at),
             _ => PasswordChange::Password(self.state.read_at),
         };
+        self.state.last_write = self.state.last_write.and(Some(self.state.read_at));
         if !self.state.directory.keeps_failures_after_change() {
             self.unlock();
         }

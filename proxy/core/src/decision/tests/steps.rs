@@ -173,7 +173,7 @@ fn with_the_soft_lockout_no_password_is_tried_in_the_second_of_a_change() {
 #[test]
 fn a_second_change_cannot_hide_in_the_modify_timestamp_of_the_first() {
     let mut site = Site::soft(DirectoryServer389, 5);
-    site.state.changed = PasswordChange::Entry(site.state.read_at);
+    (site.state.changed, site.state.last_write) = (PasswordChange::Entry(site.state.read_at), Some(site.state.read_at));
     let began = site.now;
     assert!(site.sends(1, "right"));
     assert_eq!(site.now.since(began).as_millis(), 1_010);
