@@ -224,7 +224,8 @@ impl Flow {
     /// Returns the step if another member owns the name. An account that logs in all the time does not wait for itself.
     fn ask_owner<D: Driver>(&mut self, driver: &D) -> Option<Step<D::Ticket>> {
         let credential = &self.credential;
-        if !driver.is_owned_by_another(credential) || driver.cache().has_just_succeeded(credential, driver.now()) {
+        if !driver.is_owned_by_another(credential) || driver.cache().has_just_succeeded_again(credential, driver.now())
+        {
             return None;
         }
         self.stage = Stage::AskingOwner;

@@ -178,6 +178,13 @@ impl NameTable {
         last_good.is_some_and(|good| good.digest == digest.password() && good.at.within(time, now))
     }
 
+    /// Like [`Self::was_right_within`], but only for a repeated success at this node.
+    pub(super) fn was_right_again_within(&self, name: &NameKey, digest: &Digest, time: Duration, now: Tick) -> bool {
+        self.get(name).is_some_and(|known| {
+            known.refreshed.within(time, now) && known.last_good().is_some_and(|good| good.digest == digest.password())
+        })
+    }
+
     /// Records that the last good password failed in an attempt sent at `sent`.
     pub(super) fn last_good_failed(&mut self, name: &NameKey, sent: Tick) {
         if let Some(known) = self.get_mut(name) {

@@ -141,19 +141,22 @@ impl<W> BindCache<W> {
         heard((name, digest)).or_else(|| previous.and_then(heard))
     }
 
-    /// Returns whether the credential is the last good one of its name and succeeded within the last second.
+    /// Returns whether the credential is the last good one of its name, and succeeded again at this node within the last
+    /// second.
     ///
     /// Such a bind does not ask the owner of the name. Otherwise an account that logs in all the time would wait for
-    /// itself. An older success is not enough: the password may have changed since, and every node that remembers it
-    /// would try it once.
+    /// itself. An older success, or one that all nodes were told of, is not enough: the password may have changed since,
+    /// and every node would try it once.
     #[must_use]
-    pub fn has_just_succeeded(&self, credential: &Credential, now: Tick) -> bool {
-        self.has_succeeded_within(credential, RECENT_SUCCESS, now)
+    pub fn has_just_succeeded_again(&self, credential: &Credential, now: Tick) -> bool {
+        let Credential { name, digest, previous, twins: _ } = *credential;
+        let was = |(name, digest)| self.shard(&name).names.was_right_again_within(&name, &digest, RECENT_SUCCESS, now);
+        was((name, digest)) || previous.is_some_and(was)
     }
 
     /// Returns whether the credential is the last good one of its name and succeeded less than `time` ago.
     #[must_use]
-    pub(crate) fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
+    pub fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
         let Credential { name, digest, previous, twins: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, time, now);
         was((name, digest)) || previous.is_some_and(was)

@@ -201,20 +201,21 @@ fn a_lease_that_is_never_settled_does_not_park_its_credential_for_ever() {
 }
 
 #[test]
-fn only_a_password_that_has_just_succeeded_needs_no_lease() {
+fn only_a_password_that_has_just_succeeded_again_needs_no_lease() {
     let mut world = World::new();
     let asks_nobody = |world: &World, password: &str| {
         let credential = world.cache.credential(LdapVersion::V3, b"cn=a", password.as_bytes());
-        world.cache.has_just_succeeded(&credential, world.now)
+        world.cache.has_just_succeeded_again(&credential, world.now)
     };
     assert!(!asks_nobody(&world, "p"), "nothing is known of it");
+    world.succeed("cn=a", "p");
+    assert!(!asks_nobody(&world, "p"), "all members hear of the first success, and each would try it after a change");
     world.succeed("cn=a", "p");
     assert!(asks_nobody(&world, "p") && !asks_nobody(&world, "q"));
     world.now = world.now.after(std::time::Duration::from_millis(999));
     assert!(asks_nobody(&world, "p"));
     world.tick();
     assert!(!asks_nobody(&world, "p"), "its owner may have changed it since");
-    // A success that no other member is told of counts as well.
     world.succeed("cn=a", "p");
     assert!(asks_nobody(&world, "p"));
     world.fail("cn=a", "p");

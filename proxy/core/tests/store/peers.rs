@@ -12,6 +12,8 @@ use bindproxy_core::time::Tick;
 use super::merging::{digest, empty, everything, name};
 use super::world::{FIRST_TTL, MAX_TTL, MUST_CHANGE, Seen, TTL, WRONG, World, host, policy, released, verdict};
 
+const SECOND: Duration = Duration::from_secs(1);
+
 /// Octets without a pattern.
 fn wide(number: u64, kind: u8) -> [u8; 16] {
     let mut octets = [0; 16];
@@ -284,7 +286,7 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
     let facts = NameFacts { successes: [other, known(name(0)).successes[0]], ..known(credential.name) };
     let merged = world.cache.merge(&Fact::Name(facts), world.now);
     assert!(merged.changed && merged.newer.is_some());
-    assert!(world.cache.has_just_succeeded(&credential, world.now), "it was right later than the other");
+    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now), "it was right later than the other");
     let late = FailureFact { name: credential.name, digest: credential.digest, ..told(1, between) };
     assert!(!world.cache.merge(&Fact::Failure(late), world.now).changed);
 }
@@ -306,18 +308,18 @@ fn a_third_right_password_within_the_ttl_purges_nothing() {
 fn a_last_good_password_is_known_until_it_fails_or_changes() {
     let mut world = World::new();
     let credential = world.cache.credential(LdapVersion::V3, b"cn=a", b"p");
-    assert!(!world.cache.has_just_succeeded(&credential, world.now));
+    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_just_succeeded(&credential, world.now));
+    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
     world.fail("cn=a", "p");
-    assert!(!world.cache.has_just_succeeded(&credential, world.now));
+    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
     world.pass(FIRST_TTL);
     world.succeed("cn=a", "p");
-    assert!(world.cache.has_just_succeeded(&credential, world.now));
+    assert!(world.cache.has_succeeded_within(&credential, SECOND, world.now));
     world.tick();
     let changed = NameFacts { last_good_ended: EventTime::at(world.now), ..known(credential.name) };
     assert!(world.cache.merge(&Fact::Name(changed), world.now).changed);
-    assert!(!world.cache.has_just_succeeded(&credential, world.now));
+    assert!(!world.cache.has_succeeded_within(&credential, SECOND, world.now));
 }
 
 #[test]
@@ -366,7 +368,7 @@ fn while_a_key_rolls_failures_have_one_key_and_names_two() {
     world.tick();
     let lease = world.lead("cn=a", "p");
     let new = *lease.credential();
-    assert!(world.cache.has_just_succeeded(&new, world.now));
+    assert!(world.cache.has_succeeded_within(&new, SECOND, world.now));
     let settled = world.answer(lease, 49, WRONG);
     let learned = settled.effects.iter().find_map(|effect| match effect {
         StoreEffect::Learned { name, digest, stamp, .. } => Some((*name, *digest, stamp.at())),
@@ -378,7 +380,7 @@ fn while_a_key_rolls_failures_have_one_key_and_names_two() {
     hear.sort_unstable();
     both.sort_unstable();
     assert_eq!(hear, both);
-    assert!(!world.cache.has_just_succeeded(&new, world.now));
+    assert!(!world.cache.has_succeeded_within(&new, SECOND, world.now));
     world.pass(FIRST_TTL);
     let mut hear = hears(&mut world, "cn=a", "p", 0, "");
     hear.sort_unstable();

@@ -125,7 +125,7 @@ impl World {
         let asks = self.plan.coordination != Coordination::Local
             && self.fault != Some(Fault::NobodyAsks)
             && process.node.owners().owner_of(lease.credential()) != Owner::Myself
-            && !process.cache.has_just_succeeded(lease.credential(), tick);
+            && !process.cache.has_just_succeeded_again(lease.credential(), tick);
         if !asks {
             return self.send(slot, session, lease, None);
         }

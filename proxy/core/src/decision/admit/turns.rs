@@ -41,7 +41,7 @@ impl<W> Admit<'_, W> {
         let is_trusted = self.admission.is_good && is_last_good;
         // After a change, the former password would otherwise fail under all of its names at the same moment.
         let may_race =
-            self.has_other_logins(&record) && !self.cache.has_just_succeeded(self.credential, self.now);
+            self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(self.credential, self.now);
         if let Some(lock) =
             self.missing_lock(record_key, password, self.admission.is_good).filter(|_| may_race || !is_trusted)
         {

@@ -117,9 +117,9 @@ fn names_with_the_same_password_take_turns() {
 }
 
 #[test]
-fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded() {
+fn the_owner_of_a_name_is_asked_unless_the_password_has_just_succeeded_again() {
     let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
-    assert_eq!([site.bind("foreign", "right"), site.bind("foreign", "right")], ["owner send", "send"]);
+    assert_eq!([(); 3].map(|()| site.bind("foreign", "right")), ["owner send", "owner send", "send"]);
     assert_eq!([site.bind("foreign", "old"), site.bind("foreign", "old")], ["owner send", "remembered"]);
     assert!(site.last.reads_after.is_empty());
 }
