@@ -4,12 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
-use bindproxy_core::decision::step::FlowError;
+use bindproxy_core::decision::step::{FlowError, Slots};
+use bindproxy_core::store::record::RecordKey;
+use bindproxy_core::store::{NameKey, Source};
 use bindproxy_core::time::Tick;
 use bindproxy_status::MemberState;
 
 use super::Gate;
 use super::attempt::Attempt;
+use super::login_slots::{SlotGuard, SlotRequest};
 use super::turn::NoTurn;
 use crate::cluster::peers::{ClusterReport, Peers as _};
 
@@ -20,7 +23,16 @@ pub struct AccountGuard {
 
 impl Gate {
     /// Performs [`super::Step::Lock`].
-    pub async fn lock_account(self: &Arc<Self>, lock: AccountLock, limit: Duration) -> Result<AccountGuard, FlowError> {
+    pub async fn lock_account(
+        self: &Arc<Self>,
+        lock: AccountLock,
+        source: Source,
+        limit: Duration,
+    ) -> Result<AccountGuard, FlowError> {
+        let _place = match lock {
+            AccountLock::Budget(account) => Some(self.place_in_queue(account, source, limit).await?),
+            AccountLock::Password(..) => None,
+        };
         let (name, password) = lock.login();
         let turn = self.take_turn(&name, &password, limit).await.map_err(|no_turn| match no_turn {
             NoTurn::Failed(error) => error,
@@ -33,6 +45,22 @@ impl Gate {
             tokio::time::sleep(pause).await;
         }
         Ok(AccountGuard { _turn: turn })
+    }
+
+    /// Lets one bind of each source queue for an account, so that its owner does not time out behind a flood of guesses.
+    async fn place_in_queue(
+        &self,
+        account: RecordKey,
+        source: Source,
+        limit: Duration,
+    ) -> Result<SlotGuard, FlowError> {
+        let both = u128::from_le_bytes(account.octets()) ^ u128::from(source.tag().0);
+        match self.queue_places.request(Slots { account: RecordKey::Name(NameKey(both.to_le_bytes())), count: 1 }) {
+            SlotRequest::Granted(place, _) => Ok(place),
+            SlotRequest::Queued(queued) => {
+                tokio::time::timeout(limit, queued).await.ok().and_then(Result::ok).ok_or(FlowError::TimedOut)
+            }
+        }
     }
 }
 

@@ -121,7 +121,8 @@ impl Session {
     ) -> Happened {
         let (gate, limit) =
             (self.worker.shared.gate.clone(), self.worker.with_settings(|settings| settings.request_timeout));
-        let mut locking = pin!(async { gate.lock_account(wanted, limit).await.map(|lock| *held = Some(lock)) });
+        let source = self.source;
+        let mut locking = pin!(async { gate.lock_account(wanted, source, limit).await.map(|lock| *held = Some(lock)) });
         if may_keep_read && let Ok(locked) = tokio::time::timeout(FREE_LOCK, &mut locking).await {
             return if locked.is_ok() { Happened::LockedAtOnce } else { Happened::Locked(locked) };
         }

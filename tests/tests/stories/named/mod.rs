@@ -3,6 +3,7 @@
 mod budget;
 mod changes;
 mod counters;
+mod flood;
 mod old_password;
 mod one_record;
 mod openldap;
