@@ -29,12 +29,13 @@ impl Gate {
         source: Source,
         limit: Duration,
     ) -> Result<AccountGuard, FlowError> {
+        let deadline = self.clock.now().after(limit);
         let _place = match lock {
             AccountLock::Budget(account) => Some(self.place_in_queue(account, source, limit).await?),
             AccountLock::Password(..) => None,
         };
-        let (name, password) = lock.login();
-        let turn = self.take_turn(&name, &password, limit).await.map_err(|no_turn| match no_turn {
+        let ((name, password), left) = (lock.login(), self.clock.now().until(deadline));
+        let turn = self.take_turn(&name, &password, left).await.map_err(|no_turn| match no_turn {
             NoTurn::Failed(error) => error,
             NoTurn::Refused(_) => FlowError::TimedOut,
         })?;
