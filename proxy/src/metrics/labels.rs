@@ -1,7 +1,7 @@
 //! The closed sets of label values, which limit the number of series.
 
 use bindproxy_core::decision::ask_owner::LeaseResult;
-use bindproxy_core::decision::forwarded::UnprotectedAttempt;
+use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 /// Defines a metric label whose values are known at compile time.

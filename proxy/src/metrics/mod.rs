@@ -20,7 +20,7 @@ mod upstream;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub use bindproxy_core::decision::forwarded::UnprotectedAttempt;
+pub use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{

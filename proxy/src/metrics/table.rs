@@ -3,7 +3,7 @@
 //! No label may contain a user, a DN, an address or anything derived from a password.
 
 use bindproxy_core::decision::ask_owner::LeaseResult;
-use bindproxy_core::decision::forwarded::UnprotectedAttempt;
+use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 use super::labels::{

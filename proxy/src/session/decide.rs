@@ -78,7 +78,7 @@ impl Session {
                     drop((lock, slot));
                     self.note_spray_evidence(&simple, credential.name, attempt.flow.spray_evidence());
                     self.count_failure(bind, credential, &settlement);
-                    if let Some(sample) = attempt.flow.clock_sample() {
+                    if let Some(sample) = settlement.clock_sample {
                         self.measure_clock(sample);
                     }
                     if let Some((target, address)) = answer.as_ref().and_then(|answer| answer.refused_at.as_ref()) {

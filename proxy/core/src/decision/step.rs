@@ -8,12 +8,13 @@ use bindproxy_config::SoftLockout;
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::ask_owner::Permit;
-use super::forwarded::UnprotectedAttempt;
-use crate::account::AccountId;
+use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
+use crate::account::{AccountId, ClockSample};
 use crate::store::record::RecordKey;
 use crate::store::{
-    BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, StoreEffect, Verdict, VerdictClass,
+    BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, Settled, StoreEffect, Verdict,
+    VerdictClass,
 };
 use crate::time::Tick;
 
@@ -193,6 +194,14 @@ pub struct Settlement {
     pub would_be_refused: Option<bool>,
     /// True if the account was open before the bind, and is locked now.
     pub has_locked: bool,
+    /// The time that the directory has written for the failure, if the reads around it came from one server.
+    pub clock_sample: Option<ClockSample>,
+}
+
+impl Settlement {
+    pub(super) fn unanswered(would_be_refused: Option<bool>) -> Self {
+        Self { answer: None, retention: Retention::Nothing, would_be_refused, has_locked: false, clock_sample: None }
+    }
 }
 
 /// What the driver passes on after each call, in the order of the fields: the other members must have the outcome of a
@@ -203,6 +212,18 @@ pub struct Output<Waiter> {
     pub released: Vec<(Waiter, Release)>,
     /// For the owner of the name, if it has granted the bind.
     pub conclusion: Option<Conclusion>,
+}
+
+impl<Waiter> Output<Waiter> {
+    pub(super) fn add(&mut self, Settled { class: _, conclusion, released, effects }: Settled<Waiter>) {
+        if self.effects.is_empty() {
+            self.effects = effects;
+        } else {
+            self.effects.extend(effects);
+        }
+        self.released = released;
+        self.conclusion = Some(conclusion);
+    }
 }
 
 impl<Waiter> Default for Output<Waiter> {

@@ -13,10 +13,10 @@ use crate::account::{
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
-use crate::decision::forwarded::UnprotectedAttempt;
 use crate::decision::step::{
     Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, SprayCheck, Step,
 };
+use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
 use crate::store::record::{Record, RecordKey, ServerTag};
 use crate::store::sprays::SprayEvidence;
@@ -195,7 +195,7 @@ impl Site {
                 ("send", Some(Happened::Answered(self.answer(password))))
             }
             Step::PassAnswer(settlement) => {
-                self.last.clock_sample = flow.clock_sample();
+                self.last.clock_sample = settlement.clock_sample;
                 (self.last.settlement, self.last.spray_evidence) = (Some(settlement), flow.spray_evidence());
                 ("", None)
             }

@@ -8,8 +8,8 @@ use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{AccountId, AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
 use crate::decision::Found;
-use crate::decision::forwarded::UnprotectedAttempt;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult};
+use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{HashKey, Keys, StoreEffect, StorePolicy, fixture};
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::{Admit, AdmitStep};
+use super::{Stage, Transition};
 use crate::account::PasswordChange;
 use crate::account::decide::SETTLING;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Found, Read};
-use crate::decision::step::Slots;
+use crate::decision::step::{Driver, FlowError, SlotResult, Slots, Step};
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
@@ -18,43 +18,94 @@ pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
 /// The share of a bind that waits until no other one is in flight.
 const ALONE: fn(u32) -> u32 = |_| 1;
 
-impl<W> Admit<'_, W> {
+impl<D: Driver> Transition<'_, D> {
+    /// Only a password that is not good cannot go on without the lock on the budget.
+    pub(super) fn locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
+        if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
+            if !self.flow.admission.is_good {
+                return self.fail(error);
+            }
+            self.flow.admission.is_out_of_turn = true;
+        }
+        self.judge_again()
+    }
+
+    /// Continues with a lock that was free. The read before it still holds if no member has met the account: whoever had
+    /// the lock meanwhile has left something in its record.
+    pub(super) fn locked_at_once(&mut self, read: Option<Box<Read>>) -> Step<D::Ticket> {
+        let is_unmet =
+            self.flow.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
+        match read {
+            Some(read) if is_unmet && !self.cache.is_last_good(&self.flow.credential) => self.judge_read(*read),
+            Some(_) | None => self.judge_again(),
+        }
+    }
+
+    /// The binds that had the slots may have found the password wrong.
+    pub(super) fn slot_taken(&mut self, result: SlotResult) -> Step<D::Ticket> {
+        if result != SlotResult::Alone
+            && let Some(refusal) = self.refuse_if_failed_meanwhile()
+        {
+            return refusal;
+        }
+        if let Some(lease) = &mut self.flow.lease {
+            lease.begin_again(self.now);
+        }
+        self.flow.admission.is_out_of_turn |= result == SlotResult::Missed;
+        if result == SlotResult::AmongOthers
+            && self.driver.accounts().takes_policy_read(&self.flow.credential.name, self.now)
+        {
+            return self.read_before();
+        }
+        self.judge_again()
+    }
+
+    fn judge_again(&mut self) -> Step<D::Ticket> {
+        self.flow.admission.is_last_good = self.cache.is_last_good(&self.flow.credential);
+        self.judge_unread()
+    }
+
     /// Returns the next step while no read holds.
-    pub(super) fn judge_unread(&mut self) -> AdmitStep {
-        let (name, is_last_good) = (self.credential.name, self.admission.is_last_good);
-        let record_key = match self.admission.record_key {
+    pub(super) fn judge_unread(&mut self) -> Step<D::Ticket> {
+        let (name, is_last_good) = (self.flow.credential.name, self.flow.admission.is_last_good);
+        let record_key = match self.flow.admission.record_key {
             Some((record_key, _)) => record_key,
-            None => match self.cache.record_of(self.credential) {
+            None => match self.cache.record_of(&self.flow.credential) {
                 Some((record_key, record)) if is_last_good && self.is_usual(&record) => {
                     return self.send_good(record_key);
                 }
                 Some((record_key, _)) => record_key,
                 None if is_last_good => return self.send_good(RecordKey::Name(name)),
-                None => match self.accounts.id(&name) {
+                None => match self.driver.accounts().id(&name) {
                     Some(account) => RecordKey::Account(account),
-                    None => return AdmitStep::Read,
+                    None => return self.read_before(),
                 },
             },
         };
         let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
-        self.admission.is_good = self.is_known_good(&record, password, record.last_version());
-        let is_trusted = self.admission.is_good && is_last_good;
+        self.flow.admission.is_good = self.is_known_good(&record, password, record.last_version());
+        let is_trusted = self.flow.admission.is_good && is_last_good;
         // After a change, the former password would otherwise fail under all of its names at the same moment.
         let may_race =
-            self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(self.credential, self.now);
+            self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(&self.flow.credential, self.now);
         if let Some(lock) =
-            self.missing_lock(record_key, password, self.admission.is_good).filter(|_| may_race || !is_trusted)
+            self.missing_lock(record_key, password, self.flow.admission.is_good).filter(|_| may_race || !is_trusted)
         {
             return self.wait_for(lock, Duration::ZERO);
         }
-        if is_trusted && (self.protection.enforced_soft_lockout().is_none() || record.has_no_attempts_since_success()) {
+        if is_trusted && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        self.admission.is_good.then(|| self.take_slot(record_key, ALONE)).flatten().unwrap_or(AdmitStep::Read)
+        self.flow
+            .admission
+            .is_good
+            .then(|| self.take_slot(record_key, ALONE))
+            .flatten()
+            .unwrap_or_else(|| self.read_before())
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
-        record.logins().any(|name| !self.credential.name_keys().has(name))
+        record.logins().any(|name| !self.flow.credential.name_keys().has(name))
     }
 
     /// Returns true if the last good password of the name needs no look at the record.
@@ -65,15 +116,15 @@ impl<W> Admit<'_, W> {
     }
 
     /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
-    fn send_good(&mut self, record_key: RecordKey) -> AdmitStep {
-        self.admission.is_good = true;
-        let members = self.members;
-        if self.admission.slots.is_none()
-            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / members())
+    fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
+        self.flow.admission.is_good = true;
+        let driver = self.driver;
+        if self.flow.admission.slots.is_none()
+            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / driver.members())
         {
             return step;
         }
-        AdmitStep::Send(self.forwarded(None))
+        self.send(self.forwarded(None), None)
     }
 
     /// Returns what the bind has to wait for, so that the read still holds when it is sent.
@@ -83,17 +134,17 @@ impl<W> Admit<'_, W> {
         record: &Record,
         password: PasswordTags,
         read: &Read,
-    ) -> Option<AdmitStep> {
-        let (is_good, has_soft_lockout) = (self.admission.is_good, self.protection.enforced_soft_lockout().is_some());
+    ) -> Option<Step<D::Ticket>> {
+        let (is_good, has_soft_lockout) = (self.flow.admission.is_good, self.has_soft_lockout());
         if matches!(read.found, Found::Late | Found::Unreadable) && (is_good || !has_soft_lockout) {
             return None;
         }
         if matches!(read.found, Found::Late) {
-            return Some(AdmitStep::Busy);
+            return Some(self.fail(FlowError::FailuresUnknown));
         }
-        let is_safe = is_good && !self.may_lock_beside(record, read, (self.members)());
+        let is_safe = is_good && !self.may_lock_beside(record, read, self.driver.members());
         // A name that logged in last with this password has taken its turn with the other names before the read.
-        let is_trusted = is_safe && self.admission.is_last_good;
+        let is_trusted = is_safe && self.flow.admission.is_last_good;
         if let Some(lock) = self.missing_lock(record_key, password, is_safe).filter(|_| !is_trusted) {
             return Some(self.wait_for(lock, Duration::ZERO));
         }
@@ -101,7 +152,7 @@ impl<W> Admit<'_, W> {
             return self.take_slot(record_key, ALONE);
         }
         let after = self.pause_for_change(read).max(self.pause_for_logins(record, password));
-        if let Some(lock) = self.admission.lock.filter(|_| !after.is_zero()) {
+        if let Some(lock) = self.flow.admission.lock.filter(|_| !after.is_zero()) {
             return Some(self.wait_for(lock, after));
         }
         // The slots tell when the logins from before a change have ended at this member.
@@ -111,14 +162,14 @@ impl<W> Admit<'_, W> {
     /// A second change within the second of the last one would not show, and leave a password good whose failure can lock.
     /// A change that is not dated yet would make the new password look like the former one.
     fn pause_for_change(&mut self, read: &Read) -> Duration {
-        let (Some(state), Some(_)) = (read.state(), self.protection.enforced_soft_lockout()) else {
+        let (Some(state), Some(_)) = (read.state(), self.flow.protection.enforced_soft_lockout()) else {
             return Duration::ZERO;
         };
         let dated = if let PasswordChange::Password(changed) = state.changed { Some(changed) } else { None };
         // A job may write to the entry all the time, which must not keep its owner out.
-        let written = state.last_write.filter(|_| self.admission.locks_taken < MAX_LOCKS);
+        let written = state.last_write.filter(|_| self.flow.admission.locks_taken < MAX_LOCKS);
         let Some(changed) = dated.max(written) else { return Duration::ZERO };
-        let has_waited = self.admission.settled.replace(state.password_version) == Some(state.password_version);
+        let has_waited = self.flow.admission.settled.replace(state.password_version) == Some(state.password_version);
         if has_waited || !state.directory.dates_changes_by_the_second() {
             return Duration::ZERO;
         }
@@ -129,15 +180,15 @@ impl<W> Admit<'_, W> {
     /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment.
     fn pause_for_logins(&mut self, record: &Record, password: PasswordTags) -> Duration {
         let Some(noted_at) = record.changed_since_login() else { return Duration::ZERO };
-        let may_have_raced = match self.protection.enforced_soft_lockout() {
-            Some(_) => (self.members)() > 1,
+        let may_have_raced = match self.flow.protection.enforced_soft_lockout() {
+            Some(_) => self.driver.members() > 1,
             None => record.good_password(password).is_some(),
         };
-        if !may_have_raced || self.admission.has_waited_for_logins {
+        if !may_have_raced || self.flow.admission.has_waited_for_logins {
             return Duration::ZERO;
         }
         let pause = self.now.until(noted_at.after(LOGIN_ENDS)).min(LOGIN_ENDS);
-        self.admission.has_waited_for_logins = !pause.is_zero();
+        self.flow.admission.has_waited_for_logins = !pause.is_zero();
         pause
     }
 
@@ -154,37 +205,38 @@ impl<W> Admit<'_, W> {
 
     /// Returns the lock that the bind needs and does not have. `is_safe`: its failure is not expected, or cannot lock.
     fn missing_lock(&self, record_key: RecordKey, password: PasswordTags, is_safe: bool) -> Option<AccountLock> {
-        let needed = if self.protection.enforced_soft_lockout().is_some() && !is_safe {
+        let needed = if self.has_soft_lockout() && !is_safe {
             AccountLock::Budget(record_key)
-        } else if self.protection.is_shadow || record_key.account().is_none() {
+        } else if self.flow.protection.is_shadow || record_key.account().is_none() {
             return None;
         } else {
             AccountLock::Password(record_key, password.current)
         };
-        let has_it = [Some(needed), Some(AccountLock::Budget(record_key))].contains(&self.admission.lock);
+        let has_it = [Some(needed), Some(AccountLock::Budget(record_key))].contains(&self.flow.admission.lock);
         (!has_it).then_some(needed)
     }
 
-    fn wait_for(&mut self, lock: AccountLock, after: Duration) -> AdmitStep {
-        (self.admission.lock, self.admission.slots) = (Some(lock), None);
-        self.admission.locks_taken += 1;
-        if self.admission.locks_taken > MAX_LOCKS {
-            AdmitStep::Busy
-        } else {
-            AdmitStep::Lock { lock, after, read: None }
+    fn wait_for(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
+        (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
+        self.flow.admission.locks_taken += 1;
+        if self.flow.admission.locks_taken > MAX_LOCKS {
+            return self.fail(FlowError::FailuresUnknown);
         }
+        self.flow.stage = Stage::Locking(None);
+        Step::Lock { lock, after }
     }
 
     /// Returns the step if the bind lacks a slot. `share` gets the threshold; until that is read, there is one slot.
-    fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<AdmitStep> {
-        if self.protection.enforced_soft_lockout().is_none() || self.admission.is_out_of_turn {
+    fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Step<D::Ticket>> {
+        if !self.has_soft_lockout() || self.flow.admission.is_out_of_turn {
             return None;
         }
-        let last_read = self.accounts.last_read(&self.credential.name);
+        let last_read = self.driver.accounts().last_read(&self.flow.credential.name);
         let count = last_read.map_or(1, |read| read.threshold.map_or(u32::MAX, share).max(1));
-        if self.admission.slots.is_some_and(|held| held.count <= count) {
+        if self.flow.admission.slots.is_some_and(|held| held.count <= count) {
             return None;
         }
-        Some(AdmitStep::TakeSlot(*self.admission.slots.insert(Slots { account, count })))
+        self.flow.stage = Stage::TakingSlot;
+        Some(Step::TakeSlot(*self.flow.admission.slots.insert(Slots { account, count })))
     }
 }

@@ -1,0 +1,206 @@
+//! Enters what reads and answers have shown into the record of the account.
+
+use std::sync::Arc;
+
+use super::{Forwarded, Transition};
+use crate::account::decide::{self, Refused};
+use crate::account::{AccountState, PasswordVersion};
+use crate::decision::accounts::Read;
+use crate::decision::step::Driver;
+use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey, Validity};
+use crate::store::{PasswordTags, StoreEffect, VerdictClass};
+use crate::time::Tick;
+
+/// A bind that the directory has answered.
+pub(super) struct Answered<'a> {
+    pub(super) sent: &'a Forwarded,
+    /// The read that followed a refusal.
+    pub(super) after: Option<&'a Read>,
+    /// Set if that read has found the account.
+    pub(super) refused: Option<Refused<'a>>,
+}
+
+type Events = Vec<(EventKind, Tick)>;
+
+/// The record that an answer goes into.
+struct Subject {
+    record_key: RecordKey,
+    record: Arc<Record>,
+    password: PasswordTags,
+}
+
+impl<D: Driver> Transition<'_, D> {
+    /// Marks the failures that this server's counter includes, so that they stop counting when it is reset.
+    pub(super) fn note_shown_failures(&mut self, record_key: RecordKey, read: &Read) {
+        let Some(counter) = read.state().and_then(|state| state.failures) else { return };
+        let is_shown =
+            |(_, wrong): &(Tick, FailedAttempt)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
+        let shown: Vec<_> = self.cache.record(record_key).failures().filter(is_shown).collect();
+        for (at, wrong) in shown {
+            let shown = FailedAttempt { shown_by: Some(read.server), ..wrong };
+            self.add_event(record_key, EventKind::Failed(shown), at);
+        }
+    }
+
+    /// Records a change of the password, so that binds with the former one take the account lock at all members.
+    pub(super) fn note_change(&mut self, record_key: RecordKey, read: &Read) {
+        let Some(version) = read.state().map(|state| state.password_version) else { return };
+        let known =
+            Some(self.cache.record(record_key)).and_then(|record| record.last_success().zip(record.last_version()));
+        if let Some((succeeded_at, _)) = known.filter(|(_, known)| *known != version) {
+            // The member that has seen the success may have a clock that is ahead.
+            let at = self.now.max(succeeded_at.next());
+            self.add_event(record_key, EventKind::Changed(version), at);
+        }
+    }
+
+    /// `effects` has what the cache made of the answer for the name, and gets those for the account.
+    pub(super) fn record_answer(&self, answered: &Answered<'_>, class: VerdictClass, effects: &mut Vec<StoreEffect>) {
+        let Some(subject) = self.subject(answered, class) else { return };
+        let (cache, credential, Answered { sent, after, .. }) = (self.cache, &self.flow.credential, answered);
+        let events = if class.is_right() {
+            self.success_events(sent, &subject)
+        } else {
+            self.failure_events(answered, &subject, effects)
+        };
+        let Subject { record_key, record, password } = subject;
+        if class.is_right() && record.failure(password).is_some() {
+            let others = record.names().filter(|name| !credential.name_keys().has(*name));
+            effects.extend(others.map(|name| cache.end_failures(&name, sent.at)));
+        }
+        // A record that somebody holds is copied when it changes.
+        drop(record);
+        effects.extend(events.into_iter().filter_map(|(kind, at)| cache.add_event(record_key, kind, at)));
+        if let Some(state) = after.and_then(Read::state).or(sent.state()).filter(|_| class.is_wrong()) {
+            effects.extend(cache.link_names(credential.name, state, self.now));
+        }
+        if let Some(after) = after {
+            self.driver.accounts().note(cache, credential.name, after, self.now);
+        }
+    }
+
+    fn subject(&self, Answered { sent, after, .. }: &Answered<'_>, class: VerdictClass) -> Option<Subject> {
+        let (credential, selected) = (&self.flow.credential, self.flow.admission.record_key.map(|(key, _)| key));
+        let is_news = class.is_wrong() || (class.is_right() && selected.is_some());
+        if !is_news || !self.flow.protection.reads_accounts() {
+            return None;
+        }
+        // A name belongs to an account only while the directory says so.
+        let read = after.and_then(|read| read.record_key(credential.name));
+        let record_key = read.or(selected).or_else(|| Some(self.cache.record_of(credential)?.0))?;
+        let record = self.cache.record(record_key);
+        // Only the soft lockout needs the record of a name.
+        let is_needed =
+            record_key.account().is_some() || sent.spent.is_some() || !record.has_no_attempts_since_success();
+        is_needed.then(|| Subject { record_key, record, password: self.cache.password_tags(record_key, self.secret()) })
+    }
+
+    fn success_events(&self, sent: &Forwarded, Subject { record_key, record, password }: &Subject) -> Events {
+        let read = sent.state().map(|state| state.password_version);
+        let known = record.good_password(*password);
+        if read.is_none()
+            && known.is_some()
+            && record.has_no_attempts_since_success()
+            && record.logins().any(|name| name == self.flow.credential.name)
+        {
+            return Vec::new();
+        }
+        let failed = record.failure(*password);
+        if self.flow.admission.is_good && failed.is_some() {
+            // It has failed while this bind was in flight, which may have reached the directory just before a change.
+            return Vec::new();
+        }
+        // A failure of another password that was answered meanwhile may have come after it, and must keep counting.
+        let at = sent.at.max(failed.map_or(Tick(0), |(at, _)| at)).next();
+        let version = read.or_else(|| known?.version);
+        let mut events = vec![(EventKind::Succeeded { password: password.current, version }, at)];
+        if matches!(record_key, RecordKey::Account(_)) {
+            events.push((EventKind::LoggedInAs(self.flow.credential.name), at));
+        }
+        let was_tied = |(_, wrong): (Tick, FailedAttempt)| {
+            wrong.validity == Validity::UntilChange && wrong.presented.version == read
+        };
+        events.extend(
+            read.filter(|_| failed.is_some_and(was_tied)).map(|version| (EventKind::ChangedUnseen(version), at)),
+        );
+        events
+    }
+
+    fn failure_events(&self, answered: &Answered<'_>, subject: &Subject, learned: &[StoreEffect]) -> Events {
+        let (&Answered { sent, after, refused }, Subject { record, password, .. }) = (answered, subject);
+        let state = refused.map(|refused| refused.after).or(sent.state());
+        let version = state.map(|state| state.password_version);
+        let was_counted = refused.is_some_and(|refused| refused.was_counted());
+        let is_former = refused.is_some_and(|refused| refused.is_former());
+        let earlier = record.failure(*password);
+        let is_stale = sent.is_stale || is_former || earlier.is_some_and(|(_, it)| it.presented.is_stale);
+        let source = self.flow.source.tag();
+        let mut failed = FailedAttempt {
+            presented: PresentedPassword { password: password.current, source, version, is_stale },
+            validity: Validity::ThisNameOnly,
+            until: self.now,
+            level: 0,
+            spent: spent_with(sent, refused),
+            shown_by: after.map(|after| after.server).filter(|_| was_counted),
+        };
+        let learned = learned.iter().find_map(|effect| match effect {
+            StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),
+            _ => None,
+        });
+        let equal = earlier.filter(|(at, it)| *at >= sent.at && it.presented.version == version);
+        if let Some((_, equal)) = equal.filter(|(_, equal)| equal.validity != Validity::ThisNameOnly) {
+            // An equal bind was in flight too, and has said all about the password.
+            failed = FailedAttempt { spent: failed.spent.max(equal.spent), shown_by: failed.shown_by, ..equal };
+        } else if let Some((ttl, level, tied_to)) = learned {
+            let validity = validity(state, tied_to, was_counted, is_former);
+            failed = FailedAttempt { validity, until: self.now.after(ttl), level, ..failed };
+        } else if is_former {
+            // A success that was in flight beside it has kept the failure from its name. The change says which was first.
+            failed.validity = Validity::Settling;
+        }
+        // A success that was sent in the same tick must not look like the later one.
+        let at = self.now.max(record.last_success().map_or(Tick(0), Tick::next));
+        let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(subject, state, at));
+        // The next password must wait for the logins in flight, also if only this read shows the change.
+        let has_logins = is_former || record.last_success().is_some();
+        let changed = version.filter(|_| has_logins && record.last_version() != version).map(EventKind::Changed);
+        unseen.into_iter().chain(changed.map(|kind| (kind, at))).chain([(EventKind::Failed(failed), at)]).collect()
+    }
+}
+
+/// Returns the failures of the account with this one, or 0 if the directory is known not to have counted it.
+fn spent_with(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
+    let was_cleared = |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
+    let own_count = sent.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
+    let Some((refused, counter)) = refused.and_then(|it| Some((it, it.after.failures?))) else { return own_count };
+    if refused.after.directory.spares_former_password() && !refused.was_counted() { 0 } else { own_count.max(counter) }
+}
+
+/// Returns for how long a failure holds under the other names. `tied_to` is the version that its own name has for it.
+fn validity(
+    state: Option<&AccountState>,
+    tied_to: Option<PasswordVersion>,
+    was_counted: bool,
+    is_former: bool,
+) -> Validity {
+    let Some(state) = state else { return Validity::ForTtl };
+    if state.directory.refuses_names_like_passwords() && !was_counted && !is_former {
+        return Validity::ThisNameOnly;
+    }
+    if tied_to == Some(state.password_version) {
+        return Validity::UntilChange;
+    }
+    if is_former && decide::is_settling(state) { Validity::Settling } else { Validity::ForTtl }
+}
+
+/// Returns the change that a password shows by failing under the version under which it was good. If another one has
+/// succeeded since, the change came before that, and leaves the other one good.
+fn unseen_change(subject: &Subject, state: &AccountState, failed_at: Tick) -> Option<(EventKind, Tick)> {
+    let (record, version) = (&subject.record, state.password_version);
+    let good = record.good_password(subject.password).filter(|good| good.version == Some(version))?;
+    if state.directory.spares_former_password() || record.failures_forgotten_at() >= Some(good.at) {
+        return None;
+    }
+    let followed_at = record.last_success().filter(|at| *at > good.at);
+    Some((EventKind::ChangedUnseen(version), followed_at.unwrap_or(failed_at)))
+}

@@ -1,0 +1,112 @@
+//! What the directory's answer says about the password, and for how long the name remembers it.
+
+use std::time::Duration;
+
+use bindproxy_codec::code;
+
+use super::events::Answered;
+use super::{Forwarded, Transition};
+use crate::account::decide::{Refused, Retention, WasRight};
+use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
+use crate::decision::accounts::{Found, Read};
+use crate::decision::ask_owner::RETRY_PAUSE;
+use crate::decision::step::{Driver, FlowError, Settlement, Step};
+use crate::store::sprays::SprayEvidence;
+use crate::store::{Outcome, Verdict, VerdictClass};
+
+const MAX_READS_AFTER: u32 = 3;
+
+impl Forwarded {
+    /// Returns the pause before the account is read once more, after so many `reads`: the soft lockout waits a moment for a
+    /// plugin that counts after the answer. Until it has seen the failure, it cannot tell an unlock from a late count.
+    pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: u32) -> Option<Duration> {
+        let (before, after) = (self.state()?, after?.state()?);
+        let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
+        let may_come = self.spent.is_some() && after.directory.counts_late() && reads < MAX_READS_AFTER;
+        (is_missing && may_come).then(|| RETRY_PAUSE * reads)
+    }
+
+    /// Returns true if the account was open before the bind, and is locked now.
+    fn has_locked(&self, after: Option<&Read>) -> bool {
+        let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
+        is_locked(self.state()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
+    }
+}
+
+impl<D: Driver> Transition<'_, D> {
+    /// Returns true if the account must be read again, on the connection that has brought this answer.
+    pub(super) fn needs_read(&self, sent: &Forwarded, verdict: &Verdict) -> bool {
+        let is_readable = match sent.before.as_ref().map(|before| &before.found) {
+            Some(Found::Account(_)) => true,
+            Some(Found::Nobody | Found::Unreadable) => false,
+            Some(Found::Late) | None => self.flow.admission.is_last_good || self.flow.admission.is_good,
+        };
+        self.flow.protection.reads_accounts() && verdict.code() == code::INVALID_CREDENTIALS && is_readable
+    }
+
+    /// Records the directory's answer for the name and for its account. `after` is the read that followed a refusal.
+    pub(super) fn learn(&mut self, sent: &Forwarded, outcome: Outcome, after: Option<&Read>) -> Step<D::Ticket> {
+        self.rehash();
+        let Some(mut lease) = self.flow.lease.take() else { return Step::Fail(FlowError::NoDirectory) };
+        lease.inspect(self.driver.request().password);
+        let refused = after.and_then(|after| self.refused(sent, after));
+        let retention = self.retention(after.or(sent.before.as_deref()), refused);
+        let code = match &outcome {
+            Outcome::Verdict { verdict, upstream: _ } => Some(verdict.code()),
+            Outcome::Fault => None,
+        };
+        let mut settled = self.cache.settle_by_state(lease, outcome, retention, self.now);
+        let class = settled.class;
+        if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
+            // An equal bind was on its way, and its failure is recorded. `Enforce` would have waited for its answer.
+            self.flow.would_be_refused = self.flow.would_be_refused.map(|_| true);
+        }
+        if let Some(class) = class {
+            self.record_answer(&Answered { sent, after, refused }, class, &mut settled.effects);
+            self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(sent, class));
+        }
+        self.out.add(settled);
+        Step::PassAnswer(*self.out.settlement.insert(Settlement {
+            answer: code.zip(class),
+            retention,
+            would_be_refused: self.flow.would_be_refused,
+            has_locked: sent.has_locked(after),
+            clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
+        }))
+    }
+
+    fn refused<'r>(&self, sent: &'r Forwarded, after: &'r Read) -> Option<Refused<'r>> {
+        let before = sent.before.as_ref().filter(|before| before.server == after.server).and_then(|it| it.state());
+        let (record_key, after) = (after.record_key(self.flow.credential.name)?, after.state()?);
+        let (record, password) = (self.cache.record(record_key), self.cache.password_tags(record_key, self.secret()));
+        let was_right = match record.good_password(password) {
+            Some(right) => WasRight::Yes(right.version),
+            None if self.flow.admission.is_last_good && record.failure(password).is_none() => WasRight::Yes(None),
+            None => WasRight::No,
+        };
+        let is_change_settled = self.flow.admission.settled == Some(after.password_version);
+        Some(Refused { before, after, elapsed: self.now.since(sent.at), was_right, is_change_settled })
+    }
+
+    /// Returns for how long the name remembers the password, if it was wrong.
+    fn retention(&self, last_read: Option<&Read>, refused: Option<Refused<'_>>) -> Retention {
+        // A failure that `Enforce` would have answered itself teaches nothing, or each repetition would raise its TTL.
+        if self.flow.would_be_refused == Some(true) {
+            return Retention::Nothing;
+        }
+        if last_read.is_some_and(|read| matches!(read.found, Found::Nobody)) {
+            return Retention::ForTtl(PasswordVersion::NO_ACCOUNT);
+        }
+        refused.map_or(Retention::AsWithoutState, |refused| refused.retention())
+    }
+
+    fn spray_evidence(&self, sent: &Forwarded, class: VerdictClass) -> Option<SprayEvidence> {
+        match class {
+            VerdictClass::Success | VerdictClass::PasswordWasRight => Some(SprayEvidence::Right),
+            VerdictClass::NotAboutPassword => None,
+            VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
+                self.as_guess(sent.state().is_some_and(|state| state.lock.is_in_force()))
+            }
+        }
+    }
+}

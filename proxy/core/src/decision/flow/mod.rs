@@ -1,0 +1,277 @@
+//! Takes a bind from its first lookup to what is learned from the directory's answer.
+//!
+//! A flow is told what happened and returns the next [`Step`]. Clients' binds, the logins of the reading account, the
+//! locks on accounts, the simulation and the exhaustive check all take this path:
+//!
+//! ```text
+//! look up ── remembered ──────────────────────────────────────────► refuse
+//!    ├─ an equal bind is under way: await it ─────────────────────► refuse, or go on
+//!    ├─ remembered, but the account may have changed: read ───────► refuse, or go on
+//!    ▼
+//! ask the owner ──► admit (lock, slot, read) ──► send ──► read ──► learn ► pass the answer
+//! ```
+
+mod admit;
+mod events;
+mod learn;
+mod lookup;
+mod turns;
+
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use self::turns::LOGIN_ENDS;
+use super::account_lock::AccountLock;
+use super::accounts::Read;
+use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Slots, Step};
+use crate::account::{AccountId, AccountState, PasswordVersion};
+use crate::store::record::{EventKind, RecordKey};
+use crate::store::sprays::SprayEvidence;
+use crate::store::{BindCache, CachedFailure, Conclusion, Credential, Lease, Outcome, PasswordTags, Source, Verdict};
+use crate::time::Tick;
+
+/// One bind that the store could not answer at once. It must reach its last step, or be [abandoned](Self::abandon).
+#[cfg_attr(test, derive(Clone))]
+pub struct Flow {
+    credential: Credential,
+    source: Source,
+    protection: Protection,
+    admission: Admission,
+    /// Only in shadow mode does a flow begin for a password that the store has an answer to.
+    was_remembered: bool,
+    /// In shadow mode, whether `Enforce` would have kept the bind from the directory.
+    would_be_refused: Option<bool>,
+    /// Equal binds wait while the flow has it.
+    lease: Option<Lease>,
+    spray_evidence: Option<SprayEvidence>,
+    stage: Stage,
+}
+
+/// What is known about a bind between two steps.
+#[derive(Clone, Debug, Default)]
+struct Admission {
+    is_last_good: bool,
+    /// True if the password was good at the last look. It is then sent even without a lock or a read.
+    is_good: bool,
+    is_account_locked: bool,
+    /// `None` for the usual login, whose success changes no record.
+    record_key: Option<(RecordKey, PasswordTags)>,
+    lock: Option<AccountLock>,
+    locks_taken: u32,
+    slots: Option<Slots>,
+    /// True if the bind has given up waiting for the others of its account.
+    is_out_of_turn: bool,
+    has_waited_for_logins: bool,
+    /// The version that no later change can share, because the bind has waited for that where it must.
+    settled: Option<PasswordVersion>,
+}
+
+#[cfg_attr(test, derive(Clone))]
+enum Stage {
+    AwaitingEqual,
+    Rechecking(CachedFailure),
+    AskingOwner,
+    /// With the read that has led to the lock, if it shows no failure.
+    Locking(Option<Box<Read>>),
+    TakingSlot,
+    ReadingBefore,
+    Sent(Forwarded),
+    ReadingAfter {
+        sent: Forwarded,
+        verdict: Verdict,
+        upstream: Arc<str>,
+        reads: u32,
+    },
+    Ended,
+}
+
+/// A bind on its way to the directory.
+#[cfg_attr(test, derive(Clone))]
+struct Forwarded {
+    at: Tick,
+    before: Option<Box<Read>>,
+    /// The failures before this attempt. Set if the soft lockout has counted them.
+    spent: Option<u32>,
+    is_stale: bool,
+}
+
+impl Forwarded {
+    fn state(&self) -> Option<&AccountState> {
+        self.before.as_ref()?.state()
+    }
+}
+
+/// A flow between two steps. Each file of this folder has the methods for one part of the way.
+struct Transition<'a, D: Driver> {
+    flow: &'a mut Flow,
+    driver: &'a D,
+    cache: &'a BindCache<D::Waiter>,
+    now: Tick,
+    out: &'a mut Output<D::Waiter>,
+}
+
+/// The result of the first lookup.
+pub enum Begun<Ticket> {
+    /// The same password has failed for this name, and this was the answer.
+    Remembered(Arc<Verdict>),
+    Open(Box<Flow>, Step<Ticket>),
+}
+
+impl Flow {
+    /// Takes the result of the last step, and returns the next one.
+    pub fn advance<D: Driver>(
+        &mut self,
+        driver: &D,
+        happened: Happened,
+        out: &mut Output<D::Waiter>,
+    ) -> Step<D::Ticket> {
+        let stage = mem::replace(&mut self.stage, Stage::Ended);
+        let mut bind = Transition { flow: self, driver, cache: driver.cache(), now: driver.now(), out };
+        match (stage, happened) {
+            (Stage::AwaitingEqual, Happened::Released(release)) => bind.released(release),
+            (Stage::Rechecking(remembered), Happened::Read(read)) => bind.rechecked(remembered, read.as_ref()),
+            (Stage::AskingOwner, Happened::OwnerAnswered(permit)) => bind.owner_answered(permit),
+            (Stage::Locking(_), Happened::Locked(result)) => bind.locked(result),
+            (Stage::Locking(read), Happened::LockedAtOnce) => bind.locked_at_once(read),
+            (Stage::TakingSlot, Happened::Slot(result)) => bind.slot_taken(result),
+            (Stage::ReadingBefore, Happened::Read(Some(read))) => bind.judge_read(read),
+            (Stage::Sent(sent), Happened::Answered(Outcome::Verdict { verdict, upstream }))
+                if bind.needs_read(&sent, &verdict) =>
+            {
+                bind.read(Stage::ReadingAfter { sent, verdict, upstream, reads: 1 }, Duration::ZERO)
+            }
+            (Stage::Sent(sent), Happened::Answered(outcome)) => bind.learn(&sent, outcome, None),
+            (Stage::ReadingAfter { sent, verdict, upstream, reads }, Happened::Read(read)) => {
+                match sent.pause_for_count(read.as_ref(), reads) {
+                    Some(pause) => bind.read(Stage::ReadingAfter { sent, verdict, upstream, reads: reads + 1 }, pause),
+                    None => bind.learn(&sent, Outcome::Verdict { verdict, upstream }, read.as_ref()),
+                }
+            }
+            // The read before the bind had no connection, or the driver has reported the result of another step.
+            (_, _) => bind.fail(FlowError::NoDirectory),
+        }
+    }
+
+    /// Ends the flow as after a transport error, so that the next equal bind gets its turn. Does nothing after its end.
+    pub fn abandon<W>(&mut self, cache: &BindCache<W>, now: Tick, out: &mut Output<W>) {
+        self.stage = Stage::Ended;
+        let Some(lease) = self.lease.take() else { return };
+        out.settlement = Some(Settlement::unanswered(self.would_be_refused));
+        out.add(cache.settle(lease, Outcome::Fault, now));
+    }
+
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        matches!(self.stage, Stage::Ended) && self.lease.is_none()
+    }
+
+    #[must_use]
+    pub fn credential(&self) -> &Credential {
+        &self.credential
+    }
+
+    #[must_use]
+    pub fn was_remembered(&self) -> bool {
+        self.was_remembered
+    }
+
+    /// Returns what the bind has shown about its password, once the flow has ended.
+    #[must_use]
+    pub fn spray_evidence(&self) -> Option<SprayEvidence> {
+        self.spray_evidence
+    }
+
+    /// Returns the account whose attempts must all go to one server, where no server sees the failures at the others.
+    #[must_use]
+    pub fn counted_account(&self) -> Option<AccountId> {
+        self.protection.enforced_soft_lockout().and(self.account())
+    }
+
+    fn account(&self) -> Option<AccountId> {
+        self.admission.record_key?.0.account()
+    }
+}
+
+impl<D: Driver> Transition<'_, D> {
+    fn secret(&self) -> &[u8] {
+        self.driver.request().secret
+    }
+
+    fn has_soft_lockout(&self) -> bool {
+        self.flow.protection.enforced_soft_lockout().is_some()
+    }
+
+    /// A record that the caller still holds is copied for this.
+    fn add_event(&mut self, record_key: RecordKey, kind: EventKind, at: Tick) {
+        self.out.effects.extend(self.cache.add_event(record_key, kind, at));
+    }
+
+    fn read(&mut self, stage: Stage, after: Duration) -> Step<D::Ticket> {
+        let is_unsent_login = self.flow.admission.is_good && matches!(stage, Stage::ReadingBefore);
+        self.flow.stage = stage;
+        Step::Read { after, is_needed: self.has_soft_lockout() && !is_unsent_login }
+    }
+
+    fn read_before(&mut self) -> Step<D::Ticket> {
+        self.read(Stage::ReadingBefore, Duration::ZERO)
+    }
+
+    /// Returns true if the hashing key has changed since the bind began.
+    fn rehash(&mut self) -> bool {
+        let (cache, request, Some(lease)) = (self.cache, self.driver.request(), &mut self.flow.lease) else {
+            return false;
+        };
+        let has_changed = cache.rehash(lease, || Some(cache.credential(request.version, request.name, request.secret)));
+        self.flow.credential = *lease.credential();
+        has_changed
+    }
+
+    /// A password that was right for the name before is no guess: a whole class may have had it. A locked account may
+    /// refuse every password.
+    fn as_guess(&self, is_account_locked: bool) -> Option<SprayEvidence> {
+        let counts = !is_account_locked && !self.cache.was_right(&self.flow.credential);
+        counts.then(|| SprayEvidence::Guess(self.flow.account()))
+    }
+
+    /// Ends the flow if an equal bind has failed while this one waited.
+    fn refuse_if_failed_meanwhile(&mut self) -> Option<Step<D::Ticket>> {
+        let verdict = self.cache.stored_verdict(&self.flow.credential, self.now)?;
+        Some(self.refuse(verdict, RefusalReason::Coalesced))
+    }
+
+    /// Ends the flow with an answer that equal binds get too.
+    fn refuse(&mut self, verdict: Arc<Verdict>, reason: RefusalReason) -> Step<D::Ticket> {
+        self.flow.stage = Stage::Ended;
+        if let Some(lease) = self.flow.lease.take() {
+            self.out.add(self.cache.conclude(lease, Conclusion::Verdict(Arc::clone(&verdict)), self.now));
+        }
+        if matches!(reason, RefusalReason::HeldBack { .. } | RefusalReason::NoAccount) {
+            self.flow.spray_evidence =
+                self.driver.sprays().and_then(|_| self.as_guess(self.flow.admission.is_account_locked));
+        }
+        Step::Refuse { verdict, reason }
+    }
+
+    fn fail(&mut self, error: FlowError) -> Step<D::Ticket> {
+        self.flow.abandon(self.cache, self.now, self.out);
+        Step::Fail(error)
+    }
+}
+
+#[cfg(test)]
+impl Flow {
+    /// Returns what tells two flows of one login apart.
+    pub(super) fn progress(&self) -> impl std::hash::Hash {
+        let sent = match &self.stage {
+            Stage::Sent(sent) | Stage::ReadingAfter { sent, .. } => Some(sent),
+            _ => None,
+        };
+        let kept = if let Stage::Locking(read) = &self.stage { read.as_ref() } else { None };
+        let before = kept.or(sent.and_then(|sent| sent.before.as_ref())).and_then(|read| read.state());
+        let before = before.map(|it| (it.password_version, it.failures));
+        let lease = self.lease.as_ref().map(Lease::is_shared);
+        let known = (mem::discriminant(&self.stage), format!("{:?}", self.admission), lease, before);
+        (known, sent.map(|sent| sent.spent))
+    }
+}

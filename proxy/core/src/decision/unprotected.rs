@@ -1,0 +1,43 @@
+//! Where the soft lockout cannot keep its promise, it says why.
+
+use super::accounts::{Found, Read};
+use crate::account::{AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
+
+/// The reason why the soft lockout could not make sure that a forwarded password locks nobody.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum UnprotectedAttempt {
+    /// No account was found for the name.
+    UnresolvedName,
+    /// The account could not be read at all.
+    Unreadable,
+    HiddenCounter,
+    HiddenLock,
+    HiddenChange,
+    UnknownPolicy,
+    /// A login got no slot in time.
+    TooManyLogins,
+    /// One failure may lock the account: the password is good but could have been changed unnoticed, or the counter is
+    /// low only by a clock that nothing has confirmed.
+    LastAttempt,
+}
+
+impl UnprotectedAttempt {
+    /// Returns the reason why the soft lockout cannot be sure about this account.
+    pub(super) fn of_read(read: &Read) -> Option<Self> {
+        match &read.found {
+            Found::Nobody => Some(Self::UnresolvedName),
+            Found::Unreadable | Found::Late => Some(Self::Unreadable),
+            Found::Account(AccountState { policy: AccountPolicy::Own(Lockout::Never), .. }) => None,
+            Found::Account(AccountState { failures: None, .. }) => Some(Self::HiddenCounter),
+            Found::Account(AccountState { policy: AccountPolicy::Assumed(_) | AccountPolicy::Unknown, .. }) => {
+                Some(Self::UnknownPolicy)
+            }
+            Found::Account(AccountState { lock: Lock::Hidden, .. }) => Some(Self::HiddenLock),
+            Found::Account(AccountState { changed: PasswordChange::Hidden, .. }) => Some(Self::HiddenChange),
+            Found::Account(AccountState { failures: Some(failures), doubtful_failures: doubtful @ 1.., .. }) => {
+                read.policy().filter(|it| it.would_lock(failures + doubtful)).map(|_| Self::LastAttempt)
+            }
+            Found::Account(_) => None,
+        }
+    }
+}
