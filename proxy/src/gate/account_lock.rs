@@ -4,15 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
-use bindproxy_core::decision::step::{FlowError, Slots};
-use bindproxy_core::store::record::RecordKey;
-use bindproxy_core::store::{NameKey, Source};
+use bindproxy_core::decision::step::FlowError;
+use bindproxy_core::store::Source;
 use bindproxy_core::time::Tick;
 use bindproxy_status::MemberState;
 
 use super::Gate;
 use super::attempt::Attempt;
-use super::login_slots::{SlotGuard, SlotRequest};
 use super::turn::NoTurn;
 use crate::cluster::peers::{ClusterReport, Peers as _};
 
@@ -31,7 +29,9 @@ impl Gate {
     ) -> Result<AccountGuard, FlowError> {
         let deadline = self.clock.now().after(limit);
         let _place = match lock {
-            AccountLock::Budget(account) => Some(self.place_in_queue(account, source, limit).await?),
+            AccountLock::Budget(account) => {
+                Some(self.login_slots.place_in_queue(account, source.tag(), limit).await.ok_or(FlowError::TimedOut)?)
+            }
             AccountLock::Password(..) => None,
         };
         let ((name, password), left) = (lock.login(), self.clock.now().until(deadline));
@@ -46,22 +46,6 @@ impl Gate {
             tokio::time::sleep(pause).await;
         }
         Ok(AccountGuard { _turn: turn })
-    }
-
-    /// Lets one bind of each source queue for an account, so that its owner does not time out behind a flood of guesses.
-    async fn place_in_queue(
-        &self,
-        account: RecordKey,
-        source: Source,
-        limit: Duration,
-    ) -> Result<SlotGuard, FlowError> {
-        let both = u128::from_le_bytes(account.octets()) ^ u128::from(source.tag().0);
-        match self.queue_places.request(Slots { account: RecordKey::Name(NameKey(both.to_le_bytes())), count: 1 }) {
-            SlotRequest::Granted(place, _) => Ok(place),
-            SlotRequest::Queued(queued) => {
-                tokio::time::timeout(limit, queued).await.ok().and_then(Result::ok).ok_or(FlowError::TimedOut)
-            }
-        }
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
-use bindproxy_core::decision::step::{SLOT_WAIT, SlotResult, Slots};
-use bindproxy_core::store::record::RecordKey;
+use bindproxy_core::decision::step::{SlotResult, Slots};
+use bindproxy_core::store::record::{RecordKey, SourceTag};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -14,10 +15,13 @@ const SHARDS: usize = 64;
 /// The accounts that have a login in flight.
 type Shard = Arc<Mutex<Vec<BusyAccount>>>;
 
+/// An account for the slots of its logins, or with a source for that source's place in the queue for the account's lock.
+type SlotKey = (RecordKey, Option<SourceTag>);
+
 pub struct LoginSlots([Shard; SHARDS]);
 
 struct BusyAccount {
-    key: RecordKey,
+    key: SlotKey,
     taken: u32,
     /// Each with its [`Slots::count`].
     waiting: VecDeque<(u32, oneshot::Sender<SlotGuard>)>,
@@ -27,7 +31,7 @@ struct BusyAccount {
 pub struct SlotGuard {
     /// `None` once the slot is given back.
     shard: Option<Shard>,
-    account: RecordKey,
+    key: SlotKey,
 }
 
 pub enum SlotRequest {
@@ -45,11 +49,28 @@ impl LoginSlots {
     /// Begins [`super::Step::TakeSlot`].
     #[must_use]
     pub fn request(&self, Slots { account, count }: Slots) -> SlotRequest {
-        let shard = &self.0[usize::from(account.octets()[0]) % SHARDS];
-        let granted = |result| SlotRequest::Granted(SlotGuard { shard: Some(Arc::clone(shard)), account }, result);
+        self.request_by((account, None), count)
+    }
+
+    /// Lets one bind of each source queue for an account, so that its owner does not time out behind a flood of guesses.
+    pub(super) async fn place_in_queue(
+        &self,
+        account: RecordKey,
+        source: SourceTag,
+        limit: Duration,
+    ) -> Option<SlotGuard> {
+        match self.request_by((account, Some(source)), 1) {
+            SlotRequest::Granted(place, _) => Some(place),
+            SlotRequest::Queued(queued) => await_slot(queued, limit).await,
+        }
+    }
+
+    fn request_by(&self, key @ (account, source): SlotKey, count: u32) -> SlotRequest {
+        let shard = &self.0[(usize::from(account.octets()[0]) ^ source.map_or(0, |tag| tag.0 as usize)) % SHARDS];
+        let granted = |result| SlotRequest::Granted(SlotGuard { shard: Some(Arc::clone(shard)), key }, result);
         let mut accounts = shard.lock();
-        let Some(busy) = accounts.iter_mut().find(|busy| busy.key == account) else {
-            accounts.push(BusyAccount { key: account, taken: 1, waiting: VecDeque::new() });
+        let Some(busy) = accounts.iter_mut().find(|busy| busy.key == key) else {
+            accounts.push(BusyAccount { key, taken: 1, waiting: VecDeque::new() });
             return granted(SlotResult::Alone);
         };
         if busy.first_waiting().is_none() && busy.taken < count {
@@ -63,8 +84,8 @@ impl LoginSlots {
 }
 
 /// Waits for the slot of [`SlotRequest::Queued`].
-pub async fn await_slot(queued: oneshot::Receiver<SlotGuard>) -> Option<SlotGuard> {
-    tokio::time::timeout(SLOT_WAIT, queued).await.ok()?.ok()
+pub async fn await_slot(queued: oneshot::Receiver<SlotGuard>, limit: Duration) -> Option<SlotGuard> {
+    tokio::time::timeout(limit, queued).await.ok()?.ok()
 }
 
 impl BusyAccount {
@@ -79,20 +100,20 @@ impl BusyAccount {
 
 impl Drop for SlotGuard {
     fn drop(&mut self) {
-        let (Some(shard), account) = (self.shard.take(), self.account) else { return };
+        let (Some(shard), key) = (self.shard.take(), self.key) else { return };
         let mut given_back = 1;
-        while let Some(next) = give_back(&shard, account, given_back) {
+        while let Some(next) = give_back(&shard, key, given_back) {
             // The lock is not held here: a guard that nobody receives is dropped.
-            let undelivered = next.send(Self { shard: Some(Arc::clone(&shard)), account }).err();
+            let undelivered = next.send(Self { shard: Some(Arc::clone(&shard)), key }).err();
             given_back = u32::from(undelivered.and_then(|mut guard| guard.shard.take()).is_some());
         }
     }
 }
 
 /// Frees so many slots, and takes one for the bind that it returns.
-fn give_back(shard: &Shard, account: RecordKey, slots: u32) -> Option<oneshot::Sender<SlotGuard>> {
+fn give_back(shard: &Shard, key: SlotKey, slots: u32) -> Option<oneshot::Sender<SlotGuard>> {
     let mut accounts = shard.lock();
-    let place = accounts.iter().position(|busy| busy.key == account)?;
+    let place = accounts.iter().position(|busy| busy.key == key)?;
     let busy = &mut accounts[place];
     busy.taken -= slots;
     if busy.first_waiting().is_some_and(|count| busy.taken < count) {
@@ -114,7 +135,7 @@ mod tests {
     fn request(slots: &LoginSlots, account: u8, count: u32) -> SlotRequest {
         let mut id = [0; 16];
         id[1] = account;
-        slots.request(Slots { account: RecordKey::Account(AccountId(id)), count })
+        slots.request(Slots { key: SlotKey::Account(AccountId(id)), count })
     }
 
     fn granted(request: SlotRequest) -> (SlotGuard, SlotResult) {

@@ -48,8 +48,6 @@ pub struct Gate {
     pub accounts: Accounts,
     pub login_slots: LoginSlots,
     pub sprays: SprayWatch,
-    /// One for each pair of an account and a source, in the queue for the account's lock.
-    queue_places: LoginSlots,
     unknown_changes: Mutex<UnknownChanges>,
     has_news: AtomicBool,
     clock: Clock,
@@ -73,7 +71,6 @@ impl Gate {
             accounts: Accounts::default(),
             login_slots: LoginSlots::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
-            queue_places: LoginSlots::default(),
             unknown_changes: Mutex::default(),
             has_news: AtomicBool::new(false),
             clock,

@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::AccountLock;
-use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, Settlement, SlotResult};
+use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, SLOT_WAIT, Settlement, SlotResult};
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, DoubtfulFailure, Outcome, Verdict};
 use tokio::sync::oneshot;
@@ -137,7 +137,9 @@ impl Session {
 
     async fn await_slot(&mut self, queued: oneshot::Receiver<SlotGuard>) -> (Option<SlotGuard>, SlotResult) {
         self.prepare_to_wait();
-        await_slot(queued).await.map_or((None, SlotResult::Missed), |guard| (Some(guard), SlotResult::AmongOthers))
+        await_slot(queued, SLOT_WAIT)
+            .await
+            .map_or((None, SlotResult::Missed), |guard| (Some(guard), SlotResult::AmongOthers))
     }
 
     /// Tells the health of a server about a password that it has refused.
