@@ -181,7 +181,7 @@ impl fmt::Debug for PasswordTag {
 }
 
 /// The tag of a password under the current hashing key and, while it is still accepted, under the previous one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PasswordTags {
     pub current: PasswordTag,
     pub previous: Option<PasswordTag>,

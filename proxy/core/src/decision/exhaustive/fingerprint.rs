@@ -6,10 +6,13 @@
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::mem::discriminant;
 
-use super::site::{ModelMember, ModelSite, NAMES, OpenBind};
+use super::site::{ModelMember, ModelSite, NAME_KEYS, OpenBind};
 use crate::store::record::{EventKind, FailedAttempt};
 use crate::store::{Fact, NameQuery};
 use crate::time::Tick;
+
+/// An export reserves room for as many facts as it may return.
+const MAX_FACTS: usize = 32;
 
 #[derive(Default)]
 pub(super) struct Fingerprint {
@@ -44,18 +47,20 @@ impl Fingerprint {
     }
 
     fn add_member(&mut self, ModelMember { cache, accounts }: &ModelMember, now: Tick, threshold: u32) {
-        let mut facts: Vec<_> = cache.export(0, usize::MAX, now).facts.iter().map(|fact| summary(fact, now)).collect();
+        let export = cache.export(0, MAX_FACTS, now);
+        assert!(export.next.is_none(), "raise MAX_FACTS");
+        let mut facts: Vec<_> = export.facts.iter().map(|fact| summary(fact, now)).collect();
         facts.sort_unstable();
         for (hash, times) in facts {
             self.add(hash);
             self.times.extend(times);
         }
-        for name in NAMES {
-            let entries = cache.explain(NameQuery::Name(name.as_bytes()), now).into_iter().flat_map(|it| it.entries);
+        for name in *NAME_KEYS {
+            let entries = cache.explain(NameQuery::Keys(&[name]), now).into_iter().flat_map(|it| it.entries);
             let mut hits: Vec<_> =
                 entries.map(|entry| (entry.digest.table_hash(), entry.hits.min(threshold))).collect();
             hits.sort_unstable();
-            let read = accounts.last_read(&cache.name_key(name.as_bytes()));
+            let read = accounts.last_read(&name);
             self.add((hits, read.map(|it| (it.present, it.holds_stale_back, now.since(it.at).as_secs()))));
         }
     }
@@ -89,8 +94,7 @@ fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
                 EventKind::Failed(failed) => EventKind::Failed(FailedAttempt { until: Tick(0), ..failed }),
                 other => other,
             };
-            rest.add(format!("{kind:?}"));
-            rest.add((kind.name(), kind.password()));
+            rest.add(kind);
             vec![Some(it.event.at)]
         }
     };

@@ -5,6 +5,7 @@
 //! [`LOGIN_ENDS`](crate::decision::LOGIN_ENDS).
 
 use std::net::IpAddr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use super::directory::{ModelDirectory, Password};
@@ -13,10 +14,14 @@ use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
 use crate::decision::step::{Driver, Happened, Output, Protection, Request, SlotResult, Step};
-use crate::store::{BindCache, Credential, FlushScope, LdapVersion, Origin, Release, Source, StoreEffect, fixture};
+use crate::store::{
+    BindCache, Credential, FlushScope, LdapVersion, NameKey, Origin, Release, Source, StoreEffect, fixture,
+};
 use crate::time::Tick;
 
-pub(super) const NAMES: [&str; 2] = ["uid=alice", "alice@example"];
+const NAMES: [&str; 2] = ["uid=alice", "alice@example"];
+pub(super) static NAME_KEYS: LazyLock<[NameKey; 2]> =
+    LazyLock::new(|| NAMES.map(|name| BindCache::<()>::new(0, fixture::policy()).name_key(name.as_bytes())));
 /// The time that each step takes, so that no two have the same tick.
 const STEP: Duration = Duration::from_millis(2);
 
@@ -107,10 +112,13 @@ impl Driver for Presented<'_> {
 
 impl ModelSite {
     pub(super) fn new(directory: ModelDirectory, members: u64, protection: Protection) -> Self {
+        // Each state is a copy, so a member has only as many places as keep the names apart.
+        let [one, other] = NAME_KEYS.map(|name| name.short() as usize);
+        let places = (2..64).find(|places| one % places != other % places).unwrap();
         let member = |number| {
             let cache = BindCache::new(100, fixture::policy());
             cache.set_origin(Origin::new(number));
-            ModelMember { cache, accounts: Accounts::with_places(61) }
+            ModelMember { cache, accounts: Accounts::with_places(places) }
         };
         let (members, now) = ((0..members).map(member).collect(), Tick(1_000_000_000));
         Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }

@@ -57,7 +57,7 @@ pub(super) struct World {
     pub(super) cast: Vec<(Action, u32)>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Move {
     /// The action at this place of the cast, at this member.
     Act(usize, usize),
@@ -80,10 +80,11 @@ impl World {
     pub(super) fn check(&self) -> Result<usize, String> {
         let mut seen = HashSet::new();
         let mut queue = VecDeque::from([Vec::new()]);
+        let (start, mut path) = (self.replay(&[]), Vec::new());
         while let Some(story) = queue.pop_front() {
             // States are large, so only their stories wait in the queue.
-            let state = self.replay(&story);
-            for next in self.moves(&state) {
+            let state = self.follow(&start, &mut path, &story);
+            for next in self.moves(state) {
                 let mut after = state.clone();
                 let broken = self.play(&mut after, next, true);
                 if broken.is_none() && !seen.insert(after.fingerprint()) {
@@ -98,6 +99,23 @@ impl World {
             }
         }
         Ok(seen.len())
+    }
+
+    /// Returns the state after a story. `path` has the states of the story before it, which mostly begins the same way.
+    fn follow<'s>(
+        &self,
+        start: &'s StoryState,
+        path: &'s mut Vec<(Move, StoryState)>,
+        story: &[Move],
+    ) -> &'s StoryState {
+        let shared = path.iter().zip(story).take_while(|((played, _), next)| played == *next).count();
+        path.truncate(shared);
+        for next in &story[shared..] {
+            let mut state = path.last().map_or(start, |(_, state)| state).clone();
+            self.play(&mut state, *next, false);
+            path.push((*next, state));
+        }
+        path.last().map_or(start, |(_, state)| state)
     }
 
     fn replay(&self, story: &[Move]) -> StoryState {

@@ -49,7 +49,8 @@ pub struct Flow {
 }
 
 /// What is known about a bind between two steps.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
+#[cfg_attr(test, derive(Clone, Hash))]
 struct Admission {
     is_last_good: bool,
     /// True if the password was good at the last look. It is then sent even without a lock or a read.
@@ -271,7 +272,7 @@ impl Flow {
         let before = kept.or(sent.and_then(|sent| sent.before.as_ref())).and_then(|read| read.state());
         let before = before.map(|it| (it.password_version, it.failures));
         let lease = self.lease.as_ref().map(Lease::is_shared);
-        let known = (mem::discriminant(&self.stage), format!("{:?}", self.admission), lease, before);
+        let known = (mem::discriminant(&self.stage), &self.admission, lease, before);
         (known, sent.map(|sent| sent.spent))
     }
 }
