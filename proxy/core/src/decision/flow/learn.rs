@@ -84,7 +84,8 @@ impl<D: Driver> Transition<'_, D> {
             None if self.flow.admission.is_last_good && record.failure(password).is_none() => WasRight::Yes(None),
             None => WasRight::No,
         };
-        let is_change_settled = self.flow.admission.settled == Some(after.password_version);
+        let is_change_settled =
+            self.flow.admission.settled.is_some_and(|(version, _)| version == after.password_version);
         Some(Refused { before, after, elapsed: self.now.since(sent.at), was_right, is_change_settled })
     }
 

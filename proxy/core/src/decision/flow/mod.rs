@@ -25,7 +25,7 @@ pub use self::turns::LOGIN_ENDS;
 use super::account_lock::AccountLock;
 use super::accounts::Read;
 use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Slots, Step};
-use crate::account::{AccountId, AccountState, PasswordVersion};
+use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
 use crate::store::record::{EventKind, RecordKey};
 use crate::store::sprays::SprayEvidence;
 use crate::store::{BindCache, CachedFailure, Conclusion, Credential, Lease, Outcome, PasswordTags, Source, Verdict};
@@ -64,8 +64,9 @@ struct Admission {
     /// True if the bind has given up waiting for the others of its account.
     is_out_of_turn: bool,
     has_waited_for_logins: bool,
-    /// The version that no later change can share, because the bind has waited for that where it must.
-    settled: Option<PasswordVersion>,
+    /// The version that no later change can share, because the bind has waited for that where it must, and the time of
+    /// the write that it has waited out.
+    settled: Option<(PasswordVersion, DirectoryTime)>,
 }
 
 #[cfg_attr(test, derive(Clone))]
@@ -262,7 +263,7 @@ impl<D: Driver> Transition<'_, D> {
 
 #[cfg(test)]
 impl Flow {
-    /// Returns what tells two flows of one login apart.
+    /// Returns what tells two flows of one login apart, without its times.
     pub(super) fn progress(&self) -> impl std::hash::Hash {
         let sent = match &self.stage {
             Stage::Sent(sent) | Stage::ReadingAfter { sent, .. } => Some(sent),
@@ -272,7 +273,8 @@ impl Flow {
         let before = kept.or(sent.and_then(|sent| sent.before.as_ref())).and_then(|read| read.state());
         let before = before.map(|it| (it.password_version, it.failures));
         let lease = self.lease.as_ref().map(Lease::is_shared);
-        let known = (mem::discriminant(&self.stage), &self.admission, lease, before);
+        let settled = self.admission.settled.map(|(version, _)| (version, DirectoryTime(0)));
+        let known = (mem::discriminant(&self.stage), Admission { settled, ..self.admission }, lease, before);
         (known, sent.map(|sent| sent.spent))
     }
 }

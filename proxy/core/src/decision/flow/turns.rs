@@ -169,7 +169,8 @@ impl<D: Driver> Transition<'_, D> {
         // A job may write to the entry all the time, which must not keep its owner out.
         let written = state.last_write.filter(|_| self.flow.admission.locks_taken < MAX_LOCKS);
         let Some(changed) = dated.max(written) else { return Duration::ZERO };
-        let has_waited = self.flow.admission.settled.replace(state.password_version) == Some(state.password_version);
+        let settled = self.flow.admission.settled.replace((state.password_version, changed));
+        let has_waited = settled.is_some_and(|(version, time)| version == state.password_version && time >= changed);
         if has_waited || !state.directory.dates_changes_by_the_second() {
             return Duration::ZERO;
         }

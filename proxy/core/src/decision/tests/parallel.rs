@@ -378,3 +378,20 @@ fn an_entry_that_is_written_all_the_time_delays_a_new_password_and_does_not_keep
     }
     assert!(matches!(bind.step, Step::Send { .. }) && pauses == [0, 1, 1, 1], "{pauses:?}");
 }
+
+#[test]
+fn a_change_without_a_date_is_waited_out_although_the_bind_has_waited_for_an_earlier_write() {
+    let site = &mut Site::soft(DirectoryServer389, 3);
+    site.state.last_write = Some(site.state.read_at);
+    let (mut bind, written) = (Bind::begin(site, "a", "new"), site.read());
+    bind.tell(site, Happened::Read(Some(written)));
+    bind.tell(site, Happened::LockedAtOnce);
+    site.wait(1.0);
+    bind.tell(site, Happened::Locked(Ok(())));
+    site.state.last_write = Some(site.state.read_at);
+    let undated = site.read();
+    site.change_just_now("new");
+    bind.tell(site, Happened::Read(Some(undated)));
+    bind.prepare(site).send(site);
+    assert!(site.sends(1, "guess") && site.sends(1, "new"));
+}
