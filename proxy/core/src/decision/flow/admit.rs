@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bindproxy_config::UnresolvedNames;
 
-use super::{Forwarded, Stage, Transition};
+use super::{Flow, Forwarded, Stage, Transition};
 use crate::account::decide::{self, CurrentVersion, SETTLING};
 use crate::account::{AccountState, Kind, LockoutPolicy, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
@@ -33,31 +33,26 @@ impl<D: Driver> Transition<'_, D> {
     /// Returns true if the password is refused as sprayed. That reads no account and uses none of its budget.
     fn is_sprayed(&self) -> bool {
         let Some(sprays) = self.driver.sprays().filter(|sprays| sprays.may_refuse()) else { return false };
-        let name = self.flow.credential.name;
-        if self.flow.protection.is_shadow
-            || self.flow.admission.is_last_good
-            || self.cache.is_after_flush(&name, self.now)
-        {
+        let Flow { credential, protection, admission, .. } = &*self.flow;
+        if protection.is_shadow || admission.is_last_good || self.cache.is_after_flush(&credential.name, self.now) {
             return false;
         }
-        let recorded = || self.cache.record_of(&self.flow.credential)?.0.account();
-        let account = self
-            .flow
-            .protection
-            .reads_accounts()
-            .then(|| recorded().or_else(|| self.driver.accounts().id(&name)))
-            .flatten();
+        if !protection.reads_accounts() {
+            return sprays.refuses(credential.name, None);
+        }
+        let recorded = self.cache.record_of(credential).and_then(|(record_key, _)| record_key.account());
+        let account = recorded.or_else(|| self.accounts.id(&credential.name));
         let is_known_good = account.map(RecordKey::Account).is_some_and(|record_key| {
             let record = self.cache.record(record_key);
             self.is_known_good(&record, self.cache.password_tags(record_key, self.secret()), record.last_version())
         });
-        !is_known_good && sprays.refuses(name, account)
+        !is_known_good && sprays.refuses(credential.name, account)
     }
 
     /// Continues with what the directory says about the account.
     pub(super) fn judge_read(&mut self, read: Read) -> Step<D::Ticket> {
         let (name, state) = (self.flow.credential.name, read.state());
-        let present = self.driver.accounts().note(self.cache, name, &read, self.now);
+        let present = self.accounts.note(self.cache, name, &read, self.now);
         self.flow.admission.is_account_locked = state.is_some_and(|state| state.lock.is_in_force());
         let known = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = read.record_key(name).or(known).unwrap_or(RecordKey::Name(name));
@@ -118,11 +113,9 @@ impl<D: Driver> Transition<'_, D> {
     }
 
     fn is_latest_login(&self, record: &Record) -> bool {
+        let Some(at) = record.last_success() else { return true };
         // The record has a success one tick after it was sent.
-        let within = |at: Tick| self.now.max(at).next().next().since(at);
-        record
-            .last_success()
-            .is_none_or(|at| self.cache.has_succeeded_within(&self.flow.credential, within(at), self.now))
+        self.cache.has_succeeded_within(&self.flow.credential, self.now.max(at).next().next().since(at), self.now)
     }
 
     /// Returns the answer if the password has failed under this name or another one, and still would.
@@ -228,17 +221,11 @@ impl<D: Driver> Transition<'_, D> {
         failure: Option<(Tick, FailedAttempt)>,
         verdict: &Arc<Verdict>,
     ) {
-        self.driver.accounts().hold_stale_back(&self.flow.credential.name);
+        self.accounts.hold_stale_back(&self.flow.credential.name);
         let Some((at, failed)) = failure else { return };
-        let (ended, version) =
-            (FailedAttempt { until: self.now, ..failed }, Some(decide::for_ttl(state.password_version)));
-        self.out.effects.extend(self.cache.copy_failure_to_name(
-            &self.flow.credential,
-            (at, ended),
-            version,
-            verdict,
-            self.now,
-        ));
+        let ended = (at, FailedAttempt { until: self.now, ..failed });
+        let (credential, version) = (&self.flow.credential, Some(decide::for_ttl(state.password_version)));
+        self.out.effects.extend(self.cache.copy_failure_to_name(credential, ended, version, verdict, self.now));
     }
 
     /// Returns an answer that cannot be told from the directory's own to a wrong password.

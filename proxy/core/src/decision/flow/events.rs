@@ -75,7 +75,7 @@ impl<D: Driver> Transition<'_, D> {
             effects.extend(cache.link_names(credential.name, state, self.now));
         }
         if let Some(after) = after {
-            self.driver.accounts().note(cache, credential.name, after, self.now);
+            self.accounts.note(cache, credential.name, after, self.now);
         }
     }
 

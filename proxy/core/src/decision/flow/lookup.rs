@@ -59,7 +59,7 @@ impl Flow {
         });
         let step = match ticket {
             Some(ticket) => Step::AwaitEqual(ticket),
-            None => Transition { flow: &mut flow, driver, cache, now, out }.lead(),
+            None => Transition { flow: &mut flow, driver, cache, accounts: driver.accounts(), now, out }.lead(),
         };
         Begun::Open(flow, step)
     }
@@ -102,7 +102,7 @@ impl<D: Driver> Transition<'_, D> {
 
     pub(super) fn rechecked(&mut self, remembered: CachedFailure, read: Option<&Read>) -> Step<D::Ticket> {
         let (cache, credential, now) = (self.cache, &self.flow.credential, self.now);
-        let decision = match read.and_then(|read| self.driver.accounts().note(cache, credential.name, read, now)) {
+        let decision = match read.and_then(|read| self.accounts.note(cache, credential.name, read, now)) {
             Some(present) => decide::repeated(&remembered.failure, present),
             None if remembered.has_expired => RetryDecision::Retry,
             None => RetryDecision::Refuse,

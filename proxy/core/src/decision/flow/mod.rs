@@ -23,7 +23,7 @@ use std::time::Duration;
 
 pub use self::turns::LOGIN_ENDS;
 use super::account_lock::AccountLock;
-use super::accounts::Read;
+use super::accounts::{Accounts, Read};
 use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Slots, Step};
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
 use crate::store::record::{EventKind, RecordKey};
@@ -109,6 +109,7 @@ struct Transition<'a, D: Driver> {
     flow: &'a mut Flow,
     driver: &'a D,
     cache: &'a BindCache<D::Waiter>,
+    accounts: &'a Accounts,
     now: Tick,
     out: &'a mut Output<D::Waiter>,
 }
@@ -129,7 +130,14 @@ impl Flow {
         out: &mut Output<D::Waiter>,
     ) -> Step<D::Ticket> {
         let stage = mem::replace(&mut self.stage, Stage::Ended);
-        let mut bind = Transition { flow: self, driver, cache: driver.cache(), now: driver.now(), out };
+        let mut bind = Transition {
+            flow: self,
+            driver,
+            cache: driver.cache(),
+            accounts: driver.accounts(),
+            now: driver.now(),
+            out,
+        };
         match (stage, happened) {
             (Stage::AwaitingEqual, Happened::Released(release)) => bind.released(release),
             (Stage::Rechecking(remembered), Happened::Read(read)) => bind.rechecked(remembered, read.as_ref()),

@@ -52,9 +52,7 @@ impl<D: Driver> Transition<'_, D> {
             lease.begin_again(self.now);
         }
         self.flow.admission.is_out_of_turn |= result == SlotResult::Missed;
-        if result == SlotResult::AmongOthers
-            && self.driver.accounts().takes_policy_read(&self.flow.credential.name, self.now)
-        {
+        if result == SlotResult::AmongOthers && self.accounts.takes_policy_read(&self.flow.credential.name, self.now) {
             return self.read_before();
         }
         self.judge_again()
@@ -76,32 +74,29 @@ impl<D: Driver> Transition<'_, D> {
                 }
                 Some((record_key, _)) => record_key,
                 None if is_last_good => return self.send_good(RecordKey::Name(name)),
-                None => match self.driver.accounts().id(&name) {
+                None => match self.accounts.id(&name) {
                     Some(account) => RecordKey::Account(account),
                     None => return self.read_before(),
                 },
             },
         };
         let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
-        self.flow.admission.is_good = self.is_known_good(&record, password, record.last_version());
-        let is_trusted = self.flow.admission.is_good && is_last_good;
+        let is_good = self.is_known_good(&record, password, record.last_version());
+        self.flow.admission.is_good = is_good;
+        let is_trusted = is_good && is_last_good;
         // After a change, the former password would otherwise fail under all of its names at the same moment.
         let may_race =
             self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(&self.flow.credential, self.now);
-        if let Some(lock) =
-            self.missing_lock(record_key, password, self.flow.admission.is_good).filter(|_| may_race || !is_trusted)
-        {
+        if let Some(lock) = self.missing_lock(record_key, password, is_good).filter(|_| may_race || !is_trusted) {
             return self.wait_for(lock, Duration::ZERO);
         }
         if is_trusted && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        self.flow
-            .admission
-            .is_good
-            .then(|| self.take_slot(record_key, ALONE))
-            .flatten()
-            .unwrap_or_else(|| self.read_before())
+        if is_good && let Some(step) = self.take_slot(record_key, ALONE) {
+            return step;
+        }
+        self.read_before()
     }
 
     fn has_other_logins(&self, record: &Record) -> bool {
@@ -162,9 +157,7 @@ impl<D: Driver> Transition<'_, D> {
     /// A second change within the second of the last one would not show, and leave a password good whose failure can lock.
     /// A change that is not dated yet would make the new password look like the former one.
     fn pause_for_change(&mut self, read: &Read) -> Duration {
-        let (Some(state), Some(_)) = (read.state(), self.flow.protection.enforced_soft_lockout()) else {
-            return Duration::ZERO;
-        };
+        let Some(state) = read.state().filter(|_| self.has_soft_lockout()) else { return Duration::ZERO };
         let dated = if let PasswordChange::Password(changed) = state.changed { Some(changed) } else { None };
         // A job may write to the entry all the time, which must not keep its owner out.
         let written = state.last_write.filter(|_| self.flow.admission.locks_taken < MAX_LOCKS);
@@ -181,10 +174,8 @@ impl<D: Driver> Transition<'_, D> {
     /// Until a change is noted, the former password is sent without a lock, so it may be failing at this moment.
     fn pause_for_logins(&mut self, record: &Record, password: PasswordTags) -> Duration {
         let Some(noted_at) = record.changed_since_login() else { return Duration::ZERO };
-        let may_have_raced = match self.flow.protection.enforced_soft_lockout() {
-            Some(_) => self.driver.members() > 1,
-            None => record.good_password(password).is_some(),
-        };
+        let may_have_raced =
+            if self.has_soft_lockout() { self.driver.members() > 1 } else { record.good_password(password).is_some() };
         if !may_have_raced || self.flow.admission.has_waited_for_logins {
             return Duration::ZERO;
         }
@@ -232,7 +223,7 @@ impl<D: Driver> Transition<'_, D> {
         if !self.has_soft_lockout() || self.flow.admission.is_out_of_turn {
             return None;
         }
-        let last_read = self.driver.accounts().last_read(&self.flow.credential.name);
+        let last_read = self.accounts.last_read(&self.flow.credential.name);
         let count = last_read.map_or(1, |read| read.threshold.map_or(u32::MAX, share).max(1));
         if self.flow.admission.slots.is_some_and(|held| held.count <= count) {
             return None;
