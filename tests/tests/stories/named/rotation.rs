@@ -1,4 +1,4 @@
-//! The password of an account is changed while many log in with it.
+//! The password of an account is changed, or expires, while many log in with it.
 
 use std::io;
 use std::sync::Arc;
@@ -6,12 +6,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy_tests::front::{Front, Request, Script, Server};
+use bindproxy_tests::front::{self, Front, Request, Script, Server};
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
+use super::{OWNER, fixture};
 use crate::directory::{Directory, READER_PASSWORD, openldap};
+use crate::fixture::{FIRST_PASSWORD, Place};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
@@ -91,6 +93,33 @@ fn a_service_account_is_not_locked_by_a_change_under_load() {
 #[test]
 fn a_service_account_with_two_names_is_not_locked_at_three_members() {
     rotations_do_not_lock("rotated-thrice", 3, 2);
+}
+
+/// 389 DS counts each of these logins, and those that began at no failure do not clear the counter.
+#[test]
+fn a_service_account_whose_password_expires_under_load_is_left_open() {
+    let Some(account) = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5))) else {
+        return;
+    };
+    (0..5).for_each(|name| assert_eq!(account.login(OWNER.after(name), FIRST_PASSWORD), 0));
+    let (admin, expired) = (&mut account.directory.admin(), AtomicUsize::new(0));
+    front::replace(admin, &account.directory.entries("expiring")[1], &[("passwordExp", "on")]);
+    let work = |client| {
+        let answer = account.bind(OWNER.after(client), FIRST_PASSWORD);
+        expired.fetch_add(usize::from(answer.diagnostic() == "password expired!"), Ordering::Relaxed);
+    };
+    under_load(20, work, |more| {
+        more(60);
+        front::replace(admin, account.dn(), &[("passwordExpirationTime", "20200101000000Z")]);
+        more(200);
+    });
+    assert!(expired.into_inner() > 0);
+    if account.proxies.missed_slots() > 0.0 {
+        return assert!(!account.proxies.say_safe(), "only on a machine that is too slow for turns");
+    }
+    wait::until_true("the last login to clear the counter", PATIENCE, || !account.counter().has_locked);
+    assert_eq!(account.reset(Place::Elsewhere, "renewed"), 0);
+    assert_eq!(account.login(OWNER, "renewed"), 0);
 }
 
 #[test]
