@@ -83,3 +83,12 @@ pub enum HeldBack {
     /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
     Repeated,
 }
+
+impl HeldBack {
+    pub(crate) fn in_words(self) -> &'static str {
+        match self {
+            Self::Unproven => "new and stale passwords are held back",
+            Self::Repeated => "the last attempt is kept for a new password",
+        }
+    }
+}

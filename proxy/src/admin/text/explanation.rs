@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::layout::{age, facts, safe, table, whole, without, yes};
 use super::offenders::devices;
 use super::people::person;
-use crate::admin::api::{AccountReport, Explanation, HeldBack};
+use crate::admin::api::{AccountReport, Explanation};
 
 pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
     let directories = explanation.directories.iter().map(|report| {
@@ -93,8 +93,7 @@ fn account_state(account: &AccountReport) -> String {
         failures => format!("{failures} failures count"),
     });
     parts.extend(held_back_from.map(|limit| match held_back {
-        Some(HeldBack::Unproven) => "new and stale passwords are held back".to_owned(),
-        Some(HeldBack::Repeated) => "the last attempt is kept for a new password".to_owned(),
+        Some(held_back) => held_back.in_words().to_owned(),
         None => format!("new passwords are held back from {limit} on"),
     }));
     parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));

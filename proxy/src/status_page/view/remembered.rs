@@ -13,6 +13,7 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
         details {
             summary { "What the proxies remember, in detail" }
             p { (words::capitalised(&explanation.next)) ". In the log, this name is " code { (explanation.short_hash) } "." }
+            @if explanation.known_good { p { "The password of the last login is known as good." } }
             @if !explanation.entries.is_empty() {
                 h3 { "Wrong passwords" }
                 table {
@@ -52,6 +53,7 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
                         (words::counted(account.failures.into(), "failure")) " count"
                         @if account.failures == 1 { "s" }
                     }
+                    @if let Some(held_back) = account.held_back { ", " (held_back.in_words()) }
                     @if let Some(changed) = &account.entry_changed {
                         @if let Some(changed) = words::distance(changed, now) { ", entry changed " (changed) }
                     }

@@ -8,8 +8,8 @@ use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth, UpstreamR
 use super::frame::{Frame, Logins};
 use super::overview::Overview;
 use crate::admin::api::{
-    AccountReport, DayReport, DirectoryReport, ExplainedEntry, Explanation, LockedAccount, LockedAccounts, Offender,
-    Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
+    AccountReport, DayReport, DirectoryReport, ExplainedEntry, Explanation, HeldBack, LockedAccount, LockedAccounts,
+    Offender, Offenders, People, Person, Report, StatusReport, Unresolved, UpstreamReport,
 };
 use crate::admin::finding::{Account, Diagnosis, Failures, Record};
 use crate::cluster::peers::{ClusterReport, MemberReport, MemberStanding};
@@ -250,6 +250,20 @@ fn five_questions_and_their_answers() {
         "Lockouts prevented each day: Fri 4, Sat 1, Sun 1, Mon 12, Tue 9, Wed 7, today 4",
     ] {
         assert!(html.contains(text), "{text}");
+    }
+}
+
+#[test]
+fn the_details_tell_good_wrong_stale_and_new_passwords_apart() {
+    for (held_back, known_good, words) in [
+        (HeldBack::Unproven, true, "new and stale passwords are held back"),
+        (HeldBack::Repeated, false, "the last attempt is kept for a new password"),
+    ] {
+        let account = AccountReport { held_back: Some(held_back), ..account(None) };
+        let alice = Explanation { known_good, ..explanation(person("amoreau", "Alice Moreau"), account, Vec::new()) };
+        let html = shown("held-back.html", "alice", Some(Ok(alice)));
+        assert!(html.contains(words) && html.contains("Wrong passwords"), "{words}");
+        assert_eq!(html.contains("is known as good"), known_good);
     }
 }
 
