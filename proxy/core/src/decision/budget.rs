@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 pub use super::spent::FailureCount;
-use super::standing::{Standing, is_held_as_stale};
+use super::standing::{Standing, has_changed, is_held_as_stale};
 use crate::account::{AccountState, Lock, PasswordChange};
 use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
 use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
@@ -69,6 +69,14 @@ impl Budget<'_> {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
         };
         if has_attempt { AttemptsLeft::Reserved } else { AttemptsLeft::Nothing }
+    }
+
+    /// Returns true if the password of the last login may have been changed since, and its failure would lock.
+    #[must_use]
+    pub fn holds_last_login_back(&self) -> bool {
+        let FailureCount { record, state, .. } = self.count;
+        let spent = self.count.spent();
+        has_changed(record.version_of_last_success(), state) && self.would_lock(spent) && !self.is_harmless(spent)
     }
 
     /// Returns true if the soft lockout sends the password.

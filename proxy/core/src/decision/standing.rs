@@ -104,7 +104,7 @@ impl Evidence<'_> {
     }
 }
 
-fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> bool {
+pub(super) fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> bool {
     since.zip(state).is_some_and(|(then, now)| then != now.password_version)
 }
 

@@ -64,6 +64,9 @@ pub struct AccountReport {
     /// The passwords that the soft lockout holds back now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back: Option<HeldBack>,
+    /// True if even the password of the last login is held back. Only the sentence tells that.
+    #[serde(skip)]
+    pub holds_last_login_back: bool,
     /// The failure that locks the account, if the policy is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
@@ -78,7 +81,7 @@ pub struct AccountReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum HeldBack {
-    /// All but that of the last login.
+    /// All but a good one.
     Unproven,
     /// New ones from where others have failed, until they are sent again after a pause. One attempt is left.
     Repeated,

@@ -30,6 +30,7 @@ pub enum Account {
 pub struct Protection {
     held_back_from: Option<u32>,
     held_back: Option<HeldBack>,
+    holds_last_login_back: bool,
 }
 
 /// Proof that every server that takes binds has shown the account without an obstacle. Only [`Account::condition`]
@@ -59,7 +60,7 @@ pub(super) enum Unknown<'a> {
 pub(super) enum Condition<'a> {
     Open(Open),
     Locked(&'a AccountReport),
-    HeldBack { passwords: HeldBack, failures: u32 },
+    HeldBack { passwords: HeldBack, report: &'a AccountReport },
     Barred(Bar),
     Unknown(Unknown<'a>),
     Missing,
@@ -82,9 +83,8 @@ impl Account {
             Self::Down => return Condition::Down,
         };
         let barred = |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Condition::Barred(bar));
-        let held_back = |report: &AccountReport| {
-            Some(Condition::HeldBack { passwords: report.held_back?, failures: report.failures })
-        };
+        let held_back =
+            || reports.iter().find_map(|report| Some(Condition::HeldBack { passwords: report.held_back?, report }));
         let unsure = || reports.iter().find_map(|report| report.unsure.as_deref()).map(Unknown::Unsure);
         barred(Bar::Disabled, |report| report.disabled)
             .or_else(|| reports.iter().find(|report| report.locked).map(Condition::Locked))
@@ -92,7 +92,7 @@ impl Account {
             .or_else(|| barred(Bar::PasswordExpired, |report| report.password_expired))
             .or_else(|| barred(Bar::MustChangePassword, |report| report.must_change_password))
             .or_else(|| barred(Bar::NotNow, |report| report.not_now))
-            .or_else(|| reports.iter().find_map(held_back))
+            .or_else(held_back)
             .or_else(|| unsure().map(Condition::Unknown))
             .or_else(|| (!unread.is_empty()).then_some(Condition::Unknown(Unknown::Unread(unread))))
             .unwrap_or(Condition::Open(Open(())))
@@ -122,7 +122,7 @@ impl Protection {
             AttemptsLeft::Reserved => is_obstacle.then_some(HeldBack::Repeated),
             AttemptsLeft::Nothing => Some(HeldBack::Unproven),
         };
-        Self { held_back_from: Some(budget.size()), held_back }
+        Self { held_back_from: Some(budget.size()), held_back, holds_last_login_back: budget.holds_last_login_back() }
     }
 }
 
@@ -140,7 +140,7 @@ impl AccountReport {
             Lock::Until(time) => Some(time),
             Lock::Open | Lock::Over | Lock::ForGood | Lock::Hidden => None,
         };
-        let Protection { held_back_from, held_back } = protection;
+        let Protection { held_back_from, held_back, holds_last_login_back } = protection;
         let usable = Self {
             locked: state.lock.is_in_force(),
             locked_until: until.map(text),
@@ -152,6 +152,7 @@ impl AccountReport {
             failures: state.failures.unwrap_or(0),
             held_back_from,
             held_back,
+            holds_last_login_back,
             max_failures: state.policy.limits().map(|policy| policy.max_failures),
             failures_within_seconds: state.failures_began.map(age),
             last_failure_seconds_ago: state.last_failure.map(age),

@@ -12,7 +12,7 @@ pub struct Diagnosis<'a>(pub(super) Case<'a>);
 pub(super) enum Case<'a> {
     Open(Open, Seen<'a>),
     Unknown(Unknown<'a>, Seen<'a>),
-    HeldBack { passwords: HeldBack, failures: u32, has_last_login: bool, seen: Seen<'a> },
+    HeldBack { passwords: HeldBack, failures: u32, last_login_passes: bool, seen: Seen<'a> },
     SprayRefused,
     Locked(&'a AccountReport, Cause<'a>),
     Barred(Bar),
@@ -26,8 +26,9 @@ impl<'a> Diagnosis<'a> {
         Self(match account.condition() {
             Condition::Open(open) => Case::Open(open, failed.seen()),
             Condition::Unknown(unknown) => Case::Unknown(unknown, failed.seen()),
-            Condition::HeldBack { passwords, failures } => {
-                Case::HeldBack { passwords, failures, has_last_login: failed.last_login.is_some(), seen: failed.seen() }
+            Condition::HeldBack { passwords, report } => {
+                let last_login_passes = failed.last_login.is_some() && !report.holds_last_login_back;
+                Case::HeldBack { passwords, failures: report.failures, last_login_passes, seen: failed.seen() }
             }
             Condition::Locked(lock) => Case::Locked(lock, failed.cause(lock, account.has_one_server())),
             Condition::Barred(bar) => Case::Barred(bar),

@@ -17,9 +17,9 @@ impl Diagnosis<'_> {
         match &self.0 {
             Case::Open(open, seen) => open_account(*open, who, seen),
             Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen),
-            Case::HeldBack { passwords, failures, has_last_login, seen: _ } => {
+            Case::HeldBack { passwords, failures, last_login_passes, seen: _ } => {
                 let after = format!("after {}, bindproxy holds back", counted((*failures).into(), "failure"));
-                match (passwords, has_last_login) {
+                match (passwords, last_login_passes) {
                     (HeldBack::Unproven, false) => {
                         format!("{who} cannot log in for now: {after} every password, to prevent a lockout.")
                     }

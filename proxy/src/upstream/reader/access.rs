@@ -25,9 +25,7 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
         }
         (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::OtherDomains)) => {
             let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
-            let untracked = "no entry shows when its password was changed, so any change counts as one; set \
-                                 passwordTrackUpdateTime to on in cn=config";
-            let mut remarks: Vec<String> = (!tracks).then(|| untracked.to_owned()).into_iter().collect();
+            let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
             remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
             Access {
                 reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
@@ -36,6 +34,15 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
         }
         (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
     }
+}
+
+fn untracked(soft_lockout: Option<&SoftLockout>) -> String {
+    let harm =
+        soft_lockout.map_or("", |_| ", and softLockout then holds a good password back if its failure would lock");
+    format!(
+        "no entry shows when its password was changed, so any change counts as one{harm}; set passwordTrackUpdateTime \
+         to on in cn=config"
+    )
 }
 
 /// Returns the worst reason why an account of the directory may be locked although the proxy reads it.

@@ -169,3 +169,24 @@ fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_owner_out() {
     (1..6).for_each(|source| assert_eq!(bind(source, &format!("guess-{source}")), 49));
     assert_eq!(bind(0, FIRST_PASSWORD), 0);
 }
+
+/// Without the policy, the proxy cannot tell these two apart, and the last login would lock the account after the reset.
+#[test]
+fn explain_says_when_an_edit_or_a_reset_keeps_even_the_last_login_out() {
+    let setup = Setup { rights: Rights::NoPolicy, ..Setup::under(Policy::for_good(2)) };
+    for attribute in ["sn", "userPassword"] {
+        let Some(fixture) = fixture(Kind::DirectoryServer389, &format!("other-{attribute}"), setup.clone()) else {
+            return;
+        };
+        let explain = format!("/api/v1/explain?name={}", fixture.dn());
+        let explained = || fixture.proxies.member(0).get(&explain).unwrap().1;
+        assert_eq!([FIRST_PASSWORD, "first guess"].map(|password| fixture.login(OWNER, password)), [0, 49]);
+        assert!(explained().contains("all but that of the last login"), "{}", explained());
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+
+        front::replace(&mut fixture.directory.admin(), fixture.dn(), &[(attribute, "another")]);
+        assert_eq!(["second guess", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49; 2]);
+        assert!(explained().contains("holds back every password"), "{}", explained());
+        assert!(!fixture.counter().has_locked && !fixture.proxies.say_safe());
+    }
+}

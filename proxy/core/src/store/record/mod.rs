@@ -108,7 +108,7 @@ impl Record {
         self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then_some(())).map(|(at, ())| at)
     }
 
-    pub(super) fn version_of_last_success(&self) -> Option<PasswordVersion> {
+    pub(crate) fn version_of_last_success(&self) -> Option<PasswordVersion> {
         self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then(|| kind.version()))?.1
     }
 
