@@ -135,7 +135,7 @@ mod tests {
     fn request(slots: &LoginSlots, account: u8, count: u32) -> SlotRequest {
         let mut id = [0; 16];
         id[1] = account;
-        slots.request(Slots { key: SlotKey::Account(AccountId(id)), count })
+        slots.request(Slots { account: RecordKey::Account(AccountId(id)), count })
     }
 
     fn granted(request: SlotRequest) -> (SlotGuard, SlotResult) {
