@@ -23,7 +23,8 @@ pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
         ("in the log", safe(&explanation.short_hash)),
         (
             "last login",
-            if explanation.known_good { "its password is known as good" } else { "none is known" }.to_owned(),
+            if explanation.known_good { "its password is good unless it has changed since" } else { "none is known" }
+                .to_owned(),
         ),
         ("next bind", safe(&explanation.next)),
     ]);

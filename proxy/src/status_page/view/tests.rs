@@ -263,7 +263,7 @@ fn the_details_tell_good_wrong_stale_and_new_passwords_apart() {
         let alice = Explanation { known_good, ..explanation(person("amoreau", "Alice Moreau"), account, Vec::new()) };
         let html = shown("held-back.html", "alice", Some(Ok(alice)));
         assert!(html.contains(words) && html.contains("Wrong passwords"), "{words}");
-        assert_eq!(html.contains("is known as good"), known_good);
+        assert_eq!(html.contains("is good unless it has changed since"), known_good);
     }
 }
 
