@@ -26,6 +26,11 @@ fn from_d4ffb41_and_back_each_password_fails_once_and_no_owner_is_refused() {
     roll_from("d4ffb41");
 }
 
+#[test]
+fn from_d04a818_and_back_each_password_fails_once_and_no_owner_is_refused() {
+    roll_from("d04a818");
+}
+
 /// Sends the old password to all members at the same moment.
 fn poll(lab: &Lab, name: &str) {
     thread::scope(|scope| {

@@ -37,12 +37,16 @@ fn it_becomes_ready_serves_and_loads_changes() {
             proxies.ready();
             assert_ne!(applied_hash(&proxies), hash);
 
-            // With this field in their file, the pods would not start again.
             let server = "{name: dc1, host: dc1.invalid, tls: {keyExchange: Classical}}";
             proxies.patch(&format!("spec: {{upstreams: [{server}]}}"));
-            let told = proxies.reason("Accepted", "False", "InvalidSpec").message;
             let release = proxies.name().trim_start_matches("corp-");
-            assert!(told.contains("upstreams.tls.keyExchange") && told.contains(release), "{told}");
+            if releases::since("d04a818").iter().any(|knowing| knowing.to_string() == release) {
+                proxies.condition("Accepted", "True");
+            } else {
+                // With this field in their file, the pods would not start again.
+                let told = proxies.reason("Accepted", "False", "InvalidSpec").message;
+                assert!(told.contains("upstreams.tls.keyExchange") && told.contains(release), "{told}");
+            }
             assert_eq!(proxies.incarnations(), pods);
         }
     });

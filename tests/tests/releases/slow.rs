@@ -79,9 +79,10 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 #[test]
 fn explain_gathers_from_a_member_of_each_release_and_answers_it() {
     explain_beside("a7f345f", "can log in. One device still sends an old password.");
-    // This one shares the records of accounts, so both members know that the budget is short.
+    // These share the records of accounts, so both members know that the budget is short.
     let short = "may need two tries: after 1 failure, bindproxy holds back a new password until it is sent again after a pause.";
     explain_beside("d4ffb41", short);
+    explain_beside("d04a818", short);
 }
 
 fn explain_beside(commit: &str, finding: &str) {

@@ -20,6 +20,7 @@ const EARLIER: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("e53b5ad", include_str!("fields/e53b5ad.txt")),
     ("a7f345f", include_str!("fields/a7f345f.txt")),
     ("d4ffb41", include_str!("fields/d4ffb41.txt")),
+    ("d04a818", include_str!("fields/d04a818.txt")),
 ];
 
 /// The first releases do not report their schema.

@@ -114,7 +114,7 @@ fn the_file_of_the_first_release_with_one_opens_whole() {
 }
 
 /// Returns a store with all facts of a file that the test `state_file` of the suite `releases` has recorded.
-fn restored(key: &[u8], contents: &[u8]) -> (BindCache<()>, Vec<Fact>) {
+fn restored(key: &[u8], contents: &[u8], now: Tick) -> (BindCache<()>, Vec<Fact>) {
     let key = *crate::config::HashKey::from_file_contents(key).unwrap().expose();
     let ttl = Duration::from_secs(900);
     let policy = StorePolicy {
@@ -126,35 +126,40 @@ fn restored(key: &[u8], contents: &[u8]) -> (BindCache<()>, Vec<Fact>) {
         rules: VerdictRules::new(&crate::config::Verdicts::default()),
         keys: Keys::new(&HashKey::from_bytes(key), None, true),
     };
-    let (cache, facts) = (BindCache::new(1_000, policy), open(contents, &[&key], RECORDED).unwrap());
-    assert!(facts.iter().all(|fact| cache.merge(fact, RECORDED).changed));
+    let (cache, facts) = (BindCache::new(1_000, policy), open(contents, &[&key], now).unwrap());
+    assert!(facts.iter().all(|fact| cache.merge(fact, now).changed));
     (cache, facts)
 }
-
-/// Just after the files `scripts.state` were written.
-const RECORDED: Tick = Tick(1_798_319_770_200 - 1_767_225_600_000);
 
 #[test]
 fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
     macro_rules! of {
-        ($release:literal) => {
-            restored(
+        ($release:literal, $written:literal) => {{
+            // Just after the file was written, from milliseconds since 1970.
+            let now = Tick($written - 1_767_225_600_000);
+            let (cache, facts) = restored(
                 include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.key")),
                 include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.state")),
-            )
-        };
+                now,
+            );
+            (cache, facts, now)
+        }};
     }
-    for (has_records, (cache, facts)) in [(false, of!("a7f345f")), (true, of!("d4ffb41"))] {
-        assert_eq!(cache.export(0, 1_000, RECORDED).facts.len(), facts.len());
+    for (has_records, (cache, facts, now)) in [
+        (false, of!("a7f345f", 1_798_319_770_200)),
+        (true, of!("d4ffb41", 1_798_319_770_200)),
+        (true, of!("d04a818", 1_798_545_800_161)),
+    ] {
+        assert_eq!(cache.export(0, 1_000, now).facts.len(), facts.len());
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
             let login = |password: &str| {
                 let name = format!("uid={user},ou=people,dc=example,dc=org");
                 let login = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-                cache.align_twins(&login, RECORDED);
+                cache.align_twins(&login, now);
                 login
             };
             assert!(cache.is_last_good(&login("right")), "{user}");
-            assert!(cache.stored_verdict(&login("stale"), RECORDED).is_some(), "{user}");
+            assert!(cache.stored_verdict(&login("stale"), now).is_some(), "{user}");
             let record = cache.record_of(&login("right"));
             assert_eq!(record.is_some(), has_records, "{user}");
             if let Some((holder, record)) = record {
