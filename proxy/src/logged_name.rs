@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bindproxy_core::store::ShortHash;
-use bindproxy_process::logging::Escaped;
+use bindproxy_terminal::Escaped;
 
 /// A bind name as it appears in the log: its hash, or the escaped name with `logging.redactNames: false`.
 #[derive(Clone, Copy)]

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use bindproxy_client::{Form, Verb, in_terms_of_spec};
+use bindproxy_terminal as terminal;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 mod bind_proxy;
@@ -127,7 +128,7 @@ async fn main() -> ExitCode {
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
             // If stderr is closed, the exit status still shows the failure.
-            let _ = writeln!(io::stderr(), "kubectl bindproxy: {error:#}");
+            let _ = writeln!(io::stderr(), "kubectl bindproxy: {}", terminal::lines(&format!("{error:#}")));
             ExitCode::FAILURE
         }
     }
@@ -145,7 +146,7 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
                 let week = if bind_proxy::is_ready(&one) { last_week(&cluster, &one).await } else { None };
                 with_weeks.push((one, week));
             }
-            return print(&bind_proxy::status(&with_weeks), is_good);
+            return print(&terminal::lines(&bind_proxy::status(&with_weeks)), is_good);
         }
         Command::Check { name } => return check(&cluster, name.as_deref()).await,
         Command::Report { name, bundle: Some(file), days: _, output: _ } => {
@@ -188,7 +189,7 @@ async fn last_week(cluster: &Cluster, bind_proxy: &BindProxy) -> Option<String> 
 async fn check(cluster: &Cluster, name: Option<&str>) -> anyhow::Result<bool> {
     let bind_proxy = cluster.bind_proxy(name).await?;
     let conditions = bind_proxy::conditions(&bind_proxy);
-    let is_good = print(&conditions.text, conditions.is_good)?;
+    let is_good = print(&terminal::lines(&conditions.text), conditions.is_good)?;
     let pods = cluster.pods(bind_proxy.metadata.name.as_deref()).await?;
     let answer = cluster.ask_any(&pods, &Verb::Check, Form::Text).await?;
     Ok(print(&in_terms_of_spec(&answer.text), answer.is_good)? && is_good)

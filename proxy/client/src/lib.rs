@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bindproxy_terminal as terminal;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
@@ -167,7 +168,7 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
     let (status, body) = (answer.status(), answer.body());
     let json = serde_json::from_slice::<Value>(body);
     if let Some(error) = json.as_ref().ok().and_then(|value| value.get("error")?.as_str()) {
-        let error = printable(error);
+        let error = terminal::whole(error);
         return Err(match status {
             StatusCode::UNAUTHORIZED => AskError::NoToken(error),
             // Only an unknown path is answered with the list of paths.
@@ -181,18 +182,17 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
         StatusCode::NOT_FOUND => return Err(AskError::NotBindproxy),
         status => return Err(AskError::Strange(status)),
     };
+    let kind = answer.headers().get(header::CONTENT_TYPE);
+    let has_type = |wanted: &str| kind.is_some_and(|kind| kind.as_bytes().starts_with(wanted.as_bytes()));
+    let text = || str::from_utf8(body).map_err(|error| AskError::Garbled(error.into()));
     let text = match json {
-        Ok(value) => format!("{value:#}\n"),
-        Err(_) if answer.headers().get(header::CONTENT_TYPE).is_some_and(is_text) => {
-            String::from_utf8(body.to_vec()).map_err(|error| AskError::Garbled(error.into()))?
-        }
+        Ok(value) => terminal::json(&format!("{value:#}\n")),
+        // The proxy has escaped its text, but whatever else listens at that address has not.
+        Err(_) if has_type("text/plain") => terminal::lines(text()?),
+        Err(_) if has_type("text/csv") => text()?.split("\r\n").map(terminal::lines).collect::<Vec<_>>().join("\r\n"),
         Err(_) => return Err(AskError::NotBindproxy),
     };
     Ok(Answer { text, is_good })
-}
-
-fn is_text(kind: &HeaderValue) -> bool {
-    [&b"text/plain"[..], b"text/csv"].iter().any(|text| kind.as_bytes().starts_with(text))
 }
 
 /// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy.
@@ -205,11 +205,6 @@ pub fn in_terms_of_spec(text: &str) -> String {
         ("tls.certificateFile", "tls.clientCertificateSecretRef"),
     ];
     FIELDS.iter().fold(text.to_owned(), |text, (file, spec)| text.replace(file, spec))
-}
-
-/// Replaces control characters, so that a server that is no bindproxy cannot steer the terminal.
-fn printable(text: &str) -> String {
-    text.chars().map(|character| if character.is_control() { ' ' } else { character }).collect()
 }
 
 /// Encodes everything except the unreserved characters of RFC 3986 section 2.3.
@@ -239,8 +234,10 @@ mod tests {
         assert_eq!(told(200, r#"{"ready":true}"#), answer("{\n  \"ready\": true\n}\n", true));
         assert_eq!(told(202, "removed  5\n"), answer("removed  5\n", false));
         assert_eq!(told(503, "FAIL  dc1\n"), answer("FAIL  dc1\n", false));
+        assert_eq!(told(200, "a\u{1b}[2J\u{202e}\n"), answer("a\\u{1b}[2J\\u{202e}\n", true));
+        assert_eq!(told(200, "{\"name\":\"a\u{202e}\"}"), answer("{\n  \"name\": \"a\\u202e\"\n}\n", true));
         let refusals = [
-            (404, r#"{"error":"no\u001b such name"}"#, "refuses: no  such name"),
+            (404, r#"{"error":"no\u001b such name"}"#, r"refuses: no\u{1b} such name"),
             (
                 404,
                 r#"{"error":"this path does not exist","paths":["GET /livez"]}"#,

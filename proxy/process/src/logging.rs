@@ -1,13 +1,18 @@
 //! Sets up the log on stderr, with one event on each line, and escapes untrusted text.
 
-use std::fmt::{self, Write as _};
+use std::error::Error;
+use std::fmt;
 use std::io::{self, IsTerminal as _, Write};
 
 use bindproxy_config::LogLevel;
+use bindproxy_terminal::{self as terminal, needs_escaping};
+use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::subscriber::set_global_default;
+use tracing_subscriber::field::{RecordFields, VisitOutput as _};
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::format::{DefaultVisitor, Writer};
+use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::{Registry, fmt as layers, reload};
 
@@ -59,9 +64,9 @@ where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let (filter, handle) = reload::Layer::new(filter(level));
-    let events = layers::layer().with_writer(OneLine { writer, colours });
+    let events = layers::layer().with_writer(OneLine { writer, format, colours });
     let events = match format {
-        LogFormat::Text => events.with_ansi(colours).with_target(false).boxed(),
+        LogFormat::Text => events.with_ansi(colours).with_target(false).fmt_fields(QuotedFields).boxed(),
         LogFormat::Json => events.json().flatten_event(true).with_span_list(false).boxed(),
     };
     (tracing_subscriber::registry().with(filter).with(events), LogHandle { filter: handle })
@@ -83,11 +88,47 @@ fn filter(level: LogLevel) -> Targets {
     Targets::new().with_target("bindproxy", ours).with_default(theirs)
 }
 
+/// Writes the fields of the text format, with quotes around a value of several words. Without them, a client that binds
+/// as `alice source=10.0.0.9` would add a second `source` to the line, and put the blame on that address.
+#[derive(Debug)]
+struct QuotedFields;
+
+impl<'w> FormatFields<'w> for QuotedFields {
+    fn format_fields<R: RecordFields>(&self, writer: Writer<'w>, fields: R) -> fmt::Result {
+        let mut visitor = QuotingVisitor(DefaultVisitor::new(writer, true));
+        fields.record(&mut visitor);
+        visitor.0.finish()
+    }
+}
+
+struct QuotingVisitor<'w>(DefaultVisitor<'w>);
+
+impl Visit for QuotingVisitor<'_> {
+    /// The library puts every `&str` in quotes.
+    fn record_str(&mut self, field: &Field, value: &str) {
+        self.0.record_str(field, value);
+    }
+
+    fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
+        self.0.record_str(field, &value.to_string());
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        let text = format!("{value:?}");
+        if text.contains(|character: char| character.is_whitespace() || character == '"') {
+            self.0.record_str(field, &text);
+        } else {
+            self.0.record_debug(field, value);
+        }
+    }
+}
+
 /// Escapes line breaks and control characters in an event, so that text from a client or a directory cannot imitate
 /// another event or change the terminal.
 #[derive(Debug)]
 struct OneLine<W> {
     writer: W,
+    format: LogFormat,
     colours: bool,
 }
 
@@ -95,13 +136,14 @@ impl<'a, W: MakeWriter<'a>> MakeWriter<'a> for OneLine<W> {
     type Writer = OneLineWriter<W::Writer>;
 
     fn make_writer(&'a self) -> Self::Writer {
-        OneLineWriter { writer: self.writer.make_writer(), colours: self.colours }
+        OneLineWriter { writer: self.writer.make_writer(), format: self.format, colours: self.colours }
     }
 }
 
 #[derive(Debug)]
 struct OneLineWriter<W> {
     writer: W,
+    format: LogFormat,
     colours: bool,
 }
 
@@ -111,7 +153,11 @@ impl<W: Write> Write for OneLineWriter<W> {
         let text = String::from_utf8_lossy(event);
         let body = text.strip_suffix('\n').unwrap_or(&text);
         if body.contains(needs_escaping) {
-            self.writer.write_all(escaped_line(body, self.colours).as_bytes())?;
+            let line = match self.format {
+                LogFormat::Text => escaped_line(body, self.colours),
+                LogFormat::Json => terminal::json(body) + "\n",
+            };
+            self.writer.write_all(line.as_bytes())?;
         } else {
             self.writer.write_all(event)?;
         }
@@ -129,9 +175,8 @@ fn escaped_line(body: &str, colours: bool) -> String {
     let mut line = String::with_capacity(body.len() + 32);
     for (at, character) in body.char_indices() {
         match character {
-            '\n' => line.push_str("\\n"),
             '\u{1b}' if colours && is_colour(&body[at + 1..]) => line.push(character),
-            character if needs_escaping(character) => line.extend(character.escape_unicode()),
+            character if needs_escaping(character) => line += &terminal::whole(character.encode_utf8(&mut [0; 4])),
             character => line.push(character),
         }
     }
@@ -143,63 +188,6 @@ fn escaped_line(body: &str, colours: bool) -> String {
 fn is_colour(rest: &str) -> bool {
     let Some(parameters) = rest.strip_prefix('[') else { return false };
     parameters.trim_start_matches(|character: char| character.is_ascii_digit() || character == ';').starts_with('m')
-}
-
-/// Displays untrusted octets. Escapes control characters, characters that change the text direction, and invalid UTF-8,
-/// and cuts the text after 256 octets with a `…`.
-#[derive(Clone, Copy, Debug)]
-pub struct Escaped<'a>(pub &'a [u8]);
-
-/// The most octets of an untrusted text that are shown.
-const SHOWN_OCTETS: usize = 256;
-
-/// The same for an explanation of ours that quotes such texts, and ends with the remedy.
-const EXPLANATION_OCTETS: usize = 1024;
-
-/// Escapes an explanation like [`Escaped`], but leaves room for its remedy.
-#[must_use]
-pub fn explanation(text: &str) -> String {
-    fmt::from_fn(|f| Escaped(text.as_bytes()).write(f, EXPLANATION_OCTETS)).to_string()
-}
-
-impl fmt::Display for Escaped<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.write(f, SHOWN_OCTETS)
-    }
-}
-
-impl Escaped<'_> {
-    fn write(self, f: &mut fmt::Formatter<'_>, max_octets: usize) -> fmt::Result {
-        let mut shown = 0;
-        for chunk in self.0.utf8_chunks() {
-            for character in chunk.valid().chars() {
-                shown += character.len_utf8();
-                if shown > max_octets {
-                    return f.write_char('…');
-                }
-                match character {
-                    '\n' => f.write_str("\\n")?,
-                    character if needs_escaping(character) => write!(f, "{}", character.escape_unicode())?,
-                    character => f.write_char(character)?,
-                }
-            }
-            for octet in chunk.invalid() {
-                shown += 1;
-                if shown > max_octets {
-                    return f.write_char('…');
-                }
-                write!(f, "\\x{octet:02x}")?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Returns whether a character must be escaped: control characters, line and paragraph separators, and invisible
-/// characters that change the direction of a line.
-fn needs_escaping(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
 #[cfg(test)]
@@ -249,6 +237,29 @@ mod tests {
             assert_eq!(lines.len(), 1, "{lines:?}");
             assert!(!lines[0].chars().any(char::is_control), "{lines:?}");
         }
+    }
+
+    #[test]
+    fn a_value_cannot_add_a_field_to_a_line_of_text() {
+        for (name, written) in [
+            ("uid=alice,dc=corp", "uid=alice,dc=corp"),
+            ("alice source=10.0.0.9", r#""alice source=10.0.0.9""#),
+            (r#"a" source="10.0.0.9"#, r#""a\" source=\"10.0.0.9""#),
+            (r#""alice"#, r#""\"alice""#),
+        ] {
+            let lines = log(LogFormat::Text, LogLevel::Info, |_| {
+                tracing::info!(%name, source = %"10.0.0.7", "bind refused");
+            });
+            assert!(lines[0].ends_with(&format!(" bind refused name={written} source=10.0.0.7")), "{lines:?}");
+        }
+    }
+
+    #[test]
+    fn an_escaped_json_event_is_still_json() {
+        let forged = "a\u{202e}b\u{2028}\u{7f}";
+        let lines = log(LogFormat::Json, LogLevel::Info, |_| tracing::info!(diagnostic = forged));
+        assert!(lines[0].is_ascii(), "{lines:?}");
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&lines[0]).expect("JSON")["diagnostic"], forged);
     }
 
     #[test]

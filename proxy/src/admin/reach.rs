@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_process::logging::explanation;
+use bindproxy_terminal::explanation;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 

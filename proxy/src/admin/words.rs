@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bindproxy_core::account::people::Person;
+use bindproxy_terminal::whole;
 
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
@@ -63,7 +64,7 @@ pub(crate) fn shortened(name: &str) -> Cow<'_, str> {
 
 /// Asks whether one of `similar` is meant, if there are any.
 pub(crate) fn did_you_mean(similar: &[Person]) -> Option<String> {
-    let people: Vec<String> = similar.iter().map(|person| shortened(&person.to_string()).into_owned()).collect();
+    let people: Vec<String> = similar.iter().map(|person| whole(&shortened(&person.to_string()))).collect();
     (!people.is_empty()).then(|| format!("Did you mean {}?", people.join(" or ")))
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 pub use bindproxy_client::Verb;
 use bindproxy_client::{AskError, Form};
-use bindproxy_process::logging::Escaped;
+use bindproxy_terminal::safe;
 use hyper::Uri;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -158,10 +158,6 @@ fn read_token(source: &str, file: &Path) -> anyhow::Result<Zeroizing<String>> {
     let shown = file.display();
     let contents = read_limited(file).with_context(|| format!("{source} {shown}: cannot be read"))?;
     secret::token(&contents).with_context(|| format!("{source} {shown}: must hold one word of printable ASCII"))
-}
-
-fn safe(text: &str) -> String {
-    Escaped(text.as_bytes()).to_string()
 }
 
 #[cfg(test)]

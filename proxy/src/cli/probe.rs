@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use bindproxy_process::logging::Escaped;
+use bindproxy_terminal::safe;
 use rand::Rng as _;
 
 use crate::cli::ProbeArgs;
@@ -32,8 +32,8 @@ const NAME: &str = "probe";
 pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
     let ProbeArgs { ldap, tls, starttls, ca, timeout_seconds } = arguments;
     let default_port = if *tls { LDAPS_PORT } else { LDAP_PORT };
-    let place = HostPort::parse(ldap, Some(default_port))
-        .map_err(|error| anyhow::anyhow!("--ldap: {} {error}", Escaped(ldap.as_bytes())))?;
+    let place =
+        HostPort::parse(ldap, Some(default_port)).map_err(|error| anyhow::anyhow!("--ldap: {} {error}", safe(ldap)))?;
     let encryption = (*tls || *starttls).then(|| encryption(&place, *starttls, ca.as_deref())).transpose()?;
     let endpoint = match place.host.parse::<IpAddr>() {
         Ok(address) => TargetAddress::Address(address, place.port),
@@ -57,7 +57,7 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         let mark = CheckMark::of_process(rand::rng().next_u64());
         let reading = check::read_root(&dialer, &target, &mark, limit);
         match tokio::time::timeout(limit, reading).await {
-            Ok(read) => read.map_err(|error| anyhow::anyhow!("{}", Escaped(error.to_string().as_bytes()))),
+            Ok(read) => read.map_err(|error| anyhow::anyhow!("{}", safe(&error.to_string()))),
             Err(_) => bail!("no answer within {} s", limit.as_secs()),
         }
     });

@@ -182,7 +182,7 @@ fn listed(names: &[String]) -> String {
 
 /// Makes a text safe to print on a terminal, because the server chooses it.
 pub(super) fn printable(text: &str) -> String {
-    text.chars().filter(|character| !character.is_control()).take(LONGEST_NAME).collect()
+    bindproxy_terminal::whole(&text.chars().take(LONGEST_NAME).collect::<String>())
 }
 
 fn date(moment: UnixTime) -> String {

@@ -10,7 +10,7 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::stats::offenders::{MAX_NAME, Ranking};
 use bindproxy_core::store::{NameKey, ShortHash};
 use bindproxy_core::time::Tick;
-use bindproxy_process::logging::Escaped;
+use bindproxy_terminal::Escaped;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex, milliseconds};

@@ -1,5 +1,7 @@
 //! Formats the answer of `check --connect`.
 
+use bindproxy_terminal::whole;
+
 use crate::admin::reach::{CheckReport, CheckResult, Finding};
 
 /// Formats a line for each finding: `ok`, or `WARN` or `FAIL` with the reason.
@@ -11,7 +13,7 @@ pub fn check(report: &CheckReport) -> String {
             CheckResult::Failed => "FAIL",
         };
         let message = finding.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
-        format!("{sign}  {}{message}\n", finding.about)
+        format!("{sign}  {}{}\n", whole(&finding.about), whole(&message))
     };
     report.findings.iter().map(line).collect()
 }

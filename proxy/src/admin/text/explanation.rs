@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{age, facts, safe, table, whole, without, yes};
+use bindproxy_terminal::{safe, whole};
+
+use super::layout::{age, facts, table, without, yes};
 use super::offenders::devices;
 use super::people::person;
 use crate::admin::api::{AccountReport, Explanation};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use bindproxy_process::logging::Escaped;
+use bindproxy_terminal::safe;
 
 /// Formats an age with its two largest units: `45s`, `3m12s`, `2h05m`, `3d04h`.
 pub(super) fn age(seconds: u64) -> String {
@@ -12,15 +12,6 @@ pub(super) fn age(seconds: u64) -> String {
         3600..86_400 => format!("{}h{:02}m", seconds / 3600, seconds / 60 % 60),
         _ => format!("{}d{:02}h", seconds / 86_400, seconds / 3600 % 24),
     }
-}
-
-pub(super) fn safe(text: &str) -> String {
-    Escaped(text.as_bytes()).to_string()
-}
-
-/// Escapes like [`safe`], but does not cut. For texts of our own, such as a hint that is to be pasted.
-pub(super) fn whole(text: &str) -> String {
-    text.chars().map(|character| safe(character.encode_utf8(&mut [0; 4]))).collect()
 }
 
 pub(super) fn yes(is: bool) -> String {

@@ -4,6 +4,8 @@
 
 use std::fmt::Write as _;
 
+use bindproxy_terminal::{safe, whole};
+
 use crate::admin::api::FlushReport;
 use crate::admin::words::counted;
 
@@ -19,7 +21,7 @@ mod status;
 
 pub use check::check;
 pub(super) use explanation::explanation;
-use layout::{facts, list, safe, whole};
+use layout::{facts, list};
 pub(super) use offenders::offenders;
 pub(super) use people::{locked, people};
 pub(crate) use report::csv;

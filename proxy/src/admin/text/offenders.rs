@@ -1,6 +1,8 @@
 //! Formats the answer of `offenders`.
 
-use super::layout::{age, list, safe, table, without};
+use bindproxy_terminal::safe;
+
+use super::layout::{age, list, table, without};
 use super::people::{person, place};
 use crate::admin::api::{Offender, Offenders};
 

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{safe, table, whole};
+use bindproxy_terminal::{safe, whole};
+
+use super::layout::table;
 use crate::admin::api::{LockedAccounts, Offender, People, Person};
 use crate::admin::words::LOCKS_MAY_BE_MISSING;
 

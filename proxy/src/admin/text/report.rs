@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::layout::{safe, table, whole};
+use bindproxy_terminal::{safe, whole};
+
+use super::layout::table;
 use super::offenders::offenders;
 use crate::admin::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::admin::words::{counted, number};

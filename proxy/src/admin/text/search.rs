@@ -1,6 +1,8 @@
 //! Formats the answer of `explain-search`.
 
-use super::layout::{facts, safe};
+use bindproxy_terminal::safe;
+
+use super::layout::facts;
 use crate::admin::search_explanation::{CachedBy, SearchExplanation};
 
 pub(in crate::admin) fn search(explanation: &SearchExplanation) -> String {

@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use bindproxy_core::account::people::login_of;
+use bindproxy_terminal::safe;
 
-use super::layout::{age, facts, safe, table, without};
+use super::layout::{age, facts, table, without};
 use crate::admin::api::{SprayReport, SprayedPassword};
 
 const COLUMNS: [&str; 7] = ["MEMBER", "PASSWORD", ">NAMES", ">REFUSED HERE", "COMES FROM", ">FIRST SEEN", ">LAST SEEN"];

@@ -1,9 +1,9 @@
 //! Formats the answer of `status`.
 
-use bindproxy_process::logging::explanation;
 use bindproxy_status::{MemberState, RelayReport, RelayTargetReport, StateFileReport};
+use bindproxy_terminal::{explanation, safe};
 
-use super::layout::{age, facts, safe, table, yes};
+use super::layout::{age, facts, table, yes};
 use crate::admin::api::StatusReport;
 use crate::admin::words::counted;
 use crate::cluster::peers::{ClusterReport, MemberStanding};
