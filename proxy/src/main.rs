@@ -46,6 +46,9 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
         Command::Check(arguments) => {
             let overrides = (&arguments.member).into();
             let files = arguments.files.paths();
+            if let Some(warning) = arguments.files.warning() {
+                writeln!(io::stderr(), "warning: {warning}")?;
+            }
             let outcome = cli::check(&files, &overrides, arguments.show, &mut out, &mut io::stderr().lock())?;
             if outcome != Outcome::Done || !arguments.connect {
                 return Ok(outcome);
@@ -123,6 +126,9 @@ fn run_logging(cli: &Cli, arguments: &cli::RunArgs) -> anyhow::Result<(Outcome, 
     let log = cli.log_level.is_none().then_some(log);
     let workers = arguments.workers.map(|workers| usize::from(workers.get()));
     let files = arguments.files.paths();
+    if let Some(warning) = arguments.files.warning() {
+        tracing::warn!("{warning}");
+    }
     match run::run(&files, &(&arguments.member).into(), workers, log) {
         Ok(()) => Ok((Outcome::Done, String::new())),
         Err(RunError::Configuration(problems)) => {

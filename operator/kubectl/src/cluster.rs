@@ -1,6 +1,7 @@
 //! The cluster of the kubeconfig: finds BindProxies and their pods, and asks a pod through a port-forward.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
@@ -8,7 +9,7 @@ use bindproxy_client::{Answer, Form, Verb};
 use clap::Args;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ApiResource, ListParams, LogParams};
-use kube::config::{Config, KubeConfigOptions, Kubeconfig};
+use kube::config::{Config, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::GroupVersionKind;
 use kube::{Client, ResourceExt as _};
 
@@ -43,7 +44,7 @@ impl Cluster {
     pub async fn connect(arguments: &ClusterArgs) -> anyhow::Result<Self> {
         let ClusterArgs { namespace, context, kubeconfig } = arguments;
         let config = if context.is_none() && kubeconfig.is_none() {
-            Config::infer().await?
+            default_config().await?
         } else {
             let read = kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from)?;
             let options = KubeConfigOptions { context: context.clone(), ..KubeConfigOptions::default() };
@@ -170,6 +171,18 @@ impl Cluster {
         let listed = pods.list(&ListParams::default().labels(selector)).await.map_err(said);
         Ok(listed.with_context(|| format!("pods of the namespace {} cannot be listed", self.namespace))?.items)
     }
+}
+
+/// Returns the cluster of the kubeconfig or, in a pod without one, the pod's own cluster.
+///
+/// The library also takes the pod's cluster if the kubeconfig has a mistake, which would send a flush to the wrong one.
+async fn default_config() -> anyhow::Result<Config> {
+    match Config::from_kubeconfig(&KubeConfigOptions::default()).await {
+        Ok(_) | Err(KubeconfigError::FindPath | KubeconfigError::CurrentContextNotSet) => {}
+        Err(KubeconfigError::ReadConfig(error, _)) if error.kind() == ErrorKind::NotFound => {}
+        Err(error) => return Err(error).context("correct the kubeconfig, or name another with --kubeconfig"),
+    }
+    Ok(Config::infer().await?)
 }
 
 /// Returns what the API server said, which the library repeats and mixes with its own data.

@@ -31,6 +31,12 @@ impl Layers {
         self.0.iter().filter_map(|layer| layer.file.clone()).collect()
     }
 
+    /// Returns true if no file has a field.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.merged() == Node::Map(Vec::new())
+    }
+
     /// Returns the merged fields. A field that one file repeats stays repeated.
     pub(crate) fn merged(&self) -> Node {
         let trees = self.0.iter().map(|layer| layer.tree.clone());
@@ -43,7 +49,8 @@ impl Layers {
     }
 
     /// Returns the file that set the field `path`, or `None` for a default.
-    pub(crate) fn file_of(&self, path: &str) -> Option<&Path> {
+    #[must_use]
+    pub fn file_of(&self, path: &str) -> Option<&Path> {
         let Origin { layers, is_set } = self.origin(path);
         layers.last().filter(|_| is_set)?.file.as_deref()
     }

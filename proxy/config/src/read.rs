@@ -1,5 +1,6 @@
 //! Reads the configuration files and parses each into a layer.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::layers::{Layer, Layers, names};
@@ -8,24 +9,36 @@ use super::problem::{Problem, Problems};
 use super::tree;
 use crate::text_file;
 
+/// A file, and the result of reading it.
+pub type Contents = (PathBuf, io::Result<Vec<u8>>);
+
 /// Reads all files, or returns a problem for each that cannot be parsed.
 pub fn files(files: &[PathBuf]) -> Result<Layers, Problems> {
-    let (layers, problems) = readable(files);
+    contents(files.iter().map(|file| (file.clone(), read_bounded(file))).collect())
+}
+
+/// Does the same as [`files`], with what the caller has read from each.
+pub fn contents(files: Vec<Contents>) -> Result<Layers, Problems> {
+    let (layers, problems) = parsed(files);
     if problems.is_empty() { Ok(layers) } else { Err(Problems(problems)) }
 }
 
 /// Returns the files that can be parsed, and a problem for each of the others.
 pub(super) fn readable(files: &[PathBuf]) -> (Layers, Vec<Problem>) {
-    let (mut layers, mut problems) = (Vec::new(), Vec::new());
-    for file in files {
+    parsed(files.iter().map(|file| (file.clone(), read_bounded(file))).collect())
+}
+
+fn parsed(files: Vec<Contents>) -> (Layers, Vec<Problem>) {
+    let (mut layers, mut problems, count) = (Vec::new(), Vec::new(), files.len());
+    for (file, contents) in files {
         let parse = |text: String| {
-            tree::parse(&text).map_err(|problem| match files.len() {
+            tree::parse(&text).map_err(|problem| match count {
                 1 => problem,
-                _ => Problem { files: names([file]), ..problem },
+                _ => Problem { files: names([&file]), ..problem },
             })
         };
-        match contents(file).and_then(parse) {
-            Ok(tree) => layers.push(Layer { file: Some(file.clone()), folder: absolute(folder(file)), tree }),
+        match decoded(&file, contents).and_then(parse) {
+            Ok(tree) => layers.push(Layer { folder: absolute(folder(&file)), file: Some(file), tree }),
             Err(problem) => problems.push(problem),
         }
     }
@@ -50,8 +63,8 @@ fn folder(path: &Path) -> &Path {
     }
 }
 
-fn contents(path: &Path) -> Result<String, Problem> {
-    let contents = read_bounded(path).map_err(|error| {
+fn decoded(path: &Path, contents: io::Result<Vec<u8>>) -> Result<String, Problem> {
+    let contents = contents.map_err(|error| {
         Problem::new(
             "",
             format!("{} cannot be read: {error}", path.display()),

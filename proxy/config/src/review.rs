@@ -7,7 +7,6 @@ use super::layers::Layers;
 use super::number::WrongNumber;
 use super::overrides::{self, Overrides};
 use super::problem::{Problem, Problems, Report, below};
-use super::tree::Node;
 use super::{Admin, Config, ConfigHash, named_files, read, rules, shape};
 
 /// A configuration whose fields were checked, but not the files that it names.
@@ -32,10 +31,12 @@ pub fn review(text: &str) -> Result<Reviewed, Problems> {
 
 /// Returns `admin` of a configuration, for the commands that ask its proxy. It opens no other file and ignores mistakes
 /// elsewhere, because the proxy goes on with its last good configuration.
-pub fn admin_of(files: &[PathBuf]) -> Result<Admin, Problems> {
-    let layers = read::files(files)?;
-    let Read { written, mut problems, .. } = Read::of(&layers)?;
-    problems.retain(|problem| below(&problem.path, "admin").is_some());
+pub fn admin_of(layers: &Layers) -> Result<Admin, Problems> {
+    let Read { written, mut problems, unreadable, .. } = Read::of(layers)?;
+    // After `admn:`, or an `address` without its indentation, the default would be that of some other proxy.
+    if !unreadable.iter().any(|path| ["", "admin", "address"].contains(&path.as_str())) {
+        problems.retain(|problem| below(&problem.path, "admin").is_some());
+    }
     if !problems.is_empty() {
         return Err(Problems(problems));
     }
@@ -80,11 +81,11 @@ struct Read<'a> {
 
 impl<'a> Read<'a> {
     fn of(layers: &'a Layers) -> Result<Self, Problems> {
-        let root = layers.merged();
-        if root == Node::Map(Vec::new()) {
+        if layers.is_empty() {
             let remedy = "write at least `listeners` and `upstreams`";
             return Err(Problems(vec![Problem::new("", "the file is empty", remedy)]));
         }
+        let root = layers.merged();
         let shape::Shaped { value, problems: mut misshapen, numbers, unreadable, empty_sections } = shape::fit(&root);
         let warnings = empty_sections.into_iter().filter(|section| !layers.is_ever_set(&section.path)).collect();
         layers.locate(&mut misshapen);

@@ -9,13 +9,13 @@ use anyhow::{Context as _, bail};
 pub use bindproxy_client::Verb;
 use bindproxy_client::{AskError, Form};
 use bindproxy_terminal::safe;
-use hyper::Uri;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use crate::cli::{AdminArgs, Outcome, Output, config_files};
-use crate::config::{self, read_limited, secret};
+use crate::cli::config_files::{self, Found};
+use crate::cli::{AdminArgs, Outcome, Output};
+use crate::config::{self, HostPort, read_limited, secret};
 use crate::net::resolve::Resolver;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,10 +26,13 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
     if options.output == Output::Csv && !matches!(verb, Verb::Report { .. }) {
         bail!("--output csv: only `report` has this form; write text or json");
     }
-    let configured = match configured(options) {
+    let configured = match configured(verb, options) {
         Ok(configured) => configured,
         Err(problems) => {
             writeln!(io::stderr(), "{problems}")?;
+            if options.config.is_empty() {
+                writeln!(io::stderr(), "The proxy's address is unknown: correct the configuration, or use --admin.")?;
+            }
             return Ok(Outcome::BadConfiguration);
         }
     };
@@ -58,16 +61,41 @@ pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyho
 }
 
 /// Returns `admin` of the configuration that the command line names or that `run` would find, or the defaults.
-fn configured(options: &AdminArgs) -> Result<config::Admin, config::Problems> {
+fn configured(verb: &Verb, options: &AdminArgs) -> Result<config::Admin, config::Problems> {
     if !options.config.is_empty() {
-        return config::admin_of(&config_files::named(&options.config));
+        return config::admin_of(&config::read::files(&config_files::named(&options.config))?);
     }
-    // These files are meant for the proxy. They must not fail the command of a user who may not read them, and must not
-    // send the token to the other proxy that --admin names.
-    let admin = options.admin.is_none().then(config_files::of_run).and_then(|files| config::admin_of(&files).ok());
-    let mut admin = admin.unwrap_or_default();
+    if options.admin.is_some() {
+        // The token in the files of `run` is not meant for the other proxy that --admin names.
+        return Ok(config::Admin::default());
+    }
+    let found = Found::read();
+    if let Some(warning) = found.warning() {
+        warn(&warning);
+    }
+    // The files are meant for the proxy, and must not fail the command of a user who may not read them.
+    let is_forbidden = |error: &io::Error| error.kind() == io::ErrorKind::PermissionDenied;
+    let (forbidden, readable): (Vec<_>, _) =
+        found.files.into_iter().partition(|(_, contents)| contents.as_ref().is_err_and(is_forbidden));
+    let layers = config::read::contents(readable)?;
+    let mut admin = if layers.is_empty() { config::Admin::default() } else { config::admin_of(&layers)? };
+    if let Some((file, _)) = forbidden.first().filter(|_| layers.file_of("admin.address").is_none()) {
+        // The address may be in that file, so the default is only a guess.
+        admin.token_file = None;
+        if matches!(verb, Verb::Flush { .. } | Verb::FlushAll) {
+            let (file, address) = (file.display(), admin.address);
+            warn(&format!(
+                "this user may not read {file}, so the flush goes to {address}; --admin names another proxy"
+            ));
+        }
+    }
     admin.token_file.take_if(|file| std::fs::File::open(file).is_err());
     Ok(admin)
+}
+
+fn warn(warning: &str) {
+    // A closed stderr is no reason to fail the command.
+    let _ = writeln!(io::stderr(), "warning: {warning}");
 }
 
 /// The address of a proxy's admin port.
@@ -88,20 +116,23 @@ impl Admin {
         // The text before an @ may contain a password.
         let shown = if url.contains('@') { "(not shown)".to_owned() } else { safe(url) };
         let wrong = || format!("--admin {shown}: write http://HOST:PORT, for example http://127.0.0.1:9390");
-        let uri: Uri = url.parse().with_context(wrong)?;
-        match uri.scheme_str() {
-            Some("http") | None => {}
+        let rest = match url.split_once("://") {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => rest,
             Some(_) => bail!("{} (the admin address speaks plain HTTP)", wrong()),
-        }
-        if uri.path_and_query().is_some_and(|path| path != "/") {
-            bail!("{} (the path is added by the command)", wrong());
-        }
-        let authority = uri.authority().with_context(wrong)?;
-        if authority.as_str().contains('@') {
+            None => url,
+        };
+        let authority = rest.strip_suffix('/').unwrap_or(rest);
+        if authority.contains('@') {
             bail!("{} (a token goes into a file: --token-file)", wrong());
         }
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
-        Ok(Self { host, port: authority.port_u16().unwrap_or(9390) })
+        if authority.contains(['/', '?']) {
+            bail!("{} (the path is added by the command)", wrong());
+        }
+        let Ok(HostPort { host, port }) = HostPort::parse(authority, Some(config::Admin::default().address.port()))
+        else {
+            bail!("{} (HOST is a name or an IP address, and PORT a number from 1 to 65535)", wrong());
+        };
+        Ok(Self { host, port })
     }
 
     /// Returns the address as in a Host header.
@@ -177,7 +208,11 @@ mod tests {
         for (url, authority) in known {
             assert_eq!(Admin::parse(url).expect(url).authority(), authority, "{url}");
         }
-        for url in ["https://127.0.0.1:9390", "http://h/x", "", "http://", "http://user:pw@h:1", "unix:///x", "/x"] {
+        let no_address =
+            ["https://127.0.0.1:9390", "http://h/x", "", "http://", "http://user:pw@h:1", "unix:///x", "/x"];
+        let bad_ports =
+            ["127.0.0.1:93910", "h:65536", "h:0", "h:", "h:939l", "h:-1", "h:+1", "[::1]:", "[::1]9391", "9391"];
+        for url in no_address.into_iter().chain(bad_ports) {
             let told = Admin::parse(url).expect_err(url).to_string();
             assert!(told.contains("write http://HOST:PORT"), "{url}: {told}");
         }

@@ -5,6 +5,10 @@ use std::path::{Path, PathBuf};
 use bindproxy_process::environment;
 use clap::Args;
 
+use super::ownership::{self, Distrust};
+use crate::config::read::Contents;
+use crate::config::read_bounded;
+
 /// The configuration files of `run` and `check`.
 #[derive(Clone, Debug, Args)]
 pub struct ConfigFiles {
@@ -18,23 +22,62 @@ const VARIABLE: &str = "BINDPROXY_CONFIG";
 
 /// The last standard place, for the file of the working directory.
 const HERE: &str = "bindproxy.yaml";
+const NAME_IT: &str = "if you trust it, name it with --config";
 
 impl ConfigFiles {
-    /// Returns the named files or, if there are none, those that exist in the standard places.
+    /// Returns the named files or, if there are none, those that exist in the standard places. If none exists, returns
+    /// the one in the working directory, so that loading it explains what to write.
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
-        if self.config.is_empty() { of_run() } else { named(&self.config) }
+        if !self.config.is_empty() {
+            return named(&self.config);
+        }
+        let found = in_standard_places();
+        if found.is_empty() { vec![HERE.into()] } else { found }
+    }
+
+    /// Returns a warning if the file of the working directory is used without being named, and somebody else may have
+    /// written it. It is used all the same, because the file in a container often has another owner.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let distrust = self.config.is_empty().then(|| ownership::distrust_of(Path::new(HERE)))??;
+        Some(format!("./{HERE} {distrust}, and is part of the configuration; {NAME_IT}"))
     }
 }
 
-/// Returns the files that `run` reads without `--config`.
-pub(super) fn of_run() -> Vec<PathBuf> {
-    if let Some(value) = environment::value(VARIABLE) {
-        return named(&[value.into()]);
+/// The files that `run` would read, as a command that asks a running proxy finds them.
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) files: Vec<Contents>,
+    /// Set if the file of the working directory is left out.
+    pub(super) distrust: Option<Distrust>,
+}
+
+impl Found {
+    pub(super) fn read() -> Self {
+        if let Some(value) = environment::value(VARIABLE) {
+            return Self { files: named(&[value.into()]).into_iter().map(with_contents).collect(), distrust: None };
+        }
+        let mut found = Self::default();
+        for file in in_standard_places() {
+            let contents =
+                if file == Path::new(HERE) { ownership::read_trusted(&file) } else { Ok(read_bounded(&file)) };
+            match contents {
+                Ok(contents) => found.files.push((file, contents)),
+                Err(distrust) => found.distrust = Some(distrust),
+            }
+        }
+        found
     }
-    let home = environment::value("HOME").map(PathBuf::from);
-    // A file that this user may not look for counts as existing: without it, the result would be another one.
-    in_standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
+
+    pub(super) fn warning(&self) -> Option<String> {
+        self.distrust.map(|distrust| format!("./{HERE} {distrust}, so it is ignored; {NAME_IT}"))
+    }
+}
+
+fn with_contents(file: PathBuf) -> Contents {
+    let contents = read_bounded(&file);
+    (file, contents)
 }
 
 /// Returns the files that the values of `--config` name.
@@ -47,16 +90,16 @@ fn files_in(value: &Path, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
     if exists(value) { vec![value.to_owned()] } else { std::env::split_paths(value).collect() }
 }
 
-/// If none exists, returns the one in the working directory, so that loading it explains what to write.
-fn in_standard_places(home: Option<&Path>, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
+fn in_standard_places() -> Vec<PathBuf> {
+    let home = environment::value("HOME").map(PathBuf::from);
+    // A file that this user may not look for counts as existing: without it, the result would be another one.
+    standard_places(home.as_deref()).filter(|file| file.try_exists().unwrap_or(true)).collect()
+}
+
+fn standard_places(home: Option<&Path>) -> impl Iterator<Item = PathBuf> {
     let of_system = Some(PathBuf::from("/etc/bindproxy/bindproxy.yaml"));
     let of_user = home.map(|home| home.join(".config/bindproxy/bindproxy.yaml"));
-    let mut files: Vec<_> =
-        [of_system, of_user, Some(HERE.into())].into_iter().flatten().filter(|file| exists(file)).collect();
-    if files.is_empty() {
-        files.push(HERE.into());
-    }
-    files
+    [of_system, of_user, Some(HERE.into())].into_iter().flatten()
 }
 
 #[cfg(test)]
@@ -73,17 +116,8 @@ mod tests {
     #[test]
     fn the_standard_places_go_from_the_system_to_the_working_directory() {
         let [system, user] = ["/etc/bindproxy/bindproxy.yaml", "/home/a/.config/bindproxy/bindproxy.yaml"];
-        for (present, expected) in [
-            (vec![system, user, HERE], vec![system, user, HERE]),
-            (vec![HERE, system], vec![system, HERE]),
-            (vec![user], vec![user]),
-            (vec![], vec![HERE]),
-        ] {
-            let found = in_standard_places(Some(Path::new("/home/a")), |file| {
-                present.iter().any(|known| file == Path::new(known))
-            });
-            assert_eq!(found, expected.into_iter().map(PathBuf::from).collect::<Vec<_>>());
-        }
-        assert_eq!(in_standard_places(None, |_| true), [PathBuf::from(system), HERE.into()]);
+        let places = |home| standard_places(home).collect::<Vec<_>>();
+        assert_eq!(places(Some(Path::new("/home/a"))), [system, user, HERE].map(PathBuf::from));
+        assert_eq!(places(None), [system, HERE].map(PathBuf::from));
     }
 }

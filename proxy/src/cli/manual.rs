@@ -32,7 +32,7 @@ The configuration or the command line is invalid.
 .SH FILES
 .TP
 \fI/etc/bindproxy/bindproxy.yaml\fR, \fI~/.config/bindproxy/bindproxy.yaml\fR, \fI./bindproxy.yaml\fR
-The configuration if no \fB\-\-config\fR is given. The files that exist are merged, and later ones win. \fBbindproxy schema\fR prints the JSON schema of the format.
+The configuration if no \fB\-\-config\fR is given. The files that exist are merged, and later ones win. The commands that ask a running proxy ignore \fI./bindproxy.yaml\fR if everybody can write it, or if it belongs to somebody other than the user, root or the caller of \fBsudo\fR. \fBbindproxy schema\fR prints the JSON schema of the format.
 "#;
 
 /// Runs `man`: writes the manual page.

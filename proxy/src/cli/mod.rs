@@ -15,6 +15,7 @@ use crate::config::{self, LogLevel, Overrides, overrides};
 pub mod ask;
 mod config_files;
 mod manual;
+mod ownership;
 pub mod probe;
 pub mod reach;
 pub mod termination_log;

@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 
 use super::folder::{FULL, Folder};
 
-fn bindproxy(folder: &Folder) -> Command {
+pub(super) fn bindproxy(folder: &Folder) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_bindproxy"));
     command.current_dir(folder.path());
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("BINDPROXY_")) {
@@ -16,7 +16,7 @@ fn bindproxy(folder: &Folder) -> Command {
     command
 }
 
-fn texts(output: &Output) -> (Option<i32>, String, String) {
+pub(super) fn texts(output: &Output) -> (Option<i32>, String, String) {
     let text = |octets: &[u8]| String::from_utf8(octets.to_vec()).unwrap();
     (output.status.code(), text(&output.stdout), text(&output.stderr))
 }

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod command_line;
+mod destinations;
 mod discover;
 mod edited;
 mod examples;
