@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_core::account::{AccountState, ClockSample, Lockout};
 use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
-use bindproxy_core::store::record::ServerTag;
+use bindproxy_core::store::record::ServerTags;
 
 use super::Session;
 use crate::codec::bind::Bind;
@@ -46,14 +46,14 @@ impl Session {
         });
         let Some(reader) = reader else {
             // A reload has removed `directory` since the bind began.
-            let server = ServerTag::of(&self.attach_for_bind(bind, Need::SimpleBind).await?.target().name);
+            let server = ServerTags::of_read(&self.attach_for_bind(bind, Need::SimpleBind).await?.target().name, None);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: written });
         };
         let (began, mut pause) = (worker.now(), Duration::ZERO);
         loop {
             let limit = if is_needed { timeout } else { LIMIT };
             let (server, read) = self.read_once(bind, &reader, limit, refused_at).await?;
-            let server_tag = ServerTag::of_read(&server, read.as_ref().ok());
+            let tags = ServerTags::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
                 Err(ReadError::NotFound) => Found::Nobody,
@@ -68,7 +68,7 @@ impl Session {
             };
             let directory = reader.directory(&server);
             let (kind, lockout) = (directory.as_ref().map(|it| it.kind), directory.and_then(|it| it.lockout));
-            return Ok(Read { found, server: server_tag, kind, lockout: lockout.or(written) });
+            return Ok(Read { found, server: tags, kind, lockout: lockout.or(written) });
         }
     }
 

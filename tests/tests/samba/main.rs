@@ -13,6 +13,7 @@ mod session_identity;
 mod sharing;
 mod spraying;
 mod transparent;
+mod update;
 
 use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::request::{self, Change};

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use crate::account::decide::CurrentVersion;
 use crate::account::survey::SURVEY_INTERVAL;
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
-use crate::store::record::{RecordKey, ServerTag};
+use crate::store::record::{RecordKey, ServerTags};
 use crate::store::{BindCache, NameKey};
 use crate::time::Tick;
 
@@ -19,7 +19,7 @@ const PLACES: usize = 4096;
 #[derive(Clone, Debug)]
 pub struct Read {
     pub found: Found,
-    pub server: ServerTag,
+    pub server: ServerTags,
     /// `None` if the server could not be asked about itself.
     pub kind: Option<Kind>,
     /// The policy that the server has for accounts in general, if it is known.

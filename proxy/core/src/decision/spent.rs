@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::account::decide::SETTLING;
 use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange, ROUNDING};
-use crate::store::record::{FailedAttempt, Record, ServerTag};
+use crate::store::record::{FailedAttempt, Record, ServerTags};
 use crate::time::Tick;
 
 /// The time for which a failure may be on its way to the counter that is read: from another server, ...
@@ -19,7 +19,7 @@ pub struct FailureCount<'a> {
     pub record: &'a Record,
     /// `None` if the account could not be read.
     pub state: Option<&'a AccountState>,
-    pub server: ServerTag,
+    pub server: ServerTags,
     pub now: Tick,
 }
 
@@ -95,7 +95,7 @@ impl FailureCount<'_> {
         let is_behind = self.last_shown().is_some_and(|last| last.after(ROUNDING) < at);
         match failed.shown_by {
             Some(_) if state.directory.lists_failures() && is_behind => true,
-            Some(server) if server == self.server => false,
+            Some(server) if self.server.has(server) => false,
             Some(_) => state.directory.counts_apart() || age < REPLICATION_DELAY,
             None if self.may_be_at_provider(failed) => age < CONSUMER_DELAY,
             None => age < SETTLING,

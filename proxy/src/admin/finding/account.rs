@@ -2,7 +2,7 @@
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
 use bindproxy_core::decision::budget::{AttemptsLeft, Budget, FailureCount};
-use bindproxy_core::store::record::{Record, ServerTag};
+use bindproxy_core::store::record::{Record, ServerTags};
 use bindproxy_core::time::Tick;
 
 use crate::admin::api::{AccountReport, HeldBack};
@@ -108,7 +108,7 @@ impl Protection {
     #[must_use]
     pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
         let Some(policy) = state.policy.limits() else { return Self::default() };
-        let server = ServerTag::of_read(server, Some(state));
+        let server = ServerTags::of_read(server, Some(state));
         let count = FailureCount { policy, record, state: Some(state), server, now };
         let budget = Budget { count, reserve, forgotten_at: record.failures_forgotten_at() };
         // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.

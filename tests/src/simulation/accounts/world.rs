@@ -282,7 +282,7 @@ impl World {
             Some(1) => Found::Unreadable,
             Some(_) | None => Found::Account(state),
         };
-        Read { found, server: ServerTag::of(&Self::server_name(server)), kind, lockout }
+        Read { found, server: ServerTag::of(&Self::server_name(server)).into(), kind, lockout }
     }
 
     /// Tells the other members what one learned.

@@ -146,6 +146,11 @@ impl ModelDirectory {
             is_edited_since_failure: false,
             read_at: own_time(now),
         };
-        Read { found: Found::Account(state), server: ServerTag(server), kind: Some(self.kind), lockout: Some(lockout) }
+        Read {
+            found: Found::Account(state),
+            server: ServerTag(server).into(),
+            kind: Some(self.kind),
+            lockout: Some(lockout),
+        }
     }
 }

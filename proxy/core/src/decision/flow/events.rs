@@ -37,7 +37,7 @@ impl<D: Driver> Transition<'_, D> {
             |(_, wrong): &(Tick, FailedAttempt)| wrong.shown_by.is_none() && (1..=counter).contains(&wrong.spent);
         let shown: Vec<_> = self.cache.record(record_key).failures().filter(is_shown).collect();
         for (at, wrong) in shown {
-            let shown = FailedAttempt { shown_by: Some(read.server), ..wrong };
+            let shown = FailedAttempt { shown_by: Some(read.server.current), ..wrong };
             self.add_event(record_key, EventKind::Failed(shown), at);
         }
     }
@@ -141,7 +141,7 @@ impl<D: Driver> Transition<'_, D> {
             until: self.now,
             level: 0,
             spent: spent_with(sent, refused),
-            shown_by: after.map(|after| after.server).filter(|_| was_counted),
+            shown_by: after.map(|after| after.server.current).filter(|_| was_counted),
         };
         let learned = learned.iter().find_map(|effect| match effect {
             StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),

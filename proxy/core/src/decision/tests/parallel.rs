@@ -305,7 +305,7 @@ fn the_second_of_two_equal_failures_adds_only_its_count() {
     second.send(site);
     let failures: Vec<_> =
         site.record().failures().map(|(_, it)| (it.validity, it.until, it.spent, it.shown_by)).collect();
-    assert_eq!(failures, [(Validity::ForTtl, before.until, 2, Some(site.read().server))]);
+    assert_eq!(failures, [(Validity::ForTtl, before.until, 2, Some(site.read().server.current))]);
 }
 
 #[test]

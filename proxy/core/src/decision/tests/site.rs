@@ -18,7 +18,7 @@ use crate::decision::step::{
 };
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
-use crate::store::record::{Record, RecordKey, ServerTag};
+use crate::store::record::{Record, RecordKey, ServerTags};
 use crate::store::sprays::SprayEvidence;
 use crate::store::{
     BindCache, Credential, FlushScope, LdapVersion, NameKey, Outcome, Source, StoreEffect, Verdict, fixture,
@@ -148,7 +148,8 @@ impl Site {
     pub(super) fn read(&self) -> Read {
         let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
         let lockout = self.state.policy.limits().map(Lockout::After);
-        Read { found, server: ServerTag(self.server), kind: Some(self.state.directory), lockout }
+        let server = ServerTags::of_read(&format!("dc{}", self.server), Some(&self.state));
+        Read { found, server, kind: Some(self.state.directory), lockout }
     }
 
     /// Returns the steps of a bind, but for the reads after a failure. A read that the bind can do without is a "glance".

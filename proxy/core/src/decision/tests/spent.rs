@@ -89,6 +89,16 @@ fn the_failures_at_two_controllers_add_up() {
 }
 
 #[test]
+fn a_reset_counter_ends_the_failures_that_carry_the_configured_name_of_its_controller() {
+    let named = |name: &'static str| move |site: &mut Site| site.state.server = Some(name.into());
+    assert_eq!(after_three(Site::soft(ActiveDirectory, 5), 0.0, named("first.corp.example")), 3);
+
+    let mut site = Site::soft(ActiveDirectory, 5);
+    named("first.corp.example")(&mut site);
+    assert_eq!(after_three(site, 0.0, named("second.corp.example")), 0, "two controllers behind one name");
+}
+
+#[test]
 fn a_failure_that_active_directory_did_not_count_costs_nothing() {
     let mut site = unshown(Site::soft(ActiveDirectory, 5));
     assert_eq!(site.guesses(1), 10);

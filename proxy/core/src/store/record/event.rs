@@ -122,11 +122,36 @@ impl ServerTag {
         let [a, b, c, d, ..] = *blake3::hash(server.as_bytes()).as_bytes();
         Self(u32::from_le_bytes([a, b, c, d]).max(1))
     }
+}
 
-    /// Returns the tag of the server that has shown `state`, on a connection to the `configured` one.
+/// The tags by which failures name the server that has answered a read.
+///
+/// Several domain controllers may stand behind one configured name, so a failure gets the name that the controller gives
+/// itself. The release d4ffb41 wrote the configured name instead, and so does a proxy without `softLockout`. If those
+/// failures looked like another controller's, they would go on counting after the owner's login has reset the counter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServerTags {
+    /// The tag for new failures.
+    pub current: ServerTag,
+    configured: ServerTag,
+}
+
+impl ServerTags {
+    /// Returns the tags of the server that has shown `state`, on a connection to the `configured` one.
     #[must_use]
     pub fn of_read(configured: &str, state: Option<&AccountState>) -> Self {
-        Self::of(state.and_then(|state| state.server.as_deref()).unwrap_or(configured))
+        let configured = ServerTag::of(configured);
+        Self { current: state.and_then(|state| state.server.as_deref()).map_or(configured, ServerTag::of), configured }
+    }
+
+    pub(crate) fn has(self, tag: ServerTag) -> bool {
+        tag == self.current || tag == self.configured
+    }
+}
+
+impl From<ServerTag> for ServerTags {
+    fn from(tag: ServerTag) -> Self {
+        Self { current: tag, configured: tag }
     }
 }
 

@@ -9,7 +9,8 @@ mod table;
 use std::time::Duration;
 
 pub use self::event::{
-    AccountEvent, AccountFact, EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, SourceTag, Validity,
+    AccountEvent, AccountFact, EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, ServerTags,
+    SourceTag, Validity,
 };
 pub(super) use self::table::Records;
 use super::key::{NameKey, PasswordTags};

@@ -1,0 +1,42 @@
+//! An update from each release with account records, while failures count at a domain controller.
+
+use std::thread;
+
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::releases;
+use bindproxy_tests::samba::Samba;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::PATIENCE;
+
+use crate::every_directory::settled::SETTLED;
+
+#[test]
+fn a_desktop_login_ends_the_failures_that_an_earlier_release_has_recorded() {
+    let Some(samba) = Samba::shared() else { return };
+    let reader = samba.add_user("update-reader", "reader-password");
+    for release in releases::since("d4ffb41") {
+        let owner = samba.add_user(&format!("update-{release}"), "right");
+        thread::sleep(SETTLED);
+        let files = Scratch::new("update");
+        let key = files.write("hash.key", (1..=32).collect::<Vec<u8>>());
+        let password = files.write("password", "reader-password");
+        let configuration = Configuration::in_front_of(&samba.endpoint())
+            .section("cache", &format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display()))
+            .section("directory", &format!("bindDN: '{reader}', passwordFile: {}", password.display()))
+            .section("softLockout", "reserve: 1");
+
+        let mut before = configuration.clone().program(&release.binary()).start();
+        for (guess, address) in [("one", [127, 0, 0, 2]), ("two", [127, 0, 0, 3])] {
+            assert_eq!(before.endpoint().connect_from(address.into()).bind(&owner, guess), 49);
+        }
+        assert_eq!(samba.failures(&owner), 2, "{release} has spent the budget");
+        before.terminate();
+        assert_eq!(before.wait(PATIENCE).code(), Some(0));
+
+        let after = configuration.start();
+        assert_eq!(login(&samba.endpoint(), &owner, "right"), 0);
+        assert_eq!(samba.failures(&owner), 0);
+        assert_eq!(login(&after.endpoint(), &owner, "right"), 0, "after {release}");
+    }
+}
