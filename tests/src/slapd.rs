@@ -58,6 +58,8 @@ pub struct Settings {
     pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
+    /// `updateref`: answers a write with a referral to that provider.
+    pub refers_writes: bool,
     /// `ppolicy_forward_updates`: only that provider writes the failed binds.
     pub forwards_failures: bool,
     /// The socket at which `{SASL}` passwords are checked. Needs root.
@@ -351,7 +353,14 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     });
     let (chain, forwarding) = match settings.follows.as_ref().filter(|_| settings.forwards_failures).map(Endpoint::url)
     {
-        None => Default::default(),
+        None => (
+            String::new(),
+            settings
+                .follows
+                .as_ref()
+                .filter(|_| settings.refers_writes)
+                .map_or(String::new(), |provider| format!("updateref {}", provider.url())),
+        ),
         Some(url) => (
             format!(
                 "moduleload back_ldap\noverlay chain\nchain-uri {url}

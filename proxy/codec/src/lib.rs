@@ -30,6 +30,7 @@ pub mod result;
 pub mod search;
 pub mod search_request;
 pub mod shape;
+pub mod transaction;
 pub mod well_formed;
 
 /// Tags of `protocolOp` (RFC 4511 section 4.1.1), as encoded.
@@ -101,6 +102,10 @@ pub mod oid {
     pub const SESSION_TRACKING: &[u8] = b"1.3.6.1.4.1.21008.108.63.1";
     /// LDAP_SERVER_FAST_BIND_OID ([MS-ADTS] 3.1.1.3.4.2.1), which a connection that has had a login is refused.
     pub const FAST_BIND: &[u8] = b"1.2.840.113556.1.4.1781";
+    /// The control that makes a write part of a transaction (RFC 5805 section 2.2).
+    pub const TRANSACTION_SPECIFICATION: &[u8] = b"1.3.6.1.1.21.2";
+    /// RFC 5805 section 2.3.
+    pub const END_TRANSACTION: &[u8] = b"1.3.6.1.1.21.3";
     /// RFC 2696.
     pub const PAGED_RESULTS: &[u8] = b"1.2.840.113556.1.4.319";
 

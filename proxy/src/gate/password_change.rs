@@ -1,6 +1,7 @@
 //! A request that sets a password, from its arrival to its end.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_core::store::{LdapVersion, UnknownChange};
 use bindproxy_core::time::ProcessTick;
@@ -35,8 +36,9 @@ impl PasswordChange {
     /// Returns whether failures were forgotten. An unreadable result counts as a success.
     #[must_use]
     pub fn answered(mut self, result: Option<u32>, now: ProcessTick) -> bool {
-        // Another proxy on the way says this when it has lost the answer.
-        self.is_under_way = result == Some(code::UNAVAILABLE);
+        // Another proxy on the way says "unavailable" when it has lost the answer. After a referral, the client may
+        // repeat the change at the server that it names, without this proxy.
+        self.is_under_way = matches!(result, Some(code::UNAVAILABLE | code::REFERRAL));
         let is_set = result.is_none_or(|result| result == code::SUCCESS);
         if is_set {
             self.gate.learned(self.gate.cache.password_set(&self.name, self.gate.time.of(now)));
@@ -55,9 +57,9 @@ impl Drop for PasswordChange {
 }
 
 impl Gate {
-    /// Ends the failures of passwords that may have been set. Called every second.
-    pub fn follow_unknown_changes(&self) {
-        let effects = self.unknown_changes.lock().sweep(&self.cache, self.time.now());
+    /// Ends the failures of passwords that may have been set. Called once in each `interval`.
+    pub fn follow_unknown_changes(&self, interval: Duration) {
+        let effects = self.unknown_changes.lock().sweep(&self.cache, interval, self.time.now());
         self.learned(effects);
     }
 }

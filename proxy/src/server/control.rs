@@ -133,7 +133,7 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
     let gate = &shared.gate;
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
-        gate.follow_unknown_changes();
+        gate.follow_unknown_changes(SWEEP_INTERVAL);
         let targets = settings.load().targets.clone();
         let is_any_well = targets.has_well_server();
         for target in targets.iter() {

@@ -32,6 +32,7 @@ mod simple_bind;
 pub mod start_tls;
 pub mod state;
 mod write_barrier;
+mod write_effects;
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -50,6 +51,7 @@ use self::paging::Paging;
 use self::searches::Searches;
 use self::sharing::Class;
 use self::state::{Login, Operations};
+use self::write_effects::Transactions;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::stream::Transport;
@@ -76,6 +78,7 @@ pub struct Session {
     has_sasl_name: bool,
     searches: Searches,
     operations: Operations,
+    transactions: Transactions,
     attached: Option<Attachment>,
     /// `None` if the session takes its connections from the pool.
     dedicated: Option<Box<Dedicated>>,
@@ -149,6 +152,7 @@ impl Session {
             has_sasl_name: false,
             searches: Searches::default(),
             operations: Operations::default(),
+            transactions: Transactions::default(),
             attached: None,
             dedicated: (!reuses).then(Box::default),
             last_server: None,

@@ -4,14 +4,15 @@ use bindproxy_core::time::ProcessTick;
 
 use super::bind_plan::BindPlan;
 use super::sharing::Class;
-use super::state::{Login, OnSuccess, Outstanding};
+use super::state::{Login, Outstanding};
+use super::write_effects::OnSuccess;
 use super::{Session, Step};
 use crate::clock::Precise;
 use crate::codec::bind::Bind;
 use crate::codec::element::ElementError;
 use crate::codec::extended::{self, ExtendedRequest};
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{bind_request, edit, element, endless, modify, oid, op};
+use crate::codec::{bind_request, edit, element, endless, modify, oid, op, transaction};
 use crate::gate::PasswordChange;
 use crate::metrics::{BindDecision, BindResult, Operation, RequestResult, UpstreamResult};
 use crate::net::proxy_protocol;
@@ -128,7 +129,13 @@ impl Session {
             op::MODIFY_REQUEST | op::ADD_REQUEST | op::MODIFY_DN_REQUEST => {
                 // A request that cannot be parsed is forwarded, and the directory refuses it.
                 let on_success = self.effect_of_write(request, peek).unwrap_or(OnSuccess::Nothing);
-                self.forward(request, peek, on_success, now, to_upstream)
+                self.forward(
+                    request,
+                    peek,
+                    on_success.in_transaction(transaction::identifier(request, peek)),
+                    now,
+                    to_upstream,
+                )
             }
             op::SEARCH_REQUEST
                 if self.worker.with_settings(|settings| settings.targets.is_check_that_came_back(request, peek)) =>
@@ -206,7 +213,7 @@ impl Session {
 
     fn take_extended(&mut self, request: &[u8], peek: &Peek, now: ProcessTick, to_upstream: &mut Vec<u8>) -> Handled {
         let Ok(ExtendedRequest { oid: name, value }) = extended::parse_request(request, peek) else {
-            return self.forward_tainting(request, peek, now, to_upstream);
+            return self.forward_tainting(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         match name {
             oid::START_TLS => Handled::Ends(Step::StartTls { message_id: peek.message_id }),
@@ -222,11 +229,21 @@ impl Session {
                 });
                 let new = extended::password_modify_new(value);
                 let on_success = user.map_or(OnSuccess::Nothing, |user| self.password_set(&user, new));
-                self.forward(request, peek, on_success, now, to_upstream)
+                self.forward(
+                    request,
+                    peek,
+                    on_success.in_transaction(transaction::identifier(request, peek)),
+                    now,
+                    to_upstream,
+                )
+            }
+            oid::END_TRANSACTION => {
+                let on_success = transaction::end(value).map_or(OnSuccess::Nothing, OnSuccess::end_of_transaction);
+                self.forward_tainting(request, peek, on_success, now, to_upstream)
             }
             oid::WHO_AM_I | oid::CANCEL => self.forward(request, peek, OnSuccess::Nothing, now, to_upstream),
             // Some extended operations (AD's fast bind) change the connection for good, so no other session may get it.
-            _ => self.forward_tainting(request, peek, now, to_upstream),
+            _ => self.forward_tainting(request, peek, OnSuccess::Nothing, now, to_upstream),
         }
     }
 
@@ -254,11 +271,12 @@ impl Session {
         &mut self,
         request: &[u8],
         peek: &Peek,
+        on_success: OnSuccess,
         now: ProcessTick,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
         self.searches.is_unusual = true;
-        let handled = self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
+        let handled = self.forward(request, peek, on_success, now, to_upstream);
         if let Some(attached) = &mut self.attached {
             attached.taint();
         }
@@ -290,9 +308,7 @@ impl Session {
         }
         self.has_written |=
             matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
-        if let OnSuccess::PasswordSet(change) = &mut on_success {
-            change.sent();
-        }
+        on_success.sent();
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,

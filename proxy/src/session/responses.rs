@@ -6,9 +6,9 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::Session;
-use super::state::OnSuccess;
+use super::write_effects::OnSuccess;
 use crate::codec::frame::{self, Peek};
-use crate::codec::{code, extended, oid, op, result};
+use crate::codec::{extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::upstream::attachment::Attachment;
 
@@ -170,17 +170,8 @@ impl Session {
         if let Some(watched) = operation.watched {
             self.finish_watched(*watched, operation.request, message, peek, now);
         }
-        match operation.on_success {
-            OnSuccess::PasswordSet(change) => {
-                if change.answered(code, now) {
-                    self.hold_answers_after_purge();
-                }
-            }
-            OnSuccess::CredentialChanged(name) if code.is_none_or(|code| code == code::SUCCESS) => {
-                self.worker.shared.gate.password_changed(&name, now);
-                self.hold_answers_after_purge();
-            }
-            OnSuccess::CredentialChanged(_) | OnSuccess::Nothing => {}
+        if matters && operation.on_success.answered(code, &mut self.transactions, &self.worker.shared.gate, now) {
+            self.hold_answers_after_purge();
         }
         Passing::Pass
     }

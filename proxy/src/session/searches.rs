@@ -11,7 +11,8 @@ use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
 use super::requests::Handled;
-use super::state::{Login, OnSuccess, Watched};
+use super::state::{Login, Watched};
+use super::write_effects::OnSuccess;
 use super::{Flow, Session, Step};
 use crate::codec::frame::Peek;
 use crate::codec::{op, result};

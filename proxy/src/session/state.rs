@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
 
+use super::write_effects::OnSuccess;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, op};
-use crate::gate::PasswordChange;
 use crate::search_cache::{Fetch, Write};
 use crate::upstream::target::session_slots::HeldByClients;
 
@@ -60,14 +60,6 @@ impl std::fmt::Debug for Login {
             Self::OpaqueMaybeWrapped => "OpaqueMaybeWrapped",
         })
     }
-}
-
-/// The effect of an outstanding operation on the failed-bind store if it succeeds.
-pub enum OnSuccess {
-    Nothing,
-    PasswordSet(Box<PasswordChange>),
-    /// The name is unlocked, or gets an account, so a password that was rejected before may be right now.
-    CredentialChanged(Box<[u8]>),
 }
 
 /// An operation that the search cache follows. The cache notices if it is dropped without an answer.

@@ -18,6 +18,7 @@ mod first_sentence;
 mod hanging;
 mod help_desk;
 mod key_exchange;
+mod late_changes;
 mod manual;
 mod mistakes;
 mod not_poisoned;

@@ -61,10 +61,11 @@ impl UnknownChanges {
         change.withdraw(cache, Duration::ZERO, now)
     }
 
-    /// Ends the failures of the new passwords after `firstTTLSeconds`, at whichever member they were learned.
-    pub fn sweep<W>(&mut self, cache: &BindCache<W>, now: Tick) -> Vec<StoreEffect> {
+    /// Ends the failures of the new passwords within `firstTTLSeconds`, at whichever member they were learned. `interval`
+    /// is the time until the next call.
+    pub fn sweep<W>(&mut self, cache: &BindCache<W>, interval: Duration, now: Tick) -> Vec<StoreEffect> {
         self.0.retain(|(_, since)| now.since(*since) < FOLLOWED_FOR);
-        let first_ttl = cache.policy.load().first_ttl;
-        self.0.iter().flat_map(|(change, _)| change.withdraw(cache, first_ttl, now)).collect()
+        let age = cache.policy.load().first_ttl.saturating_sub(interval);
+        self.0.iter().flat_map(|(change, _)| change.withdraw(cache, age, now)).collect()
     }
 }

@@ -1,0 +1,98 @@
+//! A password change passes the proxy, but takes effect later. The owner tries the new password in between.
+
+use bindproxy_tests::ldap::{Connection, Endpoint};
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ber, crowd, request};
+
+/// An administrator's open transaction (RFC 5805).
+struct Transaction {
+    admin: Connection,
+    identifier: Vec<u8>,
+}
+
+impl Transaction {
+    fn start(front: &Endpoint) -> Self {
+        let mut admin = crowd::log_in(front, ADMIN, ADMIN_PASSWORD);
+        let started = admin.ask(&request::extended("1.3.6.1.1.21.1", None));
+        assert_eq!(started.code(), 0, "{started:?}");
+        Self { identifier: started.extended_value().unwrap_or_default().to_vec(), admin }
+    }
+
+    fn write(&mut self, operation: &[u8]) {
+        let control = request::control("1.3.6.1.1.21.2", true, Some(&self.identifier));
+        let answer = self.admin.ask_with(operation, &[control]);
+        assert_eq!(answer.code(), 0, "{answer:?}");
+    }
+
+    fn end(&mut self, commit: bool) {
+        let value = ber::sequence(&[&ber::boolean(commit), &ber::octets(&self.identifier)]);
+        let answer = self.admin.ask(&request::extended("1.3.6.1.1.21.3", Some(&value)));
+        assert_eq!(answer.code(), 0, "{answer:?}");
+    }
+}
+
+#[test]
+fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    let (front, dn) = (proxy.endpoint(), slapd.add_user("committed", "former"));
+    assert_eq!(login(&front, &dn, "stale"), 49);
+    let mut transaction = Transaction::start(&front);
+    transaction.write(&request::replace_password(&dn, "new"));
+    assert_eq!(["new", "stale"].map(|password| login(&front, &dn, password)), [49; 2]);
+    transaction.end(true);
+    assert_eq!(["new", "stale", "stale"].map(|password| login(&front, &dn, password)), [0, 49, 49]);
+    assert_eq!(slapd.refused_binds(&dn), 3, "the new password once, and the stale one before and after the change");
+}
+
+#[test]
+fn an_aborted_transaction_forgets_nothing() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    let (front, dn) = (proxy.endpoint(), slapd.add_user("aborted", "former"));
+    assert_eq!(login(&front, &dn, "new"), 49);
+    let mut transaction = Transaction::start(&front);
+    transaction.write(&request::replace_password(&dn, "new"));
+    transaction.end(false);
+    assert_eq!(login(&front, &dn, "new"), 49);
+    assert_eq!(slapd.binds(&dn), 1);
+}
+
+mod slow {
+    use super::*;
+
+    /// `{SHA}` of `new`, as a client sends it that hashes passwords itself.
+    const HASHED: &str = "{SHA}wqawPxkN+ytKqR+K+NR3qbw0Adw=";
+
+    #[test]
+    fn a_password_that_is_set_after_a_referral_works_within_the_first_ttl() {
+        let Some(provider) = Slapd::start(&Settings { provides_sync: true, ..Settings::default() }) else { return };
+        let accounts =
+            [("clear", "new"), ("hashed", HASHED)].map(|(uid, value)| (provider.add_user(uid, "former"), value));
+        let copying = Settings { follows: Some(provider.endpoint()), refers_writes: true, ..Settings::default() };
+        let replica = Slapd::start(&copying).unwrap();
+        let proxy = Configuration::in_front_of(&replica.endpoint()).start();
+        let front = proxy.endpoint();
+        for (dn, _) in &accounts {
+            wait::until_true("the copy", PATIENCE, || replica.endpoint().connect().bind(dn, "former") == 0);
+        }
+        for (dn, value) in &accounts {
+            assert_eq!(login(&front, dn, "stale"), 49);
+            let change = request::replace_password(dn, value);
+            assert_eq!(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD).ask(&change).code(), 10);
+            assert_eq!(login(&front, dn, "new"), 49);
+            assert_eq!(provider.admin().ask(&change).code(), 0);
+        }
+        for (dn, value) in &accounts {
+            wait::until_true("the change", PATIENCE, || replica.values(dn, "userPassword") == [value.as_bytes()]);
+            // The failure itself would last for 15 minutes.
+            wait::until_true("the new password", PATIENCE, || login(&front, dn, "new") == 0);
+            let before = replica.refused_binds(dn);
+            assert_eq!([(); 3].map(|()| login(&front, dn, "stale")), [49; 3]);
+            assert!(replica.refused_binds(dn) <= before + 1, "{dn}");
+        }
+    }
+}
