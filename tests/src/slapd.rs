@@ -157,6 +157,11 @@ impl Slapd {
         self.restart_with(&configuration(self.scratch.path(), settings));
     }
 
+    /// Starts it anew as the server of another directory, without any entry.
+    pub fn change_suffix(&mut self, suffix: &str) {
+        self.restart_with(&configuration(self.scratch.path(), &Settings::default()).replace(SUFFIX, suffix));
+    }
+
     /// Starts it anew as a proxy before a server that is gone. `global` is as in [`Settings`].
     pub fn lose_link(&mut self, global: &'static str) {
         let usual = configuration(self.scratch.path(), &Settings { global, ..Settings::default() });

@@ -1,4 +1,4 @@
-//! Looks for the entries that a configuration names: its bases, and the groups that may use the status page.
+//! Looks for the entries that a configuration names: its bases, its people, and the groups that may use the status page.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use bindproxy_core::account::Directory;
 
 use crate::codec::dn::Dn;
 use crate::codec::search::{Filter, Scope, Search};
-use crate::config::Config;
+use crate::config::{Config, People};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::reader::{ReadError, Reader};
 
@@ -18,6 +18,8 @@ const INVALID_DN: u32 = 34;
 #[derive(Clone)]
 pub(super) struct NamedEntries {
     bases: Vec<String>,
+    /// `directory.people.filter`, unless it is the default.
+    people: Option<Filter>,
     /// By field.
     filters: Vec<(&'static str, Filter)>,
 }
@@ -29,7 +31,9 @@ impl NamedEntries {
             ("statusPage.login.viewers", login.map(|login| &login.viewers)),
             ("statusPage.login.flushers", login.and_then(|login| login.flushers.as_ref())),
         ];
+        let people = config.directory.as_ref().map(|directory| &directory.people.filter);
         Self {
+            people: people.filter(|text| **text != People::default().filter).and_then(|text| Filter::parse(text).ok()),
             bases: config.directory.iter().flat_map(crate::config::Directory::bases).collect(),
             filters: filters
                 .into_iter()
@@ -39,7 +43,7 @@ impl NamedEntries {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.bases.is_empty() && self.filters.is_empty()
+        self.bases.is_empty() && self.people.is_none() && self.filters.is_empty()
     }
 
     /// Returns the fields whose entries the directory does not show, each with the problem and its remedy.
@@ -56,6 +60,13 @@ impl NamedEntries {
             if !asking.finds(|_| vec![Search::of_entry(base, NO_ATTRIBUTES)]).await? {
                 missing.push(("directory.baseDNs", format!("{base} {OR_HIDDEN}; write the whole DN, in quotes")));
             }
+        }
+        if let Some(filter) = &self.people
+            && !asking.finds(|directory| anybody(directory, filter)).await?
+        {
+            let message = "nobody matches this filter, so `explain` finds nobody by a login or a name; write one that \
+                           matches all people, as in `(objectClass=person)`";
+            missing.push(("directory.people.filter", message.to_owned()));
         }
         for (field, filter) in &self.filters {
             let before = missing.len();

@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
 use super::named_entries::NamedEntries;
-use crate::config::Config;
+use crate::config::{Config, Listener, ListenerTls, Pin};
 use crate::relay::Relays;
+use crate::status::rfc3339;
 use crate::upstream::check;
 use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
@@ -26,6 +27,11 @@ use crate::worker::settings::Settings;
 const ADDRESS_IS_TRUSTED: &str = "they can read accounts from this host; if the directory's access rules allow that only \
                                   for this host's address, every client of the proxy gets that right, so grant it to an \
                                   account instead";
+
+/// A domain controller takes the scheme of its referrals from the connection that asks, which is the proxy's.
+const REFERRALS_IN_CLEAR_TEXT: &str = "they begin with ldap://, also for the clients of an LDAPS listener, and a client \
+                                       that follows one sends its password in clear text; write tls.mode: LDAPS at this \
+                                       upstream";
 
 /// The answer to `/api/v1/check`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,9 +85,11 @@ impl Finding {
 pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, longest: Duration) -> CheckReport {
     let (targets, named) = (&settings.targets, NamedEntries::of(&settings.config));
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
+    let is_ldaps = |listener: &Listener| listener.tls == ListenerTls::LDAPS;
+    let has_ldaps_listener = settings.config.listeners.iter().any(is_ldaps);
     let ask = |target: &Arc<Target>| {
         let (dialer, targets, target, named) = (dialer.clone(), targets.clone(), target.clone(), named.clone());
-        tokio::spawn(async move { upstream(&dialer, &targets, &target, &named, limit).await })
+        tokio::spawn(async move { upstream(&dialer, &targets, &target, &named, has_ldaps_listener, limit).await })
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
     let relayed = relays.reach(dialer, longest);
@@ -89,6 +97,7 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
     for asking in asked {
         findings.extend(asking.await.unwrap_or_else(|error| vec![broken_off(&error)]));
     }
+    findings.extend(targets.different_directories().map(|problem| Finding::failed("upstreams".to_owned(), &problem)));
     for (place, asking) in relayed {
         findings.push(match asking.await {
             Ok(Ok(())) => Finding::good(place),
@@ -96,19 +105,35 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
             Err(error) => broken_off(&error),
         });
     }
+    let now = i64::try_from(dialer.clock.since_1970().as_secs()).unwrap_or(i64::MAX);
+    findings.extend(settings.pins.iter().filter(|pin| pin.is_due_for_renewal(now)).map(expiring_pin));
     findings.extend(missing_folders(&settings.config));
     CheckReport { findings }
 }
 
-/// The proxy starts without these folders, and then loses what it should write.
+fn expiring_pin(Pin { field, validity }: &Pin) -> Finding {
+    let message = format!(
+        "the pinned certificate of {} expires at {}, and a renewal will break the pin, because no other certificate is \
+         accepted; add the new one to this file before the server uses it",
+        validity.subject,
+        rfc3339(validity.not_after_unix)
+    );
+    Finding::warning(field.clone(), &message)
+}
+
+/// Without these folders the proxy starts and logins work, but it loses what it should write. On a new host they are
+/// missing until systemd has started the service once.
 fn missing_folders(config: &Config) -> impl Iterator<Item = Finding> {
     let audit = config.audit.as_ref().and_then(|audit| audit.output.file.as_ref());
     [("cache.stateFile", config.cache.state_file.as_ref()), ("audit.output.file", audit)].into_iter().filter_map(
         |(field, file)| {
             let folder = file?.parent().filter(|folder| matches!(folder.try_exists(), Ok(false)))?;
-            let message =
-                format!("the folder {} does not exist; create it for the user of the proxy", folder.display());
-            Some(Finding::failed(field.to_owned(), &message))
+            let message = format!(
+                "the folder {} does not exist; create it for the user of the proxy, unless the service does so when it \
+                 starts, as the systemd unit does for /var/lib/bindproxy and /var/log/bindproxy",
+                folder.display()
+            );
+            Some(Finding::warning(field.to_owned(), &message))
         },
     )
 }
@@ -134,16 +159,23 @@ async fn upstream(
     targets: &Targets,
     target: &Arc<Target>,
     named: &NamedEntries,
+    has_ldaps_listener: bool,
     limit: Duration,
 ) -> Vec<Finding> {
     let place = format!("{} ({})", target.upstream, target.endpoint);
     // These connections do not count as those of clients.
     let permits = Permits::new(u32::MAX);
-    if let Err(error) = check::read_root(dialer, target, &targets.check_mark, limit).await {
-        let message = diagnose(target, &error).map_or_else(|| error.to_string(), |fault| fault.detail);
-        return vec![Finding::failed(place, &message)];
-    }
+    let root = match check::read_root(dialer, target, &targets.check_mark, limit).await {
+        Ok(root) => root,
+        Err(error) => {
+            let message = diagnose(target, &error).map_or_else(|| error.to_string(), |fault| fault.detail);
+            return vec![Finding::failed(place, &message)];
+        }
+    };
     let mut findings = vec![Finding::good(place)];
+    if has_ldaps_listener && !target.is_ldaps() && root.as_ref().is_some_and(check::is_domain_controller) {
+        findings.push(Finding::warning(format!("referrals of {}", target.name), REFERRALS_IN_CLEAR_TEXT));
+    }
     if target.hides_login() {
         let remedy = if targets.refuses_anonymous(target) {
             format!("the proxy refuses such clients: {UNPROVEN_REMEDY}")

@@ -16,7 +16,7 @@ use crate::clock::Clock;
 use crate::config::{HostPort, KeyExchange, TlsVersion, UpstreamPolicy, read_limited, server_name_of};
 use crate::metrics::Metrics;
 use crate::tls::{self, Trust};
-use crate::upstream::check::{self, RootDse};
+use crate::upstream::check;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::target::mark::CheckMark;
@@ -62,8 +62,8 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         }
     });
     match read.with_context(|| place.to_string())? {
-        RootDse::Read { password_policy: _, active_directory: _ } => Ok(format!("{place}: the rootDSE was read")),
-        RootDse::Hidden => Ok(format!("{place}: the directory answers, but hides its rootDSE from anonymous clients")),
+        Some(_) => Ok(format!("{place}: the rootDSE was read")),
+        None => Ok(format!("{place}: the directory answers, but hides its rootDSE from anonymous clients")),
     }
 }
 

@@ -38,6 +38,7 @@ pub struct Material {
     /// The account that reads the directory. `None` means anonymous.
     pub directory_login: Option<DirectoryLogin>,
     pub certificates: Vec<CertificateExpiry>,
+    pub pins: Vec<Pin>,
     /// Absolute paths of the files whose changes require a reload.
     pub files: Vec<PathBuf>,
 }
@@ -47,6 +48,7 @@ impl Material {
     pub(super) fn renew_tls(&mut self, fresh: Self) {
         self.certificates.retain(|certificate| !fresh.has_tls_for(&certificate.role));
         self.certificates.extend(fresh.certificates.iter().filter(|new| fresh.has_tls_for(&new.role)).cloned());
+        self.pins = fresh.pins;
         self.server_tls = fresh.server_tls.or(self.server_tls.take());
         self.upstream_tls.extend(fresh.upstream_tls);
         self.relay_tls.extend(fresh.relay_tls);
@@ -78,6 +80,23 @@ pub struct CertificateExpiry {
     pub not_after_unix: i64,
 }
 
+/// A pinned certificate whose file has no later one of the same subject.
+#[derive(Clone, Debug)]
+pub struct Pin {
+    /// The path of its `pinnedCertificateFile`.
+    pub field: String,
+    pub validity: tls::Validity,
+}
+
+impl Pin {
+    /// Returns true shortly before the certificate expires, when somebody is likely to renew it. One that has expired and
+    /// is still in use, such as the one that Samba makes for itself, may stay for years.
+    #[must_use]
+    pub fn is_due_for_renewal(&self, now_unix: i64) -> bool {
+        (0..EXPIRY_NOTICE_SECONDS).contains(&self.validity.not_after_unix.saturating_sub(now_unix))
+    }
+}
+
 /// The inputs besides the named files.
 pub(crate) struct Surroundings {
     /// The wall clock, in seconds since 1970.
@@ -95,7 +114,7 @@ const SHORT_TOKEN_BYTES: usize = 16;
 
 /// Reads all files that `config` names and adds their problems to `report`. The paths must be absolute.
 pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Report) -> Material {
-    let mut loading = Loading { surroundings, report, certificates: Vec::new() };
+    let mut loading = Loading { surroundings, report, certificates: Vec::new(), pins: Vec::new() };
     let hash_key = loading.hash_key("cache.keyFile", config.cache.key_file.as_deref());
     // Equal keys mean that no rotation is in progress. So both files can stay configured for ever, and a rotation
     // changes only their contents and not the configuration.
@@ -135,7 +154,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
     let admin_token = loading.admin_token(config.admin.token_file.as_deref());
     let directory_login = config.directory.as_ref().and_then(|directory| loading.directory_login(directory));
     let cluster = config.cluster.as_ref().and_then(|cluster| loading.cluster(cluster));
-    let certificates = loading.certificates;
+    let Loading { certificates, pins, .. } = loading;
     let files = named_files(config);
     Material {
         server_tls,
@@ -148,6 +167,7 @@ pub(crate) fn load(config: &Config, surroundings: &Surroundings, report: &mut Re
         admin_token,
         directory_login,
         certificates,
+        pins,
         files,
     }
 }
@@ -156,6 +176,7 @@ struct Loading<'a> {
     surroundings: &'a Surroundings,
     report: &'a mut Report,
     certificates: Vec<CertificateExpiry>,
+    pins: Vec<Pin>,
 }
 
 impl Loading<'_> {
@@ -228,8 +249,14 @@ impl Loading<'_> {
 
     fn trust<Mode>(&mut self, path: &str, role: &str, tls: &ClientTls<Mode>) -> Option<Trust> {
         if let Some(file) = &tls.pinned_certificate_file {
-            // Its expiry is not reported, because it is accepted for as long as the server shows it.
-            return self.parsed((&format!("{path}.pinnedCertificateFile"), file), Trust::pinned);
+            // It is not among the certificates that expire, because it is accepted for as long as the server shows it.
+            let field = format!("{path}.pinnedCertificateFile");
+            let trust = self.parsed((&field, file), Trust::pinned)?;
+            if let Trust::Pinned(pinned) = &trust {
+                let newest = tls::pins::without_successor(pinned).into_iter();
+                self.pins.extend(newest.map(|validity| Pin { field: field.clone(), validity }));
+            }
+            return Some(trust);
         }
         let ca_path = format!("{path}.caFile");
         let roots = match &tls.ca_file {

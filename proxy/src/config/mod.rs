@@ -5,4 +5,4 @@ mod material;
 
 pub use bindproxy_config::*;
 pub use load::{Loaded, load, load_text, load_with};
-pub use material::{CertificateExpiry, Material};
+pub use material::{CertificateExpiry, Material, Pin};

@@ -14,6 +14,7 @@ mod file;
 mod identity;
 mod peer;
 mod pem;
+pub mod pins;
 mod roots;
 mod server;
 mod tickets;

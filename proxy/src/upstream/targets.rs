@@ -14,6 +14,7 @@ use super::target::address_health::{Advice, Situation};
 use super::target::addresses::Address;
 use super::target::mark::{CheckMark, Origin};
 use super::target::session_slots::HeldByClients;
+use super::target::suffixes;
 use super::target::{Target, TargetState};
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
@@ -239,6 +240,13 @@ impl Targets {
     #[must_use]
     pub fn are_all_down(&self) -> bool {
         self.list.iter().all(|target| !target.state.is_up())
+    }
+
+    /// Returns the problem and its remedy if the servers, as last seen, do not all hold the same directory.
+    #[must_use]
+    pub fn different_directories(&self) -> Option<String> {
+        let servers = self.list.iter().filter_map(|it| Some((&*it.name, it.state.suffixes.lock().clone()?)));
+        suffixes::different_directories(&servers.collect::<Vec<_>>())
     }
 
     /// Returns when `target` will be refused for its certificate, in seconds since 1970. A pinned one has no end.

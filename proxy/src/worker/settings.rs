@@ -37,6 +37,7 @@ pub struct Settings {
     /// TLS to the syslog server of `audit`.
     pub syslog_tls: Option<Arc<ClientConfig>>,
     pub certificates: Vec<CertificateExpiry>,
+    pub pins: Vec<config::Pin>,
     pub targets: Arc<Targets>,
     /// The time for which a state of an account is used. `None` if accounts are not read.
     pub check_accounts_after: Option<Duration>,
@@ -77,6 +78,7 @@ impl Settings {
             server_tls: loaded.material.server_tls.clone(),
             syslog_tls: loaded.material.syslog_tls.clone(),
             certificates: loaded.material.certificates.clone(),
+            pins: loaded.material.pins.clone(),
             forward_external,
             max_clients: max_clients(&config, &targets),
             targets,

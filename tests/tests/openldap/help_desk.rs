@@ -134,7 +134,7 @@ fn check_misses_the_folder_of_the_state_file() {
     let cache = format!("keyFile: {}, stateFile: {}", key.display(), state.display());
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", &cache).start();
     let (status, output) = check(&proxy);
-    assert!(status == Some(1) && output.contains("FAIL  cache.stateFile: the folder"), "{output}");
+    assert!(status == Some(0) && output.contains("WARN  cache.stateFile: the folder"), "{output}");
     std::fs::create_dir(files.join("missing")).unwrap();
-    assert_eq!(check(&proxy).0, Some(0));
+    assert!(!check(&proxy).1.contains("cache.stateFile"));
 }

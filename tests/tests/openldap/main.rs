@@ -14,6 +14,7 @@ mod crowd;
 mod devices;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod first_check;
 mod first_sentence;
 mod hanging;
 mod help_desk;

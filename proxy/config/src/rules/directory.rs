@@ -2,7 +2,7 @@
 
 use bindproxy_codec::search::Filter;
 
-use super::names;
+use super::{filters, names};
 use crate::problem::Report;
 use crate::tree::element;
 use crate::{Config, Coordination, Directory, People, SoftLockout};
@@ -56,10 +56,13 @@ pub(super) fn check(directory: &Directory, report: &mut Report) {
 
 fn people(people: &People, report: &mut Report) {
     let People { filter, name_attributes, display_name_attribute } = people;
+    let path = "directory.people.filter";
     if let Err(error) = Filter::parse(filter) {
-        let path = "directory.people.filter";
         report.problem(path, &[], error.to_string(), "write a filter as in `(objectClass=person)`");
     }
+    let remedy = "write a filter that matches all people, as in `(objectClass=person)`, and the attribute of the login in \
+                  directory.people.nameAttributes";
+    filters::check_placeholders(path, filter, remedy, report);
     if name_attributes.is_empty() {
         let remedy = "write those that people know, as in `[uid, mail, cn]`";
         report.problem("directory.people.nameAttributes", &[], "there is no attribute to search", remedy);

@@ -6,6 +6,7 @@ mod audit;
 mod cluster;
 mod directory;
 mod discover;
+mod filters;
 mod listeners;
 mod names;
 mod relays;

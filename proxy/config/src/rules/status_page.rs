@@ -25,10 +25,12 @@ pub(super) fn check(page: &StatusPage, config: &Config, report: &mut Report) {
     if let Some(StatusPageLogin { viewers, flushers }) = login {
         let fields = [("statusPage.login.viewers", Some(viewers)), ("statusPage.login.flushers", flushers.as_ref())];
         for (path, filter) in fields {
-            if let Some(Err(error)) = filter.map(|filter| Filter::parse(filter)) {
-                let remedy = "write a filter as in `(memberOf=cn=helpdesk,ou=groups,dc=corp,dc=example)`";
+            let Some(filter) = filter else { continue };
+            let remedy = "write a filter as in `(memberOf=cn=helpdesk,ou=groups,dc=corp,dc=example)`";
+            if let Err(error) = Filter::parse(filter) {
                 report.problem(path, &[], error.to_string(), remedy);
             }
+            super::filters::check_placeholders(path, filter, remedy, report);
         }
     }
     if let Some(proxy_login) = proxy_login {

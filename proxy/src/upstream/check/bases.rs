@@ -7,7 +7,7 @@ use bindproxy_core::account::survey;
 use super::MESSAGE_ID;
 use super::trial_bind::{TrialBind, is_within};
 use crate::codec::search::Entry;
-use crate::codec::{build, code, oid};
+use crate::codec::{build, code};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{CheckLogin, Reader};
 use crate::upstream::target::sickness::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
@@ -32,7 +32,7 @@ impl Inspection<'_> {
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
         let mut view = View { is_unsynchronized, ..View::default() };
         // A domain controller tells in its rootDSE, and shows a stranger nothing else.
-        let has_bases = !self.root.is_some_and(|root| root.has_value("supportedControl", oid::SD_FLAGS));
+        let has_bases = !self.root.is_some_and(super::is_domain_controller);
         if has_bases {
             view.anonymous = self.read_all(&mut connection, &bases).await;
         }

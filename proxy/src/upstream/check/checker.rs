@@ -41,8 +41,14 @@ pub struct Round {
 /// Checks the upstreams that `current` returns until the task is aborted.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
     let kept = Arc::<Mutex<Vec<UpstreamConnection>>>::default();
+    let mut known_problem = None;
     loop {
         let targets = current();
+        let problem = targets.different_directories();
+        if let Some(problem) = problem.as_ref().filter(|_| problem != known_problem) {
+            tracing::warn!("the upstreams are not one directory: {problem}");
+        }
+        known_problem = problem;
         let policy = targets.policy.health_check.clone();
         let wanted = policy.enabled
             || targets.request_password_policy == RequestPasswordPolicy::Auto

@@ -119,13 +119,9 @@ fn of_exchange(target: &Target, error: &ExchangeError) -> Option<String> {
         ExchangeError::Lost(cause) if let Some(fault) = TlsFault::of(cause) => of_tls(target, &fault),
         ExchangeError::Garbage(FrameError::NotASequence { found: TLS_ALERT }) => Some(THIS_IS_LDAPS.to_owned()),
         ExchangeError::Garbage(_) => Some("correct port: the server there is no directory server".to_owned()),
-        ExchangeError::Lost(_) | ExchangeError::Timeout(_) if !starts_with_tls(target) => perhaps_ldaps(target),
+        ExchangeError::Lost(_) | ExchangeError::Timeout(_) if !target.is_ldaps() => perhaps_ldaps(target),
         ExchangeError::Lost(_) | ExchangeError::Timeout(_) | ExchangeError::Disconnected => None,
     }
-}
-
-fn starts_with_tls(target: &Target) -> bool {
-    target.tls.as_ref().is_some_and(|tls| !tls.start_tls)
 }
 
 /// Suggests LDAPS: a server that waits for a TLS handshake does not answer a request in clear text.
@@ -138,10 +134,10 @@ fn perhaps_ldaps(target: &Target) -> Option<String> {
 /// Suggests the right port if the server may not speak TLS on this one. A domain controller of Active Directory listens
 /// on its TLS port before it has a certificate.
 fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
-    let unusual_port = target.endpoint.port().filter(|port| starts_with_tls(target) && !TLS_PORTS.contains(port));
+    let unusual_port = target.endpoint.port().filter(|port| target.is_ldaps() && !TLS_PORTS.contains(port));
     let clear_text = |port| format!("write port: 636, or keep port {port} and write tls.mode: StartTLS");
     match (fault, unusual_port) {
-        (TlsFault::Silent, _) if !starts_with_tls(target) => perhaps_ldaps(target),
+        (TlsFault::Silent, _) if !target.is_ldaps() => perhaps_ldaps(target),
         (TlsFault::Closed, Some(port)) if !CLEAR_TEXT_PORTS.contains(&port) => {
             Some(format!("{}; if this port is for TLS, {}", clear_text(port), fault.remedy()))
         }

@@ -22,6 +22,7 @@ use super::target::address_health::{AddressHealth, Failure};
 use super::target::addresses::Address;
 use super::target::mark::CheckMark;
 use super::target::permits::Permit;
+use super::target::suffixes::Suffixes;
 use super::targets::Targets;
 use crate::codec::search::{Entry, Filter, Scope, Search};
 use crate::codec::{build, code, oid};
@@ -94,40 +95,26 @@ impl CheckError {
     }
 }
 
-/// The rootDSE of a working server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RootDse {
-    Read {
-        /// Set if the rootDSE lists the password policy control, or no control at all.
-        password_policy: bool,
-        active_directory: bool,
-    },
-    /// Some servers hide the rootDSE from anonymous clients. They still work.
-    Hidden,
-}
-
-impl RootDse {
-    fn of(root: Option<&Entry>) -> Self {
-        let Some(root) = root else { return Self::Hidden };
-        // Access rules may hide only the attribute.
-        let is_hidden = root.values("supportedControl").is_empty();
-        let lists = |control: &[u8]| is_hidden || root.has_value("supportedControl", control);
-        Self::Read { password_policy: lists(oid::PASSWORD_POLICY), active_directory: lists(oid::SD_FLAGS) }
-    }
-}
-
 /// Reads the rootDSE of `target`. `limit` applies to the connection and again to the answer.
+///
+/// Returns `None` if the server hides it from anonymous clients. Such a server still works.
 pub async fn read_root(
     dialer: &Dialer,
     target: &Arc<Target>,
     mark: &CheckMark,
     limit: Duration,
-) -> Result<RootDse, CheckError> {
+) -> Result<Option<Entry>, CheckError> {
     let attempt = |address| read_root_at(dialer, target, address, mark, limit);
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (mut connection, root) = found.map_err(|errors| CheckError::most_telling(errors, limit))?;
     say_goodbye(&mut connection).await;
-    Ok(RootDse::of(root.as_ref()))
+    Ok(root)
+}
+
+/// Returns true if the rootDSE shows that its server is a domain controller of Active Directory or Samba.
+#[must_use]
+pub fn is_domain_controller(root: &Entry) -> bool {
+    root.has_value("supportedControl", oid::SD_FLAGS)
 }
 
 /// Returns true if a client that has not logged in finds a person.
@@ -219,14 +206,14 @@ async fn ask(
         Some(found) if found != code::UNAVAILABLE && found != code::BUSY => {}
         found => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
     }
-    let (password_policy, active_directory) = match RootDse::of(root.as_ref()) {
-        RootDse::Read { password_policy, active_directory } => (password_policy, active_directory),
-        // The safe guesses. Without the control, a user who must change the password would get cached answers.
-        RootDse::Hidden => (true, true),
-    };
+    // Access rules may hide the rootDSE, or only its controls. The safe guess is then that the server has them: without
+    // the password policy control, a user who must change the password would get cached answers.
+    let shown = root.as_ref().filter(|root| !root.values("supportedControl").is_empty());
+    let may_support = |control: &[u8]| shown.is_none_or(|root| root.has_value("supportedControl", control));
     let state = &connection.target.state;
-    state.set_supports_password_policy(password_policy);
-    state.set_may_be_active_directory(active_directory);
+    state.set_supports_password_policy(may_support(oid::PASSWORD_POLICY));
+    state.set_may_be_active_directory(may_support(oid::SD_FLAGS));
+    *state.suffixes.lock() = root.as_ref().and_then(Suffixes::of);
     // Last, because from then on a client's connection no longer asks for itself.
     state.note_answer_from(connection.address.socket);
     Ok(root)

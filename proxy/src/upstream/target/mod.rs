@@ -12,6 +12,7 @@ pub(crate) mod own_identity;
 pub(crate) mod permits;
 pub(crate) mod session_slots;
 pub(crate) mod sickness;
+pub(crate) mod suffixes;
 mod watch;
 
 use std::net::{IpAddr, SocketAddr};
@@ -35,6 +36,7 @@ use self::own_identity::OwnIdentityProofs;
 use self::permits::Permits;
 use self::session_slots::{HeldByClients, SessionSlots};
 use self::sickness::Sickness;
+use self::suffixes::Suffixes;
 use super::select::affinity::UpstreamHash;
 use crate::config::{HealthCheck, UpstreamPolicy};
 use crate::log_throttle::LogThrottle;
@@ -128,6 +130,8 @@ pub struct TargetState {
     pub(super) refusal_log: LogThrottle,
     pub(super) certificate_log: LogThrottle,
     pub addresses: Addresses,
+    /// From the last rootDSE; `None` while they are unknown or hidden.
+    pub(super) suffixes: Mutex<Option<Suffixes>>,
     sickness: Mutex<Option<Sickness>>,
     is_sick: AtomicBool,
     /// Sessions that wait for a connection.
@@ -165,6 +169,7 @@ impl TargetState {
             refusal_log: LogThrottle::every(Duration::from_secs(60)),
             certificate_log: LogThrottle::every(Duration::from_secs(86_400)),
             addresses: Addresses::default(),
+            suffixes: Mutex::new(None),
             sickness: Mutex::new(None),
             is_sick: AtomicBool::new(false),
             waiting: AtomicU32::new(0),
@@ -336,6 +341,12 @@ impl TargetState {
 }
 
 impl Target {
+    /// Returns true if its connections begin with TLS.
+    #[must_use]
+    pub fn is_ldaps(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| !tls.start_tls)
+    }
+
     /// Returns the last error, for the status page.
     #[must_use]
     pub fn last_error(&self) -> Option<String> {
