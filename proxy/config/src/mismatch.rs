@@ -11,6 +11,10 @@ pub(super) type Explained = (String, String);
 /// A longer text is not repeated in a remedy.
 const LONGEST_REPEATED_BYTES: usize = 200;
 
+const ONE_HOST: &str = "write one upstream for each host, or in a relay one target for each";
+
+const CURLY_QUOTES: [char; 8] = ['“', '”', '„', '‘', '’', '‚', '«', '»'];
+
 pub(super) fn one_of(choices: &[&str]) -> String {
     match choices {
         [only] => format!("`{only}`"),
@@ -47,6 +51,9 @@ pub(super) fn slip(name: &str, fields: &Fields<'_>) -> Option<String> {
     }
     if let Some(remedy) = separator(name, fields) {
         return Some(remedy);
+    }
+    if fields.names.contains(&"host") && name.contains("://") {
+        return Some(ONE_HOST.to_owned());
     }
     if name.contains('=') {
         return Some("put the whole DN before it in quotes: between `{` and `}`, a comma ends a value".to_owned());
@@ -152,9 +159,7 @@ pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -
 
 pub(super) fn not_a_list(name: Option<&str>, of_texts: bool, node: &Node) -> Explained {
     let remedy = match (name, node) {
-        (Some(name), Node::Text(text))
-            if of_texts && text.len() <= LONGEST_REPEATED_BYTES && !text.contains(char::is_control) =>
-        {
+        (Some(name), Node::Text(text)) if of_texts && is_repeatable(text) => {
             // The commas of a DN separate no items.
             let items = if text.contains('=') { vec![text.as_str()] } else { text.split(',').collect() };
             let items: Vec<String> = items.into_iter().map(|item| single_quoted(item.trim())).collect();
@@ -176,8 +181,46 @@ pub(super) fn not_a_choice(choices: &[&str], node: &Node) -> Explained {
     (format!("{} is not a valid value", quoted(text)), remedy)
 }
 
-pub(super) fn not_a_text(node: &Node) -> Explained {
+/// Explains a value in the quotes that word processors and wikis make. YAML takes them for a part of the text.
+pub(super) fn curly_quotes(text: &str) -> Option<Explained> {
+    let rest = text.strip_prefix(CURLY_QUOTES)?;
+    // Between `{` and `}`, the value ends at its first comma, before the closing quote.
+    let is_quoted = rest.ends_with(CURLY_QUOTES) || !rest.contains(CURLY_QUOTES);
+    let quote = text.chars().next().filter(|_| is_quoted)?;
+    let cause = format!("it begins with the curly quote {quote}, which YAML takes for a part of the value");
+    Some((cause, "replace the curly quotes by straight ones (')".to_owned()))
+}
+
+/// Returns the remedy for a field that is written as the manual names it: `upstreamPolicy.reuseConnections: false`.
+pub(super) fn nested(path: &str, value: &Node) -> String {
+    let mut text = match value {
+        Node::Bool(value) => value.to_string(),
+        Node::Integer(number) => number.to_string(),
+        // People paste keys and passwords where the path of their file belongs.
+        Node::Text(text) if !path.ends_with("File") && is_repeatable(text) => single_quoted(text),
+        Node::Null | Node::Float(_) | Node::Text(_) | Node::List(_) | Node::Map(_) => "…".to_owned(),
+    };
+    for (depth, name) in path.rsplit('.').enumerate() {
+        let value = if depth == 0 { text } else { format!("{{{text}}}") };
+        text = match name.split_once('[') {
+            Some((list, _)) => format!("{list}: [{value}]"),
+            None => format!("{name}: {value}"),
+        };
+    }
+    format!("write it nested, as in `{text}`")
+}
+
+fn is_repeatable(text: &str) -> bool {
+    text.len() <= LONGEST_REPEATED_BYTES && !text.contains(char::is_control)
+}
+
+/// `name` is that of the field; `None` for an item of a list.
+pub(super) fn not_a_text(name: Option<&str>, node: &Node) -> Explained {
     let remedy = match node {
+        Node::Integer(number) if name == Some("mode") => {
+            format!("write the file mode in octal and in quotes, as in `\"{}\"`", file_mode(*number))
+        }
+        Node::List(items) if name == Some("host") && items.len() > 1 => ONE_HOST.to_owned(),
         Node::Bool(_) | Node::Integer(_) | Node::Float(_) => "put the value in quotes".to_owned(),
         Node::List(items)
             if let [Node::Text(text)] = &items[..]
@@ -188,6 +231,16 @@ pub(super) fn not_a_text(node: &Node) -> Explained {
         Node::Null | Node::Text(_) | Node::List(_) | Node::Map(_) => "write one text".to_owned(),
     };
     (format!("expected a text, found {}", node.describe()), remedy)
+}
+
+/// Returns the mode of a socket that a number stands for. Kubernetes and JSON write 0660 as 432, and people as 660. The
+/// owner can read and write every useful mode, so the two ranges do not overlap.
+fn file_mode(number: i128) -> String {
+    match number {
+        0o600..=0o777 => format!("0{number:o}"),
+        600..=777 if !number.to_string().contains(['8', '9']) => format!("0{number}"),
+        _ => "0660".to_owned(),
+    }
 }
 
 pub(super) fn not_a_bool(node: &Node) -> Explained {

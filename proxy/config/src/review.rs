@@ -76,6 +76,7 @@ struct Read<'a> {
     numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
     warnings: Vec<Problem>,
+    curly_quotes: Vec<Problem>,
     order: BTreeMap<String, usize>,
 }
 
@@ -86,9 +87,10 @@ impl<'a> Read<'a> {
             return Err(Problems(vec![Problem::new("", "the file is empty", remedy)]));
         }
         let root = layers.merged();
-        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable, empty_sections } = shape::fit(&root);
+        let shape::Shaped { value, problems: mut misshapen, numbers, unreadable, empty_sections, mut curly_quotes } =
+            shape::fit(&root);
         let warnings = empty_sections.into_iter().filter(|section| !layers.is_ever_set(&section.path)).collect();
-        layers.locate(&mut misshapen);
+        layers.locate(misshapen.iter_mut().chain(&mut curly_quotes));
         let mut problems = layers.repetitions();
         problems.extend(misshapen);
         let written = serde_json::from_value(value).map_err(|error| {
@@ -96,7 +98,7 @@ impl<'a> Read<'a> {
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;
-        Ok(Self { layers, written, problems, numbers, unreadable, warnings, order: root.order() })
+        Ok(Self { layers, written, problems, numbers, unreadable, warnings, curly_quotes, order: root.order() })
     }
 
     /// Returns the result of `check`, unless `check` or the shape check found a problem.
@@ -113,6 +115,7 @@ impl<'a> Read<'a> {
         let in_files = |problem: &&mut Problem| !overrides::VARIABLES.contains(&problem.path.as_str());
         self.layers.locate(found.iter_mut().chain(&mut warnings).filter(in_files));
         self.problems.extend(found);
+        if self.problems.is_empty() { &mut warnings } else { &mut self.problems }.splice(..0, self.curly_quotes);
         in_order(&mut self.problems, &self.order);
         // A field that is given twice can cause the same problem twice.
         self.problems.dedup();

@@ -27,6 +27,8 @@ pub(crate) struct Shaped {
     pub(crate) unreadable: Vec<String>,
     /// Warnings, unless a section is meant to turn off that of an earlier file.
     pub(crate) empty_sections: Vec<Problem>,
+    /// Values in curly quotes. They are warnings, and are also shown beside problems, of which they may be the cause.
+    pub(crate) curly_quotes: Vec<Problem>,
 }
 
 /// Returns the schema of the file.
@@ -38,11 +40,11 @@ pub(crate) fn schema() -> &'static Value {
 /// Fits `node` to the schema of the file.
 pub(crate) fn fit(node: &Node) -> Shaped {
     let schema = schema();
-    let (problems, numbers, unreadable, empty_sections) = Default::default();
-    let mut walker = Walker { root: schema, problems, numbers, unreadable, empty_sections };
+    let (problems, numbers, unreadable, empty_sections, curly_quotes) = Default::default();
+    let mut walker = Walker { root: schema, problems, numbers, unreadable, empty_sections, curly_quotes };
     let value = walker.fit("", node, schema).unwrap_or_else(|| walker.placeholder(schema));
-    let Walker { root: _, problems, numbers, unreadable, empty_sections } = walker;
-    Shaped { value, problems, numbers, unreadable, empty_sections }
+    let Walker { root: _, problems, numbers, unreadable, empty_sections, curly_quotes } = walker;
+    Shaped { value, problems, numbers, unreadable, empty_sections, curly_quotes }
 }
 
 struct Walker<'s> {
@@ -51,6 +53,7 @@ struct Walker<'s> {
     numbers: Vec<WrongNumber>,
     unreadable: Vec<String>,
     empty_sections: Vec<Problem>,
+    curly_quotes: Vec<Problem>,
 }
 
 /// The type that a schema requires.
@@ -75,6 +78,11 @@ impl<'s> Walker<'s> {
     /// Returns the value for `node`, or `None` if it does not fit. The problem has been reported then.
     fn fit(&mut self, path: &str, node: &Node, schema: &'s Value) -> Option<Value> {
         let name = path.rsplit('.').next().filter(|name| !name.ends_with(']'));
+        if let Node::Text(text) = node
+            && let Some((cause, remedy)) = mismatch::curly_quotes(text)
+        {
+            self.curly_quotes.push(Problem::new(path, cause, remedy));
+        }
         match (self.kind(schema), node) {
             (Kind::Object(properties), Node::Map(fields)) => Some(self.fit_object(path, fields, properties, schema)),
             (Kind::List(items), Node::List(nodes)) => Some(Value::Array(
@@ -125,7 +133,7 @@ impl<'s> Walker<'s> {
             (Kind::Text(Format::SocketAddress), Node::Integer(port)) => {
                 self.explain(path, mismatch::not_an_address(&port.to_string()))
             }
-            (Kind::Text(_), node) => self.explain(path, mismatch::not_a_text(node)),
+            (Kind::Text(_), node) => self.explain(path, mismatch::not_a_text(name, node)),
             (Kind::Bool, node) => self.explain(path, mismatch::not_a_bool(node)),
         }
     }
@@ -233,6 +241,8 @@ impl<'s> Walker<'s> {
         let other = format!("remove it, or write one of {}", known.join(", "));
         let remedy = if let Some(remedy) = mismatch::slip(name, &fields) {
             remedy
+        } else if let Some(remedy) = self.dotted((name, value), properties) {
+            remedy
         } else if let Some(remedy) = mismatch::switch(section, name, value, &fields) {
             remedy
         } else if let Some(near) = nearest(name, properties.keys().map(String::as_str))
@@ -251,6 +261,16 @@ impl<'s> Walker<'s> {
             }
         };
         let _ = self.refuse(&field(path, name), "no such field".into(), remedy);
+    }
+
+    /// Returns the remedy for a name with dots that begins with a section: one in `properties`, or one of the top level.
+    fn dotted(&self, (name, value): (&str, &Node), properties: &Map<String, Value>) -> Option<String> {
+        let is_path = name.contains('.') && name.chars().all(|c| c.is_ascii_alphanumeric() || ".[]".contains(c));
+        let section = name.split(['.', '[']).next().filter(|_| is_path)?;
+        if properties.contains_key(section) {
+            return Some(mismatch::nested(name, value));
+        }
+        self.root["properties"].get(section).map(|_| format!("{}, at the top level", mismatch::nested(name, value)))
     }
 
     /// Returns the places where a field of exactly this name belongs.

@@ -11,6 +11,7 @@ mod folder;
 mod layers;
 mod limits;
 mod manual;
+mod pasted;
 mod problems;
 mod properties;
 mod relays;

@@ -324,7 +324,7 @@ upstreams: [{name: b, host: localhost}]
             r#"listeners[3].mode: "0999" is not a file mode; write three octal digits after a 0 in quotes, as in `"0660"`"#,
             r#"listeners[4].mode: "rw" is not a file mode; write three octal digits after a 0 in quotes, as in `"0660"`"#,
             r#"listeners[5].mode: "7777" is not a file mode; write three octal digits after a 0 in quotes, as in `"0660"`"#,
-            "listeners[6].mode: expected a text, found the number 660; put the value in quotes",
+            "listeners[6].mode: expected a text, found the number 660; write the file mode in octal and in quotes, as in `\"0660\"`",
             "listeners[7].socket: the path is empty; write the path of the socket",
             "listeners[8].proxyProtocol: the clients of a unix socket have no address; remove it, or listen on an address",
         ],

@@ -91,6 +91,9 @@ fn place(report: &mut Report, path: &str, listener: &Listener) {
                 format!("{} is not a file mode", quoted(mode)),
                 "write three octal digits after a 0 in quotes, as in `\"0660\"`",
             );
+        } else if let (3, Ok(decimal @ 0o600..=0o777)) = (mode.len(), mode.parse::<u32>()) {
+            let cause = format!("{} is read as octal, so not even the owner may use the socket", quoted(mode));
+            report.warning(format!("{path}.mode"), &[], cause, format!("write `\"0{decimal:o}\"`"));
         }
     }
 }

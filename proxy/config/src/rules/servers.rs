@@ -7,7 +7,7 @@ use super::socket;
 use crate::host_port::is_host;
 use crate::problem::Report;
 use crate::tree::quoted;
-use crate::{ClientTls, TlsVersion};
+use crate::{ClientTls, HostPort, TlsVersion};
 
 /// A server, as far as the rules for upstreams and targets agree.
 pub(super) struct Server<'a, Mode> {
@@ -25,17 +25,22 @@ pub(super) enum Kind {
     Target,
 }
 
+impl Kind {
+    fn noun(self) -> &'static str {
+        match self {
+            Self::Upstream => "upstream",
+            Self::Target => "target",
+        }
+    }
+}
+
 impl<Mode> Server<'_, Mode> {
     /// Checks `host`, `port` and `socket`.
     pub(super) fn check_place(&self, report: &mut Report) {
         let path = self.path;
         match (self.host, self.socket) {
             (Some(_), Some(_)) => {
-                let another = match self.kind {
-                    Kind::Upstream => "upstream",
-                    Kind::Target => "target",
-                };
-                let remedy = format!("keep one of them; write a second {another} for the other");
+                let remedy = format!("keep one of them; write a second {} for the other", self.kind.noun());
                 report.problem(path, &[], "both host and socket are given", remedy);
             }
             (None, None) => report.problem(
@@ -73,6 +78,13 @@ impl<Mode> Server<'_, Mode> {
         let host_path = format!("{}.host", self.path);
         if host.is_empty() {
             report.problem(host_path, &[], "the host is empty", "write a name or an IP address");
+            return;
+        }
+        if let Some(first) = first_of_several(host) {
+            let (scheme, rest) = first.split_once("://").unwrap_or(("", first));
+            let for_first = self.instead_of_url(&scheme.to_ascii_lowercase(), rest);
+            let remedy = format!("write one {} for each host; in this one, {for_first}", self.kind.noun());
+            report.problem(host_path, &[], format!("{} is a list of hosts", quoted(host)), remedy);
             return;
         }
         if let Some((scheme, rest)) = host.split_once("://") {
@@ -188,6 +200,14 @@ impl<Mode> Server<'_, Mode> {
             );
         }
     }
+}
+
+/// Returns the first server if `host` lists several, as the settings of libldap, sssd and most applications do.
+fn first_of_several(host: &str) -> Option<&str> {
+    let items = || host.split(|c: char| c.is_whitespace() || matches!(c, ',' | ';')).filter(|item| !item.is_empty());
+    // The other items are parts of a DN, as in `ldap://dc1/dc=corp,dc=example`.
+    let is_server = |item: &&str| item.contains("://") || HostPort::parse(item, Some(389)).is_ok();
+    items().next().filter(|first| is_server(first) && items().filter(is_server).count() > 1)
 }
 
 /// Returns the line for a host as it is written in front of a port.
