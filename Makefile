@@ -123,7 +123,7 @@ generate: ## refreshes what is made of the types: the schema, the CRD in both ch
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
 # With --workspace the dependencies have the same features as in `make test`, and are not built again.
-e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; KUBERNETES=1.34.3; ARGS)
+e2e: ## every test that needs a cluster: on that of KUBECONFIG, else on one that is started here (KEEP=1 leaves it up; KUBERNETES=1.33.4; ARGS)
 	@rm -f target/ci/$@.phases; mkdir -p target/ci; \
 	down=; \
 	trap '[ -z "$$down" ] || $(TIMED) "cluster down" tests/cluster/down.sh; .ci/timed --report target/ci/$@.phases' EXIT; \

@@ -215,7 +215,7 @@ grafanaDashboard:
 
 sidecarInjection:
   # -- Inject the proxy as a native sidecar into labelled pods, with a MutatingAdmissionPolicy (Kubernetes 1.36 or
-  # later).
+  # later, or 1.34 and 1.35 with the beta API turned on).
   enabled: false
   # -- Label that enables injection in a namespace if its value is `enabled`.
   namespaceLabel: bindproxy.io/inject

@@ -13,8 +13,14 @@ start_etcd() {
 
 # The admission plugins are the default ones (Pod Security is among them) and NodeRestriction.
 start_apiserver() {
-  local pki=$cluster/pki
-  define n1 kube-apiserver "$cluster/bin/kube-apiserver" \
+  local pki=$cluster/pki injection=()
+  # The API with which the chart injects sidecars is a beta in these versions, and off by default.
+  case "$kubernetes_version" in
+    1.34.* | 1.35.*)
+      injection=(--feature-gates=MutatingAdmissionPolicy=true --runtime-config=admissionregistration.k8s.io/v1beta1=true)
+      ;;
+  esac
+  define n1 kube-apiserver "$cluster/bin/kube-apiserver" "${injection[@]}" \
     --etcd-servers=http://127.0.0.1:2379 \
     --bind-address=0.0.0.0 --secure-port=6443 --advertise-address="$(node_address n1)" \
     --tls-cert-file="$pki/apiserver.crt" --tls-private-key-file="$pki/apiserver.key" --client-ca-file="$pki/ca.crt" \

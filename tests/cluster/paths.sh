@@ -12,9 +12,9 @@ cluster=${BINDPROXY_CLUSTER_DIR:-/run/bindproxy-e2e}
 kubeconfig=$cluster/kubeconfig
 
 # The version of Kubernetes: that of `modules/`, which is built here, or one that conda-forge has built. With micromamba
-# the default is the oldest that the charts accept.
+# the default is the oldest that can inject sidecars.
 built_kubernetes=$(awk '$1 == "k8s.io/kubernetes" && $2 ~ /^v/ { print substr($2, 2); exit }' "$scripts/modules/kubernetes/go.mod")
-kubernetes_version=${KUBERNETES:-$(command -v micromamba >/dev/null && echo 1.33.4 || echo "$built_kubernetes")}
+kubernetes_version=${KUBERNETES:-$(command -v micromamba >/dev/null && echo 1.34.3 || echo "$built_kubernetes")}
 
 fail() {
   echo "$*" >&2

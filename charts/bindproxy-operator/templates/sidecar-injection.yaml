@@ -52,12 +52,17 @@ securityContext:
 {{- end }}
 
 {{- if .Values.sidecarInjection.enabled }}
-{{- $api := "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy" }}
-{{- if not (.Capabilities.APIVersions.Has $api) }}
-{{- fail (printf "sidecarInjection.enabled needs %s, which is available in Kubernetes 1.36 and later (this is %s). Set it to false and add the sidecar to the pods by hand, see docs/sidecar.md. (Without a cluster add --api-versions %s)" $api .Capabilities.KubeVersion.Version $api) }}
+{{- /* The policy is the same in both versions. Kubernetes 1.34 and 1.35 have only the beta, and only if it is turned on. */}}
+{{- $api := "admissionregistration.k8s.io/v1" }}
+{{- $policies := printf "%s/MutatingAdmissionPolicy" $api }}
+{{- if not (.Capabilities.APIVersions.Has $policies) }}
+{{- $api = "admissionregistration.k8s.io/v1beta1" }}
+{{- if not (.Capabilities.APIVersions.Has (printf "%s/MutatingAdmissionPolicy" $api)) }}
+{{- fail (printf "sidecarInjection.enabled needs the API MutatingAdmissionPolicy, which this cluster (%s) does not serve. Kubernetes 1.36 and later have it; 1.34 and 1.35 need an API server with --feature-gates=MutatingAdmissionPolicy=true --runtime-config=%s=true. Or set it to false and add the sidecar to the pods by hand, see docs/sidecar.md. (Without a cluster add --api-versions %s)" .Capabilities.KubeVersion.Version $api $policies) }}
+{{- end }}
 {{- end }}
 {{- $name := printf "%s-sidecar" (include "bindproxy-operator.fullname" .) }}
-apiVersion: admissionregistration.k8s.io/v1
+apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
   {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}
@@ -106,7 +111,7 @@ spec:
           + (has(object.spec.volumes) && object.spec.volumes.exists(v, v.name == "bindproxy-config") ? [] :
           [JSONPatch{op: "add", path: "/spec/volumes/-", value: {"name": dyn("bindproxy-config"), "configMap": dyn({"name": variables.configMap})}}])
 ---
-apiVersion: admissionregistration.k8s.io/v1
+apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
 metadata:
   {{- include "bindproxy-operator.metadata" (dict "root" $ "name" $name "namespace" "") | nindent 2 }}

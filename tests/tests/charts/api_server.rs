@@ -39,10 +39,6 @@ impl Server {
         server
     }
 
-    pub(crate) fn can_inject(&self, what: &str) -> bool {
-        injection::is_served_or_skip(what, &self.kubectl(&injection::LIST_RESOURCES, "").unwrap())
-    }
-
     /// What kubectl prints, or what it complains about.
     pub(crate) fn kubectl(&self, arguments: &[&str], input: &str) -> Result<String, String> {
         let kubectl: PathBuf = program("KUBECTL", "kubectl");
@@ -117,12 +113,15 @@ fn the_api_server_takes_every_object() {
     let (_, mut example) = notes();
     example["metadata"]["namespace"] = json!(namespace);
     server.kubectl(&["create", "--dry-run=server", "-f", "-"], &example.to_string()).unwrap();
+    let policies = injection::version_or_skip("the policy that injects sidecars");
     for values in value_files() {
         let manifests = Helm::Four.template(Chart::Operator, &["-f", path(&values)]).unwrap();
         let mut taken = objects(&manifests);
         taken.retain(|object| !object["apiVersion"].as_str().unwrap().starts_with("monitoring.coreos.com/"));
-        if !server.can_inject("the policy that injects sidecars") {
-            taken.retain(|object| !object["kind"].as_str().unwrap().starts_with("MutatingAdmissionPolicy"));
+        let is_policy = |object: &Value| object["kind"].as_str().unwrap().starts_with("MutatingAdmissionPolicy");
+        taken.retain(|object| policies.is_some() || !is_policy(object));
+        for policy in taken.iter_mut().filter(|object| is_policy(object)) {
+            policy["apiVersion"] = json!(policies);
         }
         for object in taken.iter_mut().filter(|object| object["metadata"]["namespace"].is_string()) {
             object["metadata"]["namespace"] = json!(namespace);
@@ -166,8 +165,10 @@ fn names(list: &Value) -> Vec<&str> {
     list.as_array().into_iter().flatten().map(|item| item["name"].as_str().unwrap()).collect()
 }
 
-/// Installs the chart's injection policy, and returns the label that enables it in a namespace.
-pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
+/// Installs the chart's injection policy, and returns the label that enables it in a namespace. Returns `None` if the
+/// cluster cannot inject.
+pub(crate) fn injecting(server: &mut Server, name: &str) -> Option<String> {
+    let api = format!("--api-versions={}/MutatingAdmissionPolicy", injection::version_or_skip("the injected sidecar")?);
     let name = format!("{name}-{}", std::process::id());
     let label = format!("bindproxy.io/{name}");
     let arguments = [
@@ -178,24 +179,20 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
         "--set",
         &format!("sidecarInjection.namespaceLabel={}", label.replace('.', "\\.")),
     ];
-    let manifests =
-        Helm::Four.template(Chart::Operator, &[&arguments[..], &["-s", "templates/sidecar-injection.yaml"]].concat());
-    let manifests = manifests.unwrap();
+    let arguments = [&arguments[..], &[&api, "-s", "templates/sidecar-injection.yaml"]].concat();
+    let manifests = Helm::Four.template_without_apis(Chart::Operator, &arguments).unwrap();
     let policy = &objects(&manifests)[0];
     let policy_name = policy["metadata"]["name"].as_str().unwrap().to_owned();
     server.made.push(("mutatingadmissionpolicy", policy_name.clone()));
     server.made.push(("mutatingadmissionpolicybinding", policy_name));
     server.kubectl(&["apply", "-f", "-"], &manifests).unwrap();
-    format!("{label}=enabled")
+    Some(format!("{label}=enabled"))
 }
 
 #[test]
 fn the_policy_injects_once_and_only_where_both_labels_are() {
     let mut server = Server::new();
-    if !server.can_inject("the injection") {
-        return;
-    }
-    let enabled = injecting(&mut server, "inject");
+    let Some(enabled) = injecting(&mut server, "inject") else { return };
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
     let other = server.namespace("inject-other", &[]);
 

@@ -39,7 +39,7 @@ fn demanding_the_range(server: &mut Server) -> String {
 fn operator_proxies_and_sidecars_are_admitted() {
     let mut server = Server::new();
     let range = demanding_the_range(&mut server);
-    let inject = server.can_inject("the injected sidecar").then(|| injecting(&mut server, "inject-range"));
+    let inject = injecting(&mut server, "inject-range");
     let labels: Vec<&str> =
         [&range, "pod-security.kubernetes.io/enforce=restricted"].into_iter().chain(inject.as_deref()).collect();
     let namespace = server.namespace("range", &labels);

@@ -72,3 +72,20 @@ fn the_sidecar_follows_the_values() {
     let binding = only(&objects, "MutatingAdmissionPolicyBinding");
     assert_eq!(binding["spec"]["policyName"], policy["metadata"]["name"]);
 }
+
+#[test]
+fn the_policy_uses_the_beta_api_only_where_there_is_no_other() {
+    let [stable, beta] = ["admissionregistration.k8s.io/v1", "admissionregistration.k8s.io/v1beta1"];
+    for helm in Helm::ALL {
+        for (served, expected) in [(&[beta][..], beta), (&[beta, stable], stable)] {
+            let apis: Vec<String> =
+                served.iter().map(|api| format!("--api-versions={api}/MutatingAdmissionPolicy")).collect();
+            let mut arguments = vec!["--set", "sidecarInjection.enabled=true"];
+            arguments.extend(apis.iter().map(String::as_str));
+            let objects = objects(&helm.template_without_apis(Chart::Operator, &arguments).unwrap());
+            for kind in ["MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding"] {
+                assert_eq!(only(&objects, kind)["apiVersion"], expected, "{helm:?}");
+            }
+        }
+    }
+}

@@ -152,6 +152,23 @@ fn helm_test_asks_every_proxy_that_speaks_plain_ldap() {
     assert_eq!(of_kind(&set(&["tests.enabled=false", "tests.ldap={a.b.svc:389}"]), "Pod"), Vec::<&Value>::new());
 }
 
+#[test]
+fn helm_test_leaves_out_only_the_listeners_that_need_a_proxy_header() {
+    for (proxy_protocol, pods) in [
+        (json!({"mode": "Disabled"}), 1),
+        (json!({"trustedCIDRs": ["10.0.0.0/8"]}), 1),
+        (json!({}), 1),
+        (json!(null), 1),
+        (json!({"mode": "V1", "trustedCIDRs": ["10.0.0.0/8"]}), 0),
+        (json!({"mode": "V2", "trustedCIDRs": ["10.0.0.0/8"]}), 0),
+    ] {
+        let listeners = json!([{"name": "ldap", "port": 389, "proxyProtocol": proxy_protocol}]);
+        let spec = json!({"listeners": listeners, "upstreams": [{"name": "dc1", "host": "dc1.corp.example"}]});
+        let objects = rendered(&["--set-json", &format!("bindProxies.corp.spec={spec}")]);
+        assert_eq!(of_kind(&objects, "Pod").len(), pods, "{proxy_protocol}");
+    }
+}
+
 /// What Helm says after an install for the namespace `mail`, and the object that it proposes to apply.
 pub(crate) fn notes() -> (String, Value) {
     // Helm 3 asks a cluster even for a dry run at the client.

@@ -33,11 +33,9 @@ fn the_snippet_of_the_documentation_serves_a_pod_and_a_job() {
 #[test]
 fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
     with_namespace("sidecar-injection", |namespace| {
-        let (what, resources) = ("the sidecar that is injected", kubectl(&injection::LIST_RESOURCES).output);
-        if cluster().own_or_skip(what).is_none() || !injection::is_served_or_skip(what, &resources) {
-            return;
-        }
-        let policy = Policy::of(namespace);
+        let what = "the sidecar that is injected";
+        let Some(version) = cluster().own_or_skip(what).and_then(|_| injection::version_or_skip(what)) else { return };
+        let policy = Policy::of(namespace, version);
         namespace.apply(&configuration("bindproxy-sidecar", Upstream::shared()));
         policy.until_it_holds(namespace);
         starts_first_ends_last_and_holds_no_job(namespace, &|app| asking(app, None));
@@ -220,7 +218,7 @@ fn yaml_blocks(file: &Path) -> Vec<String> {
 struct Policy(String);
 
 impl Policy {
-    fn of(namespace: &Namespace) -> Self {
+    fn of(namespace: &Namespace, version: &str) -> Self {
         let name = namespace.name();
         let label = format!("inject.bindproxy.io/{name}");
         let chart = repository().join("charts/bindproxy-operator").display().to_string();
@@ -229,13 +227,14 @@ impl Policy {
             format!("sidecarInjection.namespaceLabel={}", label.replace('.', "\\.")),
         );
         let values = cluster().values();
-        let mut all = vec!["template", "sidecars", &chart, "--namespace", name, "--kube-version", "1.36.2"];
-        all.extend(["--api-versions", "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy"]);
+        // Helm asks the cluster which APIs it serves, as it does for an install.
+        let mut all = vec!["template", "sidecars", &chart, "--namespace", name, "--dry-run=server"];
+        all.extend(["--set", "crds.install=false"]);
         all.extend(["--show-only", "templates/sidecar-injection.yaml", "--set", "sidecarInjection.enabled=true"]);
         all.extend(["--set", &override_, "--set", &by]);
         all.extend(values.iter().map(String::as_str));
         let (done, manifests) = cluster().helm(&all);
-        assert!(done, "{manifests}");
+        assert!(done && manifests.contains(&format!("apiVersion: {version}\n")), "{manifests}");
         let applied = kubectl_with_input(&["apply", "-f", "-"], &manifests);
         assert!(applied.done, "{}\n{manifests}", applied.errors);
         let labelled = kubectl(&["label", "namespace", name, &format!("{label}=enabled")]);

@@ -4,7 +4,7 @@
 {{- /* Uses the first listener that takes plain LDAP, because the pod has no certificate authority and sends no PROXY header. */}}
 {{- $port := 0 }}
 {{- range ($object.spec.listeners | default (list (dict "port" 389))) }}
-{{- if and (not $port) (not .relay) (ne (.tls | default "Disabled") "LDAPS") (not .proxyProtocol) }}
+{{- if and (not $port) (not .relay) (ne (.tls | default "Disabled") "LDAPS") (eq ((.proxyProtocol).mode | default "Disabled") "Disabled") }}
 {{- $port = .port }}
 {{- end }}
 {{- end }}
