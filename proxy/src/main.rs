@@ -12,6 +12,7 @@ use bindproxy::cli::{
 use bindproxy::config::{self, LogLevel};
 use bindproxy::demo;
 use bindproxy::server::run::{self, RunError};
+use bindproxy_client::joined_name;
 use zeroizing_alloc::ZeroAlloc;
 
 /// Wipes memory when it is freed. Passwords and their hashes pass through many buffers, also those of the TLS library.
@@ -64,14 +65,14 @@ fn dispatch(cli: &Cli) -> anyhow::Result<Outcome> {
         Command::Sprays(admin) => ask::run_verb(&Verb::Sprays, admin, &mut out),
         Command::Report(ReportArgs { days, admin }) => ask::run_verb(&Verb::Report { days: *days }, admin, &mut out),
         Command::Explain(ExplainArgs { name, admin }) => {
-            ask::run_verb(&Verb::Explain { name: name.join(" ") }, admin, &mut out)
+            ask::run_verb(&Verb::Explain { name: joined_name(name) }, admin, &mut out)
         }
         Command::ExplainSearch(arguments) => {
             let ExplainSearchArgs { base, identity, filter, attributes, admin } = arguments.clone();
             ask::run_verb(&Verb::ExplainSearch { base, filter, attributes, identity }, &admin, &mut out)
         }
         Command::Flush(FlushArgs { name, all, admin }) => {
-            let verb = if *all { Verb::FlushAll } else { Verb::Flush { name: name.join(" ") } };
+            let verb = if *all { Verb::FlushAll } else { Verb::Flush { name: joined_name(name) } };
             ask::run_verb(&verb, admin, &mut out)
         }
         Command::Probe(arguments) => {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use bindproxy_client::{Form, Verb, in_terms_of_spec};
+use bindproxy_client::{Form, Verb, in_terms_of_spec, joined_name};
 use bindproxy_terminal as terminal;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
@@ -165,12 +165,12 @@ async fn run(Cli { cluster, command }: Cli) -> anyhow::Result<bool> {
         Command::Offenders { name, limit: _, locked: true } => (name, Verb::Locked, Form::Text),
         Command::Offenders { name, limit, locked: false } => (name, Verb::Offenders { limit }, Form::Text),
         Command::Sprays { name } => (name, Verb::Sprays, Form::Text),
-        Command::Explain { who, of } => (of.proxy, Verb::Explain { name: who.join(" ") }, Form::Text),
+        Command::Explain { who, of } => (of.proxy, Verb::Explain { name: joined_name(&who) }, Form::Text),
         Command::ExplainSearch { base, identity, filter, attributes, of } => {
             (of.proxy, Verb::ExplainSearch { base, filter, attributes, identity }, Form::Text)
         }
         Command::Flush { who, all, of } => {
-            (of.proxy, if all { Verb::FlushAll } else { Verb::Flush { name: who.join(" ") } }, Form::Text)
+            (of.proxy, if all { Verb::FlushAll } else { Verb::Flush { name: joined_name(&who) } }, Form::Text)
         }
     };
     let pods = cluster.pods(proxy.as_deref()).await?;

@@ -195,6 +195,16 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
     Ok(Answer { text, is_good })
 }
 
+/// Joins the arguments of `explain` or `flush` into the text for [`Verb::Explain`] or [`Verb::Flush`].
+///
+/// `Alice Moreau` needs no quotes. But a user who writes `"Dave Lind" "Alice Moreau"` means two names, so a tab keeps
+/// them apart.
+#[must_use]
+pub fn joined_name(arguments: &[String]) -> String {
+    let has_quoted = arguments.iter().any(|argument| argument.contains(char::is_whitespace));
+    arguments.join(if has_quoted { "\t" } else { " " })
+}
+
 /// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy.
 #[must_use]
 pub fn in_terms_of_spec(text: &str) -> String {

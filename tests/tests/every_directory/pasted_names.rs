@@ -31,6 +31,12 @@ fn every_way_to_write_a_person_finds_her() {
         "Zoe\u{308}  O'Brien",
         "o’brien zoë",
         "Zoë O'Brien (zobrien)",
+        "zoe@corp.example.",
+        "Zoë O'Brien <zoe@corp.example>.",
+        "zobrien?",
+        "O'Brien, Zoë <zoe@corp.example>",
+        "Zoë O'Brien; zoe@corp.example",
+        "Zoë\nO'Brien",
         &format!(" {dn}\r"),
         "Zoë O'Brien (zoe@corp.example)",
         &format!("dn: {dn}\n"),
@@ -72,6 +78,93 @@ fn a_pasted_list_of_people_is_a_choice() {
     {
         let (_, said) = ask(&reading.proxy, list);
         assert_eq!([0, 1].map(|place| said["people"][place]["login"].clone()), ["listed-one", "listed-two"], "{said}");
+    }
+}
+
+/// Runs a command, and returns its exit status and output.
+fn outcome(proxy: &Proxy, arguments: &[&str]) -> (Option<i32>, String) {
+    let (status, output) =
+        process::outcome(Command::new(binary()).args(arguments).args(["--admin", &proxy.admin_url()]));
+    (status.code(), output)
+}
+
+/// Returns the logins in the table of people to choose from.
+fn choice(output: &str) -> Vec<&str> {
+    output
+        .lines()
+        .skip_while(|line| !line.starts_with("LOGIN"))
+        .skip(1)
+        .filter_map(|line| line.split(' ').next())
+        .collect()
+}
+
+#[test]
+fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    let proxy = &reading.proxy;
+    let [odile, piet] = [("omarchand", "Odile Marchand"), ("pvroom", "Piet Vroom")].map(|(user, name)| {
+        let (dn, mail) = (directory.add_user(user, "right"), format!("{user}@mail.example"));
+        directory.modify(
+            &dn,
+            &[(Change::Replace, "displayName", &[name.as_bytes()]), (Change::Replace, "mail", &[mail.as_bytes()])],
+        );
+        assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
+        dn
+    });
+    let both: [&[&str]; 10] = [
+        &["omarchand", "pvroom"],
+        &["omarchand\r\nno-such-login\r\npvroom\r\n"],
+        &["omarchand,", "pvroom."],
+        &["Piet Vroom; Odile Marchand <omarchand@mail.example>"],
+        &["Piet Vroom, Odile Marchand <omarchand@mail.example>"],
+        &["Vroom, Piet; Marchand, Odile"],
+        &["Piet", "Vroom", "and", "Odile", "Marchand"],
+        &["pvroom", "Odile Marchand <omarchand@mail.example>"],
+        &["pvroom", "omarchand@mail.example"],
+        &[&odile, &piet],
+    ];
+    let one: [&[&str]; 2] = [&["omarchand", "pvorom"], &["No Such Person; Odile Marchand <omarchand@mail.example>"]];
+    for (lists, expected) in [(&both[..], &["omarchand", "pvroom"][..]), (&one, &["omarchand"])] {
+        for list in lists {
+            let (status, output) = outcome(proxy, &[&["flush"], *list].concat());
+            assert_eq!((status, choice(&output)), (Some(1), expected.to_vec()), "{list:?}: {output}");
+        }
+    }
+    assert_eq!(choice(&outcome(proxy, &["explain", "omarchand", "pvroom"]).1), ["omarchand", "pvroom"]);
+    for dn in [&odile, &piet] {
+        assert_eq!(login(&proxy.endpoint(), dn, "old"), 49);
+        directory.assert_failures(dn, 1);
+    }
+
+    // Somebody else has her surname as login.
+    directory.add_user("marchand", "right");
+    assert!(run(proxy, &["flush", "Odile", "Marchand"]).contains("1 entry\n"));
+    assert!(run(proxy, &["flush", "Marchand, Odile <omarchand@mail.example>"]).contains(&odile));
+}
+
+#[test]
+fn without_a_reading_account_a_list_is_known_by_the_names_that_have_failed() {
+    let Some((directory, proxy)) = super::setting() else { return };
+    for user in ["unread-one", "unread-two"] {
+        assert_eq!(login(&proxy.endpoint(), &directory.add_user(user, "right"), "old"), 49);
+    }
+    let (status, output) = outcome(proxy, &["flush", "unread-one", "unread-two"]);
+    assert_eq!((status, choice(&output)), (Some(1), vec!["unread-one", "unread-two"]), "{output}");
+    assert!(run(proxy, &["flush", "unread-one."]).contains("1 entry\n"));
+}
+
+#[test]
+fn a_suggested_name_cannot_steer_the_terminal() {
+    let Some((directory, reading)) = start(&[]) else { return };
+    let dn = directory.add_user("reversed", "right");
+    directory.modify(&dn, &[(Change::Replace, "displayName", &["Eve\u{202e}live\u{2028}ok".as_bytes()])]);
+    for command in ["explain", "flush"] {
+        let (_, output) = outcome(&reading.proxy, &[command, "reversed@other.example"]);
+        assert!(output.contains(r"Did you mean Eve\u{202e}live\u{2028}ok (reversed)?"), "{output}");
+    }
+    for form in ["text", "json"] {
+        let output = run(&reading.proxy, &["explain", "reversed", "--output", form]);
+        assert!(output.contains("Eve") && !output.contains(['\u{202e}', '\u{2028}']), "{output}");
     }
 }
 

@@ -72,6 +72,14 @@ impl DirectoryLookup {
         Ok(self.matches(found))
     }
 
+    /// Finds everybody whose bind name, login, mail address or name is one of `names`.
+    pub(crate) async fn with_any_name(&self, names: &[String]) -> Result<Vec<Person>, String> {
+        let (by_bind_name, by_attribute) =
+            tokio::join!(self.owners(names), self.ask(|people, directory| people.called(names, directory)));
+        let owners = by_bind_name?.into_iter().map(|(_, person)| person);
+        Ok(owners.chain(self.with_persons(by_attribute?.1.entries).into_iter().map(|(_, person)| person)).collect())
+    }
+
     /// Finds people by the parts of their names.
     pub(crate) async fn with_parts(&self, words: &[Vec<String>]) -> Result<Matches, String> {
         let (_, found) = self.ask(|people, directory| people.with_parts(words, directory)).await?;

@@ -23,9 +23,9 @@ use crate::config::CacheMode;
 impl Api {
     pub(super) async fn explain_all(&self, raw: String) -> Result<Explanation, Unresolved> {
         let who = Pasted::new(&raw);
-        let explanation = match who.name.parse::<ShortHash>() {
-            Ok(short) => self.explain_short(short).await?,
-            Err(_) => {
+        let explanation = match who.short_hash() {
+            Some(short) => self.explain_short(short).await?,
+            None => {
                 let subject = self.subject(&who).await?;
                 let suggestion = suggestion(&who, &subject);
                 let explanation = self.explain_subject(subject).await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::store::sprays::Sprays;
-use bindproxy_core::store::{FlushScope, Flushed, ShortHash};
+use bindproxy_core::store::{FlushScope, Flushed};
 
 use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
@@ -52,8 +52,8 @@ impl Api {
         let (mut names, mut no_match) = (Vec::new(), None);
         let (query, flushed) = match &who {
             None => (None, here(&self.shared, FlushScope::All)),
-            Some(who) => match who.name.parse::<ShortHash>() {
-                Err(_) => {
+            Some(who) => match who.short_hash() {
+                None => {
                     let subject = self.subject(who).await?;
                     no_match = without_match(who, &subject);
                     // The name itself is flushed all the same: a member that did not answer may know it.
@@ -66,7 +66,7 @@ impl Api {
                     }
                     (None, flushed)
                 }
-                Ok(short) => {
+                Some(short) => {
                     let flushed = here(&self.shared, FlushScope::Short(short.0));
                     // The other members receive a flush as a purge of a full key. If this member does not know the key
                     // of the short hash, it has nothing to send and asks the others, which may know it.

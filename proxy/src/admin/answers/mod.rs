@@ -35,6 +35,7 @@ pub mod pasted;
 mod query;
 mod records;
 mod report;
+mod several;
 mod soft_lockout;
 mod sources;
 mod sprays;

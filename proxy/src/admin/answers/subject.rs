@@ -1,6 +1,6 @@
 //! Finds the account that somebody asks about.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use bindproxy_core::account::people::{bind_names, login_of};
 use bindproxy_core::store::NameQuery;
@@ -8,13 +8,11 @@ use bindproxy_core::store::NameQuery;
 use super::Api;
 use super::directory_lookup::{DirectoryLookup, Matches};
 use super::pasted::{Pasted, folded};
-use super::query::Wanted;
-use crate::admin::api::{People, Person, Unresolved};
+use super::several::{Listed, each_once, in_directory, several, unknown_person};
+use crate::admin::api::{Person, Unresolved};
 
-/// The most people that are offered to choose from.
-const MAX_CHOICES: usize = 20;
-/// The most names of a pasted list that are looked up.
-const MAX_LISTED: usize = 5;
+/// A longer list is never taken for the names of one person.
+const MAX_NAMES_OF_ONE_PERSON: usize = 5;
 /// The most people that are suggested for a name that nobody has.
 const MAX_SIMILAR: usize = 3;
 
@@ -47,11 +45,41 @@ impl Api {
     /// # Errors
     /// [`Unresolved::Several`].
     pub(super) async fn subject(&self, who: &Pasted) -> Result<Subject, Unresolved> {
-        let lookup = self.directory_lookup();
-        if !who.listed.is_empty() && !self.is_cached(&who.raw) {
+        let as_written = self.subject_as_written(who).await;
+        let is_exact = matches!(as_written, Ok(Subject { fit: Fit::Exact, .. }));
+        let Some(shorter) = who.without_full_stop().filter(|_| !is_exact) else { return as_written };
+        match self.subject_as_written(&shorter).await {
+            Ok(Subject { fit: Fit::Literal { .. }, .. }) => as_written,
+            found => found,
+        }
+    }
+
+    /// Reads the text as one name if it can, but never takes a list for one of its people, or for nobody.
+    async fn subject_as_written(&self, who: &Pasted) -> Result<Subject, Unresolved> {
+        let (lookup, is_sent_by_client) = (self.directory_lookup(), self.is_cached(&who.raw));
+        if !who.listed.is_empty() && !is_sent_by_client {
             return self.among_listed(&lookup, who).await;
         }
-        let exact = exactly(&lookup, who).await.inspect_err(|problem| {
+        let subject = self.of_one_name(&lookup, who).await?;
+        if is_sent_by_client || (subject.fit == Fit::Exact && !who.has_text_beside_address()) {
+            return Ok(subject);
+        }
+        let mut lists = who.possible_lists();
+        let owner = (subject.fit == Fit::Exact)
+            .then(|| subject.person.clone().unwrap_or_else(|| self.owner_of_failed(&who.name)));
+        if let Some(owner) = &owner {
+            let is_other = |name: &String| *name != who.name && !is_part_of_name(name, owner);
+            lists.iter_mut().for_each(|names| names.retain(is_other));
+        }
+        let Listed { people, truncated } = self.people_in(&lookup, &lists).await;
+        let people = each_once(people.into_iter().chain(owner));
+        // In `flush amoreau dlnid`, one name has an account, and the other is a typo.
+        let is_list = people.len() > 1 || (!people.is_empty() && matches!(subject.fit, Fit::Literal { .. }));
+        if is_list { Err(several(people, truncated)) } else { Ok(subject) }
+    }
+
+    async fn of_one_name(&self, lookup: &DirectoryLookup, who: &Pasted) -> Result<Subject, Unresolved> {
+        let exact = exactly(lookup, who).await.inspect_err(|problem| {
             tracing::debug!(%problem, "cannot ask a directory for people");
         });
         let was_searched = exact.as_ref().is_ok_and(|found| found.directory.readable.is_ok());
@@ -67,7 +95,7 @@ impl Api {
             if is_cached {
                 return named(literal, Fit::Exact);
             }
-            let similar = if is_up { similar(&lookup, who).await } else { Vec::new() };
+            let similar = if is_up { similar(lookup, who).await } else { Vec::new() };
             return named(literal, Fit::Literal { similar });
         }
         let (words, part) = (who.words(), folded(&who.name));
@@ -89,28 +117,22 @@ impl Api {
 
     /// Several names were pasted. They are one person only if the directory says so of each.
     async fn among_listed(&self, lookup: &DirectoryLookup, who: &Pasted) -> Result<Subject, Unresolved> {
-        let (mut people, mut last) = (Vec::new(), None);
-        for name in who.listed.iter().take(MAX_LISTED) {
-            last = lookup.exactly(std::slice::from_ref(name)).await.ok().filter(|found| !found.people.is_empty());
-            match &last {
-                Some(found) => people.extend(found.people.iter().map(|(_, person)| person.clone())),
-                None => people.push(unknown_person(name)),
+        let listed = in_directory(lookup, &who.listed).await;
+        match &listed.people[..] {
+            [] => return Err(several(who.listed.iter().map(|name| unknown_person(name)).collect(), false)),
+            [person] if who.listed.len() <= MAX_NAMES_OF_ONE_PERSON => {
+                if let Some(found) = match_of_all(lookup, &who.listed).await {
+                    return self.one_of(found, &Pasted::new(&person.dn), Fit::Exact);
+                }
             }
+            _ => {}
         }
-        let (people, truncated) = (each_once(people), who.listed.len() > MAX_LISTED);
-        match (last, &people[..]) {
-            (Some(found), [person]) if !truncated => self.one_of(found, &Pasted::new(&person.dn), Fit::Exact),
-            (_, _) => Err(several(people, truncated)),
-        }
+        Err(listed.into_choice())
     }
 
     /// Several names have failed that contain `part`. They are one person if a directory has said so earlier.
     fn among_failed(&self, names: Vec<String>, part: &str) -> Result<Subject, Unresolved> {
-        let owner = |name: &String| {
-            let remembered = self.owners.remembered(&self.shared.gate.cache.name_key(name.as_bytes()));
-            remembered.unwrap_or_else(|| unknown_person(name))
-        };
-        let people = each_once(names.iter().map(owner));
+        let people = each_once(names.iter().map(|name| self.owner_of_failed(name)));
         let [person] = &people[..] else { return Err(several(people, false)) };
         let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
         Ok(Subject { names, person: Some(person.clone()), fit, was_searched: false })
@@ -140,15 +162,6 @@ impl Api {
         Ok(Subject { names: self.distinct(names), person: Some(person.clone()), fit, was_searched: true })
     }
 
-    /// Returns the names that devices have sent and that contain `part`.
-    async fn failed_names(&self, part: &str) -> Vec<String> {
-        let found = self.look_up(Wanted { containing: Some(part.to_owned()), ..Wanted::default() }).await;
-        let matching =
-            found.devices.into_iter().filter(|it| it.name != it.short_hash && folded(&it.name).contains(part));
-        let names: BTreeMap<String, String> = matching.map(|device| (device.short_hash, device.name)).collect();
-        names.into_values().collect()
-    }
-
     fn is_cached(&self, name: &str) -> bool {
         let gate = &self.shared.gate;
         gate.cache.explain(NameQuery::Name(name.as_bytes()), gate.time.now()).is_some()
@@ -172,6 +185,15 @@ async fn exactly(lookup: &DirectoryLookup, who: &Pasted) -> Result<Matches, Stri
     Ok(found)
 }
 
+/// Returns the match of the last name, if each of them has one.
+async fn match_of_all(lookup: &DirectoryLookup, names: &[String]) -> Option<Matches> {
+    let mut last = None;
+    for name in names {
+        last = Some(exactly(lookup, &Pasted::new(name)).await.ok().filter(|found| !found.people.is_empty())?);
+    }
+    last
+}
+
 /// Returns the people whose login is in the bind name, or else those whose names contain it.
 async fn similar(lookup: &DirectoryLookup, who: &Pasted) -> Vec<Person> {
     let people = |found: Result<Matches, String>| -> Vec<Person> {
@@ -182,18 +204,9 @@ async fn similar(lookup: &DirectoryLookup, who: &Pasted) -> Vec<Person> {
     if with_login.is_empty() { people(lookup.with_parts(&who.words()).await) } else { with_login }
 }
 
-fn unknown_person(name: &str) -> Person {
-    Person { login: login_of(name).into_owned(), dn: name.to_owned(), ..Person::default() }
-}
-
-fn each_once(people: impl IntoIterator<Item = Person>) -> Vec<Person> {
-    let mut seen = HashSet::new();
-    people.into_iter().filter(|person| seen.insert(person.dn.clone())).collect()
-}
-
-fn several(mut people: Vec<Person>, truncated: bool) -> Unresolved {
-    people.sort_by(|one, other| one.name().cmp(other.name()));
-    let truncated = truncated || people.len() > MAX_CHOICES;
-    people.truncate(MAX_CHOICES);
-    Unresolved::Several(People { people, truncated })
+/// Returns true if all words of `text` are in the person's name or login, as `Moreau` is in `Moreau, Alice <…>`.
+fn is_part_of_name(text: &str, person: &Person) -> bool {
+    let words = |text: &str| folded(text).split([' ', ',']).map(str::to_owned).collect::<Vec<_>>();
+    let own = words(&format!("{} {}", person.name(), person.login));
+    words(text).iter().all(|word| word.is_empty() || own.contains(word))
 }

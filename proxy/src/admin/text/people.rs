@@ -8,7 +8,7 @@ use super::layout::table;
 use crate::admin::api::{LockedAccounts, Offender, People, Person};
 use crate::admin::words::LOCKS_MAY_BE_MISSING;
 
-/// Formats the people who match a part of a name.
+/// Formats the people who match a part of a name, or are in a pasted list.
 pub(in crate::admin) fn people(found: &People) -> String {
     let People { people, truncated } = found;
     let rows: Vec<_> = people
@@ -18,7 +18,10 @@ pub(in crate::admin) fn people(found: &People) -> String {
             [safe(&person.login), or_none(&person.display_name), or_none(&person.mail), safe(&person.dn)]
         })
         .collect();
-    let mut text = "Several people match. Ask for one of them:\n\n".to_owned();
+    let mut text = match people[..] {
+        [_] if !truncated => "These are several names, and one of them matches. Ask for it alone:\n\n".to_owned(),
+        _ => "Several people match. Ask for one of them:\n\n".to_owned(),
+    };
     text += &table(["LOGIN", "NAME", "MAIL", "DN"], &rows);
     if *truncated {
         text.push_str("There are more: write more of the name.\n");

@@ -25,7 +25,7 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
         section.card id="answer" aria-labelledby="a" {
             div.head {
                 h1 id="a" { "Who is meant?" }
-                span { (words::counted(people.people.len() as u64, "person")) " match “" (shortened(name)) "”" }
+                span { (words::counted(people.people.len() as u64, "person")) (if people.people.len() == 1 { " matches “" } else { " match “" }) (shortened(name)) "”" }
             }
             (list(&people.people))
             @if people.truncated { p.soft { "There are more. Type more of the name." } }

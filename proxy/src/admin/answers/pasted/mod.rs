@@ -1,9 +1,12 @@
 //! Reads a name as people paste it from a mail, a ticket or a spreadsheet.
 
+mod lists;
+
 use std::collections::HashSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bindproxy_core::store::ShortHash;
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 
 /// The most words of a name that are searched for.
@@ -11,6 +14,7 @@ const MAX_WORDS: usize = 8;
 const QUOTES: [(char, char); 6] = [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“'), ('‘', '’'), ('`', '`')];
 const BRACKETS: [(char, char); 3] = [('<', '>'), ('[', ']'), ('(', ')')];
 const APOSTROPHES: [char; 5] = ['\'', '’', '‘', 'ʼ', '´'];
+const SENTENCE_ENDS: [char; 4] = ['.', '!', '?', ':'];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pasted {
@@ -18,20 +22,62 @@ pub struct Pasted {
     pub raw: String,
     /// Without what stands around the name, in NFC.
     pub name: String,
-    /// The DNs or addresses in it, if there are several.
+    /// Its entries, if it is certainly a list: it has several DNs or addresses, or an address and a name with `;` between.
     pub listed: Vec<String>,
 }
 
 impl Pasted {
     #[must_use]
     pub fn new(raw: &str) -> Self {
-        let visible: String = raw.chars().filter(|c| !is_invisible(*c)).collect();
+        let visible = visible(raw);
         let mut listed = names_in(&visible);
         let name = if listed.len() == 1 { listed.remove(0) } else { visible };
         // Directories disagree about the spaces inside a DN.
         let name = if name.contains('=') { name } else { name.split_whitespace().collect::<Vec<_>>().join(" ") };
         let name = if name.is_empty() { raw.to_owned() } else { composed(&name) };
         Self { raw: raw.to_owned(), name, listed }
+    }
+
+    /// Returns the same without the end of the sentence that it was copied from. That is only a second reading, because
+    /// `John Smith Jr.` and `o=Acme Inc.` are names too.
+    #[must_use]
+    pub fn without_full_stop(&self) -> Option<Self> {
+        let visible = visible(&self.raw);
+        let shorter = |text: &str| Some(text.strip_suffix(SENTENCE_ENDS)?.trim_end_matches(SENTENCE_ENDS).to_owned());
+        // The full stop may be inside the quotes, too.
+        let text = shorter(visible.trim_end()).or_else(|| shorter(&self.name))?;
+        (!text.trim().is_empty()).then(|| Self::new(&text))
+    }
+
+    /// Returns the short hash from the log that this is, if it is one.
+    #[must_use]
+    pub fn short_hash(&self) -> Option<ShortHash> {
+        self.name.trim_end_matches(SENTENCE_ENDS).parse().ok()
+    }
+
+    /// Returns true if the name is an address, and text beside it was left out. That is usually the owner's display name,
+    /// but in `Dave Lind, Alice Moreau <alice@corp.example>` it has somebody else too.
+    pub(super) fn has_text_beside_address(&self) -> bool {
+        let is_address = self.name.contains('@') && !self.name.contains(['=', ' ']);
+        is_address && bare(&self.raw).contains(char::is_whitespace)
+    }
+
+    /// Returns the ways to read this as several names, the likeliest first. Only the directory can tell whether
+    /// `amoreau dlind` is two people and `Alice Moreau` one.
+    #[must_use]
+    pub fn possible_lists(&self) -> Vec<Vec<String>> {
+        let visible = visible(&self.raw);
+        let text = bare(&visible);
+        let split_at = |separators| lists::entries(text, separators).into_iter().map(str::to_owned).collect();
+        let readings: [Option<Vec<String>>; 3] = [
+            Some(split_at(lists::BETWEEN_ENTRIES)),
+            (!text.contains('=')).then(|| split_at(lists::WITH_COMMA)),
+            (!self.has_text_beside_address()).then(|| lists::by_spaces(text)),
+        ];
+        let names = |entries: Vec<String>| distinct(entries.iter().map(|entry| address(bare(entry))));
+        let mut lists: Vec<_> = readings.into_iter().flatten().filter(|entries| entries.len() > 1).map(names).collect();
+        lists.dedup();
+        lists
     }
 
     /// Returns true for a DN, or a name of Active Directory with its domain. A mail address may be one too.
@@ -96,6 +142,10 @@ fn spellings(name: &str) -> Vec<String> {
     all
 }
 
+fn visible(text: &str) -> String {
+    text.chars().filter(|c| !is_invisible(*c)).collect()
+}
+
 /// Byte order marks, soft hyphens, and the marks of direction that mail programs and address books put around a name.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
@@ -117,20 +167,19 @@ fn names_in(text: &str) -> Vec<String> {
     if values.is_empty() {
         values.push(text.to_owned());
     }
+    distinct(values.iter().flat_map(|value| addresses(bare(value))))
+}
+
+fn distinct<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let mut seen = HashSet::new();
-    values
-        .iter()
-        .flat_map(|value| addresses(bare(value)))
-        .filter(|name| !name.is_empty() && seen.insert(folded(name)))
-        .map(composed)
-        .collect()
+    names.filter(|name| !name.is_empty() && seen.insert(folded(name))).map(composed).collect()
 }
 
 /// Returns the DN in a line of a directory's log, as in `conn=7 op=0 BIND dn="uid=alice,dc=corp" method=128`.
 fn logged_dn(text: &str) -> Option<String> {
     let (before, rest) = text.split_once("dn=\"")?;
     let (dn, _) = rest.split_once('"')?;
-    (!dn.is_empty() && (before.is_empty() || before.ends_with(' '))).then(|| dn.to_owned())
+    (!dn.is_empty() && (before.is_empty() || before.ends_with(char::is_whitespace))).then(|| dn.to_owned())
 }
 
 /// Returns the names that the first attribute has in LDIF (RFC 2849), as in `dn: uid=alice,dc=corp`, or in the answer to
@@ -154,10 +203,14 @@ fn ldif_name(value: &str) -> Option<String> {
     value.contains(['=', '\\', '@']).then_some(value)
 }
 
-/// Returns the addresses of a list of recipients, or else the one name that `text` is.
+/// Returns the entries of a list of recipients, or else the one name that `text` is.
 fn addresses(text: &str) -> Vec<&str> {
     let words = text.split(|c: char| c.is_whitespace() || ";,<>()[]".contains(c));
-    let all: Vec<&str> = words.filter(|word| word.contains('@')).map(|word| address(bare(word))).collect();
+    let mut all: Vec<&str> = words.filter(|word| word.contains('@')).map(|word| address(bare(word))).collect();
+    if !all.is_empty() {
+        // Outlook gives no address for a colleague from the address book.
+        all.extend(lists::entries(text, &[';']).into_iter().filter(|entry| !entry.contains('@')).map(bare));
+    }
     if all.len() > 1 && !text.contains('=') { all } else { vec![address(text)] }
 }
 
@@ -218,11 +271,40 @@ mod tests {
             ("dn: uid=a\nmail: a@x\n\ndn: uid=b", &["uid=a", "uid=b"]),
             ("op=0 BIND dn=\"uid=a\"\nop=1 BIND dn=\"uid=b\"", &["uid=a", "uid=b"]),
             ("op=0 BIND dn=\"uid=a\" method=128\nop=0 BIND dn=\"uid=a\" mech=SIMPLE", &[]),
+            ("Dave Lind; Alice Moreau <a@x>", &["a@x", "Dave Lind"]),
+            ("\"Moreau; Alice\" <a@x>;", &[]),
             ("'A@x' <a@x>", &[]),
             ("mail=a@x,ou=b@x", &[]),
         ] {
             assert_eq!(Pasted::new(raw).listed, listed, "{raw:?}");
         }
+    }
+
+    #[test]
+    fn a_text_may_be_a_list_at_its_lines_its_commas_or_its_spaces() {
+        let cases: [(&str, &[&[&str]]); 8] = [
+            ("amoreau", &[]),
+            ("amoreau dlind", &[&["amoreau", "dlind"]]),
+            ("amoreau\r\ndlind\r\n", &[&["amoreau", "dlind"]]),
+            ("Lind, D; amo", &[&["Lind, D", "amo"], &["Lind", "D", "amo"], &["Lind", "D", "amo", "Lind D", "D amo"]]),
+            ("Dave Lind, Alice Moreau <a@x>", &[&["Dave Lind", "a@x"]]),
+            ("\"Moreau, Alice\" <a@x>", &[]),
+            ("uid=a,dc=x, uid=b,dc=x", &[&["uid=a,dc=x", "uid=b,dc=x"]]),
+            ("cn=Anna Maria Berg,ou=people,dc=x", &[]),
+        ];
+        for (raw, lists) in cases {
+            assert_eq!(Pasted::new(raw).possible_lists(), lists, "{raw:?}");
+        }
+    }
+
+    #[test]
+    fn the_end_of_a_sentence_is_left_out_in_a_second_reading() {
+        for raw in ["a@x.", "Al <a@x>.\n", "“a@x”?", "\"a@x.\"", "a@x..."] {
+            assert_eq!(Pasted::new(raw).without_full_stop().map(|it| it.name).as_deref(), Some("a@x"), "{raw:?}");
+        }
+        assert_eq!(Pasted::new("John Smith Jr.").name, "John Smith Jr.");
+        assert_eq!(["a@x", " ..."].map(|raw| Pasted::new(raw).without_full_stop()), [None, None]);
+        assert_eq!(Pasted::new("~1a2b3c4d.").short_hash(), Some(ShortHash(0x1a2b_3c4d)));
     }
 
     #[test]
@@ -238,9 +320,9 @@ mod tests {
     proptest! {
         /// An empty value in a filter is an error at some directories, and matches everybody at others.
         #[test]
-        fn no_spelling_is_empty(raw in "[ ,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
+        fn no_spelling_is_empty(raw in "[ .,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
             let pasted = Pasted::new(&raw);
-            let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat(), pasted.listed].concat();
+            let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat(), pasted.possible_lists().concat(), pasted.listed].concat();
             prop_assert!(all.iter().all(|spelling| !spelling.is_empty()), "{all:?}");
         }
     }
