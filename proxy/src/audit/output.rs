@@ -16,7 +16,7 @@ use crate::config::{AuditOutput, ServerNameError, SyslogServer};
 use crate::net::stream::Transport;
 use crate::status::rfc3339;
 use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
-use crate::upstream::target::{TargetAddress, TargetTls};
+use crate::upstream::server::{TargetAddress, TargetTls};
 use crate::worker::settings::Settings;
 
 /// Time limit for connecting to the syslog server, and for sending one batch.

@@ -19,9 +19,9 @@ use crate::tls::{self, Trust};
 use crate::upstream::check;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::select::affinity::UpstreamHash;
-use crate::upstream::target::mark::CheckMark;
-use crate::upstream::target::own_identity::OwnIdentityProofs;
-use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
+use crate::upstream::server::mark::CheckMark;
+use crate::upstream::server::own_identity::OwnIdentityProofs;
+use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
 
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;

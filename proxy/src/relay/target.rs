@@ -12,8 +12,8 @@ use crate::tls::TlsFault;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::UpstreamHash;
-use crate::upstream::target::health::{Finding, Health, Transition};
-use crate::upstream::target::{TargetAddress, TargetTls};
+use crate::upstream::server::health::{Finding, Health, Transition};
+use crate::upstream::server::{TargetAddress, TargetTls};
 
 pub(super) struct Target {
     pub(super) name: Arc<str>,

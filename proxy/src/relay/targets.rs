@@ -12,7 +12,7 @@ use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Stra
 use crate::metrics::Metrics;
 use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::select::{self, Candidate};
-use crate::upstream::target::{TargetAddress, TargetTls};
+use crate::upstream::server::{TargetAddress, TargetTls};
 
 /// A relay that cannot work on this host. Nothing has changed.
 #[derive(Debug, Error)]

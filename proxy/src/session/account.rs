@@ -16,8 +16,8 @@ use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader};
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::sickness::{BindAnswer, Sickness};
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::sickness::{BindAnswer, Sickness};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);

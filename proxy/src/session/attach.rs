@@ -16,8 +16,8 @@ use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ServerState;
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::server::session_slots::HeldByClients;
 use crate::upstream::shared::membership::Membership;
-use crate::upstream::target::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
 
 const LOGIN_LOST: Flow = Flow::Dismiss(End::Closed(Closing::LoginLost));

@@ -13,7 +13,7 @@ use crate::net::stream::Liveness;
 use crate::refusal::{Closing, End};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
-use crate::upstream::target::address_health::Advice;
+use crate::upstream::server::address_health::Advice;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.

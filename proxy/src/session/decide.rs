@@ -22,8 +22,8 @@ use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, ErrorAnswer, Refusal};
 use crate::upstream::select::affinity::NameHash;
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
 
 /// Another member grants a lock that is free within this time.
 const FREE_LOCK: Duration = Duration::from_millis(10);

@@ -17,12 +17,12 @@ use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::select::affinity::NameHash;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::HeldByClients;
+use crate::upstream::server::sickness::BindAnswer;
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::shared::queue::Serial;
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::session_slots::HeldByClients;
-use crate::upstream::target::sickness::BindAnswer;
 
 /// How Active Directory and FreeIPA say that an account is locked.
 const LOCKED: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];

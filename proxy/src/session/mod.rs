@@ -59,7 +59,7 @@ use crate::refusal::{Client, End, ErrorAnswer};
 use crate::session::listener::ListenerContext;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::select::affinity::NameHash;
-use crate::upstream::target::TargetState;
+use crate::upstream::server::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
 

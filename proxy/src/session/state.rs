@@ -9,7 +9,7 @@ use super::write_effects::OnSuccess;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::{code, op};
 use crate::search_cache::{Fetch, Write};
-use crate::upstream::target::session_slots::HeldByClients;
+use crate::upstream::server::session_slots::HeldByClients;
 
 /// The identity of the client at the directory (RFC 4513 section 4). Every login except [`Login::Anonymous`] and
 /// [`Login::Unattached`] belongs to the attached upstream connection and ends with it.

@@ -8,10 +8,10 @@ use bindproxy_core::time::ProcessTick;
 
 use super::connection::{PROBE_AFTER_IDLE, ServerState};
 use super::pool::exclusive::ExclusiveConnection;
+use super::server::Target;
+use super::server::addresses::Address;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
-use super::target::Target;
-use super::target::addresses::Address;
 use crate::codec::build;
 use crate::net::stream::Liveness;
 

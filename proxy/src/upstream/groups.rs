@@ -10,14 +10,14 @@ use zeroize::Zeroizing;
 use super::attachment::Attachment;
 use super::pool::exclusive::ExclusiveConnection;
 use super::pool::{CheckoutError, Need, Pool};
+use super::server::TargetState;
+use super::server::session_slots::{HeldByClients, SlotKind};
 use super::shared::channel::Channel;
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
 use super::shared::membership::Membership;
 use super::shared::queue::Serial;
 use super::shared::relief;
-use super::target::TargetState;
-use super::target::session_slots::{HeldByClients, SlotKind};
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 

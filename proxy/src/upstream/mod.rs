@@ -13,7 +13,7 @@ pub(crate) mod groups;
 pub(crate) mod pool;
 pub(crate) mod reader;
 pub mod select;
+pub mod server;
 pub(crate) mod shared;
-pub mod target;
 pub(crate) mod targets;
 pub(crate) mod unpooled_reads;

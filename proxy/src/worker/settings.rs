@@ -16,7 +16,7 @@ use crate::net::descriptors::{self, Demand};
 use crate::upstream::check::refresh;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::TargetError;
-use crate::upstream::target::mark::CheckMark;
+use crate::upstream::server::mark::CheckMark;
 use crate::upstream::targets::Targets;
 
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.

@@ -8,7 +8,7 @@ use bindproxy::codec::search::Entry;
 use bindproxy::codec::{build, frame};
 use bindproxy::config;
 use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
-use bindproxy::upstream::target::mark::CheckMark;
+use bindproxy::upstream::server::mark::CheckMark;
 use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, PasswordVersion, read};
 use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
 use bindproxy_core::cluster::owners::Owners;

@@ -11,7 +11,7 @@ use crate::admin::api::{AccountReport, DirectoryReport};
 use crate::admin::finding::{Account, Protection};
 use crate::upstream::reader::ReadError;
 use crate::upstream::reader::search::Found;
-use crate::upstream::target::permits::Permits;
+use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 
 /// The answer of one upstream about an account.

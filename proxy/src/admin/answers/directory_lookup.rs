@@ -9,7 +9,7 @@ use bindproxy_core::account::people::{People, Person, bind_names, is_computer};
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::search::Found;
-use crate::upstream::target::permits::Permits;
+use crate::upstream::server::permits::Permits;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 

@@ -10,7 +10,7 @@ use crate::codec::search::Entry;
 use crate::codec::{build, code};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{CheckLogin, Reader};
-use crate::upstream::target::sickness::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
+use crate::upstream::server::sickness::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";

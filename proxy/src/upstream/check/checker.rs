@@ -16,9 +16,9 @@ use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::sickness::{ReaderView, View};
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::sickness::{ReaderView, View};
 use crate::upstream::targets::Targets;
 
 /// With health checks off, the rootDSE is still read now and then, because `requestPasswordPolicy: Auto` and

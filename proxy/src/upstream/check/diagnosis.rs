@@ -12,8 +12,8 @@ use crate::tls::TlsFault;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::implicit_login::OwnIdentityError;
-use crate::upstream::target::fault::Fault;
-use crate::upstream::target::{Target, TargetAddress};
+use crate::upstream::server::fault::Fault;
+use crate::upstream::server::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
@@ -155,8 +155,8 @@ mod tests {
     use crate::config::UpstreamPolicy;
     use crate::metrics::Metrics;
     use crate::upstream::select::affinity::UpstreamHash;
-    use crate::upstream::target::TargetState;
-    use crate::upstream::target::own_identity::OwnIdentityProofs;
+    use crate::upstream::server::TargetState;
+    use crate::upstream::server::own_identity::OwnIdentityProofs;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {
         let target = Target {

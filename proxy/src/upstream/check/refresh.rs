@@ -99,7 +99,7 @@ mod tests {
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
     use crate::upstream::discover::listing::{Addresses, Answer};
-    use crate::upstream::target::mark::CheckMark;
+    use crate::upstream::server::mark::CheckMark;
 
     fn loaded(domain: &str, previous: Option<&Targets>) -> Arc<Targets> {
         let text = format!(

@@ -18,9 +18,9 @@ use crate::net::descriptors;
 use crate::net::resolve::{ResolveError, Resolver};
 use crate::net::stream::Transport;
 use crate::tls::{self, TlsFault};
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::permits::Permit;
-use crate::upstream::target::{Target, TargetAddress, TargetTls};
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::permits::Permit;
+use crate::upstream::server::{Target, TargetAddress, TargetTls};
 
 /// The directory's host counts as gone when it acknowledges nothing for this long (tcp(7), TCP_USER_TIMEOUT). A search
 /// may last for days, so only the socket can detect a dead peer.

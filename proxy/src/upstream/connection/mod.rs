@@ -17,11 +17,11 @@ use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
 use self::bound_as::{BoundAs, ReaderId};
-use super::target::Target;
-use super::target::addresses::Address;
-use super::target::distance::SafeRest;
-use super::target::permits::Permit;
-use super::target::session_slots::SessionSlot;
+use super::server::Target;
+use super::server::addresses::Address;
+use super::server::distance::SafeRest;
+use super::server::permits::Permit;
+use super::server::session_slots::SessionSlot;
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
@@ -75,7 +75,7 @@ pub struct UpstreamConnection {
     /// The right to keep the connection for longer than a bind takes.
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
-    /// The value of [`super::target::TargetState::loops_found`] when the connection was opened.
+    /// The value of [`super::server::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(super) server_state: ServerState,
     /// The name of the domain controller at the other end, once it was asked.

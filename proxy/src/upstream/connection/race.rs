@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use crate::upstream::target::addresses::Address;
+use crate::upstream::server::addresses::Address;
 
 /// The time is divided among at most this many addresses. A server that is far away needs its part.
 const MAX_SHARES: usize = 4;

@@ -13,8 +13,8 @@ use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode}
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::{NameHash, UpstreamHash};
-use crate::upstream::target::own_identity::OwnIdentityProofs;
-use crate::upstream::target::{Target, TargetAddress, TargetState, TargetTls};
+use crate::upstream::server::own_identity::OwnIdentityProofs;
+use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
 
 /// The server name of an upstream cannot appear in a certificate.
 #[derive(Debug, Error)]

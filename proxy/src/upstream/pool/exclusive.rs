@@ -11,9 +11,9 @@ use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{ReadError, Reader};
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::session_slots::SlotKind;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::SlotKind;
 
 /// An upstream connection in the hands of one session.
 pub struct ExclusiveConnection {

@@ -10,9 +10,9 @@ use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
-use crate::upstream::target::Target;
-use crate::upstream::target::address_health::AddressHealth;
-use crate::upstream::target::permits::{Grant, Handover};
+use crate::upstream::server::Target;
+use crate::upstream::server::address_health::AddressHealth;
+use crate::upstream::server::permits::{Grant, Handover};
 
 /// How long a connection that sharing has made unnecessary waits for the next login.
 const SURPLUS_IDLE: Duration = Duration::from_millis(800);

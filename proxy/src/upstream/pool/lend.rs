@@ -9,9 +9,9 @@ use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::target::Target;
-use crate::upstream::target::permits::{Grant, Permit};
-use crate::upstream::target::session_slots::SessionSlot;
+use crate::upstream::server::Target;
+use crate::upstream::server::permits::{Grant, Permit};
+use crate::upstream::server::session_slots::SessionSlot;
 
 const LONGEST_PROBE: Duration = Duration::from_secs(1);
 

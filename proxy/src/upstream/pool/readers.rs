@@ -9,7 +9,7 @@ use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::reader::Reader;
-use crate::upstream::target::Target;
+use crate::upstream::server::Target;
 
 /// For each worker and server.
 const STOCK: usize = 4;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::exclusive::ExclusiveConnection;
 use super::{Pool, RETURN_GRACE, Waiting};
-use crate::upstream::target::Target;
-use crate::upstream::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
+use crate::upstream::server::Target;
+use crate::upstream::server::session_slots::{HeldByClients, SessionSlot, SlotKind};
 
 const RELIEF_GRACE: Duration = Duration::from_secs(1);
 

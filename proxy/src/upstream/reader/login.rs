@@ -23,7 +23,7 @@ use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::bound_as::ReaderId;
-use crate::upstream::target::TargetAddress;
+use crate::upstream::server::TargetAddress;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for finding out what a refusal means. It is not that of the read, because the result outlasts it.

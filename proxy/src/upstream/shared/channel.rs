@@ -19,8 +19,8 @@ use super::queue::{ChannelQueue, Interruption};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
 
 pub struct Channel {
     membership: Membership,

@@ -18,9 +18,9 @@ use crate::codec::{build, frame, op, paged};
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
-use crate::upstream::target::Target;
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::session_slots::SessionSlot;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::SessionSlot;
 
 /// After this many octets of answers, the sessions get their turn.
 pub const TURN_BYTES: usize = 64 * 1024;

@@ -11,8 +11,8 @@ use bindproxy_core::time::ProcessTick;
 use super::group::{Group, Kind};
 use super::queue::Serial;
 use crate::config::SharingMode;
-use crate::upstream::target::candidates::Candidate;
-use crate::upstream::target::{Target, TargetState};
+use crate::upstream::server::candidates::Candidate;
+use crate::upstream::server::{Target, TargetState};
 
 /// While a group shares without need, its idle members check at this interval whether they are due to.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::group::Resources;
 use crate::config::SharingMode;
-use crate::upstream::target::Target;
-use crate::upstream::target::candidates::Demand;
+use crate::upstream::server::Target;
+use crate::upstream::server::candidates::Demand;
 
 /// The first sessions of a group that share free nothing, so a shortage takes several rounds.
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(5);

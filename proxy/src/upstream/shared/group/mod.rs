@@ -20,10 +20,10 @@ use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::pool::Pool;
-use crate::upstream::target::Target;
-use crate::upstream::target::address_health::Advice;
-use crate::upstream::target::addresses::Address;
-use crate::upstream::target::session_slots::SessionSlot;
+use crate::upstream::server::Target;
+use crate::upstream::server::address_health::Advice;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::SessionSlot;
 use crate::upstream::targets::Targets;
 
 /// The part of `upstreamPolicy.sharing` that applies to one worker.

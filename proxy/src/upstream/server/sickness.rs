@@ -264,7 +264,7 @@ pub(super) mod tests {
         answers.iter().enumerate().map(|(number, answer)| (format!("dc={number}"), *answer)).collect()
     }
 
-    pub(in crate::upstream::target) fn view(answers: &[BaseAnswer]) -> View {
+    pub(in crate::upstream::server) fn view(answers: &[BaseAnswer]) -> View {
         View { anonymous: bases(answers), ..View::default() }
     }
 
