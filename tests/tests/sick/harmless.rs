@@ -159,6 +159,46 @@ fn no_connection_is_kept_to_a_server_that_only_seemed_far_away() {
     wait::until_true("its end", PATIENCE, || server.connections().open == 0);
 }
 
+#[test]
+fn the_restart_of_a_distant_server_does_not_make_the_reading_account_log_in_again_and_again() {
+    let (Some(server), scratch) = (slapd(Settings::default()), Scratch::new("reader")) else { return };
+    let front = Front::before(server.endpoint(), Arc::new(Sluggish(AtomicBool::new(true))));
+    let line = Line::start(ports::free_address(), front.endpoint().socket_address());
+    let policy = format!("{BRISK}, connectTimeoutSeconds: 60");
+    let configuration = Configuration::in_front_of(&line.endpoint()).section("upstreamPolicy", &policy);
+    let proxy = with_reader(configuration.argument("--workers=1"), &scratch).start();
+    let wait_for_stock = || proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "idle")], 4.0);
+    wait_for_stock();
+    // Connections that end in their first 2 s teach nothing.
+    std::thread::sleep(std::time::Duration::from_secs(3));
+    line.set(State::Refused);
+    line.set(State::Open);
+    during_checks(&server, || {});
+    wait_for_stock();
+    let before = server.binds(&Slapd::dn("reader"));
+    during_checks(&server, || {});
+    assert_eq!(server.binds(&Slapd::dn("reader")), before);
+}
+
+#[test]
+fn without_health_checks_a_primary_that_has_restarted_is_used_again() {
+    let (Some(first), Some(second)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+    let line = Line::start(ports::free_address(), first.endpoint().socket_address());
+    let proxy = Configuration::in_front_of(&line.endpoint())
+        .upstream("second", &second.endpoint(), "priority: 1")
+        .section("upstreamPolicy", "connectTimeoutSeconds: 60, healthCheck: {enabled: false}")
+        .start();
+    let dn = Slapd::dn("person-0");
+    line.set(State::Refused);
+    assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), &dn, RIGHT)), [0; 3]);
+    assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "directory")]), 0.0);
+    line.set(State::Open);
+    wait::until_true("a login at the primary", 2 * PATIENCE, || {
+        assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
+        first.binds(&dn) > 0
+    });
+}
+
 struct Sluggish(AtomicBool);
 
 impl Script for Sluggish {

@@ -29,9 +29,12 @@ const LONGEST_KEPT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Error)]
 pub enum ResolveError {
-    /// The name servers do not know the name or do not answer.
+    /// The name servers do not know the name.
     #[error("cannot resolve {host}: {cause}")]
     Lookup { host: String, cause: String },
+    /// The name servers cannot be reached, or answer with an error.
+    #[error("cannot resolve {host}: {cause}")]
+    Failed { host: String, cause: String },
     #[error("cannot resolve {host}: the name server did not answer within {:.1} s", limit.as_secs_f32())]
     Timeout { host: String, limit: Duration },
 }
@@ -126,10 +129,13 @@ async fn search<T>(
     if !found.is_empty() {
         return Ok(found);
     }
-    let cause = reply.failure().unwrap_or(match question {
+    if let Some(cause) = reply.failure() {
+        return Err(ResolveError::Failed { host: host.to_owned(), cause: cause.to_owned() });
+    }
+    let cause = match question {
         Question::Addresses => "the name server knows no address for this name",
         Question::Services => "the name server knows no SRV record with this name",
-    });
+    };
     Err(ResolveError::Lookup { host: host.to_owned(), cause: cause.to_owned() })
 }
 
@@ -137,6 +143,6 @@ fn records<T>(name: &str, data: Records<RData>, read: fn(&RData) -> Option<T>) -
     match data {
         Records::Found { records, ttl } => Records::of(records.iter().filter_map(read).collect(), ttl),
         Records::Empty => Records::Empty,
-        Records::Failed(cause) => Records::Failed(ResolveError::Lookup { host: name.to_owned(), cause }.to_string()),
+        Records::Failed(cause) => Records::Failed(ResolveError::Failed { host: name.to_owned(), cause }.to_string()),
     }
 }

@@ -17,12 +17,14 @@ use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::server::Target;
+use crate::upstream::server::address_health::AddressHealth;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::sickness::{ReaderView, View};
 use crate::upstream::targets::Targets;
 
-/// With health checks off, the rootDSE is still read now and then, because `requestPasswordPolicy: Auto` and
-/// `tellClientAddress: Auto` depend on the controls that the server supports.
+/// With health checks off, the rootDSE is still read now and then. `requestPasswordPolicy: Auto` and
+/// `tellClientAddress: Auto` depend on the controls that the server supports, and a server that is down gets no client
+/// that could notice its return.
 const SUPPORT_INTERVAL: Duration = Duration::from_secs(30);
 /// The name of a domain may have dozens of addresses. Beyond these, only those with connections are checked.
 const MAX_ADDRESSES: usize = 4;
@@ -58,9 +60,11 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         let may_keep = views(targets.iter()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
         let is_checked = |it: &UpstreamConnection| it.idle_for(dialer.clock.now()) < 2 * interval;
         kept.lock().retain(|connection| may_keep && targets.is_current(&connection.target) && is_checked(connection));
+        // A second success would keep a server that is back out of use for another 30 s.
+        let policy = if policy.enabled { policy } else { HealthCheck { success_threshold: 1, ..policy } };
         let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: kept.clone() };
-        // Clients never try an upstream that leads back, so only a check can notice that it no longer does.
-        for target in targets.iter().filter(|target| wanted || target.state.leads_back()) {
+        let is_partly_down = |target: &Target| target.state.addresses.listed().iter().any(|it| it.health().is_down());
+        for target in targets.iter().filter(|target| wanted || !target.state.is_up() || is_partly_down(target)) {
             tokio::spawn(round.clone().check(target.clone()));
         }
         tokio::time::sleep(interval).await;
@@ -71,7 +75,7 @@ impl Round {
     /// Checks one server, which works if one of its addresses does.
     pub async fn check(self, target: Arc<Target>) {
         let record = |checked: Result<(), CheckError>| {
-            if self.policy.enabled || target.state.leads_back() || matches!(checked, Err(CheckError::LeadsBack)) {
+            if self.policy.enabled || !target.state.is_up() || matches!(checked, Err(CheckError::LeadsBack)) {
                 target.record_check(checked.map_err(|error| diagnose(&target, &error)), &self.policy);
             }
         };
@@ -111,6 +115,9 @@ impl Round {
         let read = check::read_root_at(&self.dialer, target, address.clone(), &self.targets.check_mark, limit).await;
         if !self.policy.enabled {
             check::say_goodbye(&mut read?.0).await;
+            if address.health().is_down() {
+                target.update(&address, AddressHealth::worked);
+            }
             return Ok(());
         }
         let (connection, root) = read.inspect_err(|error| error.note(target, &address, &self.policy, clock.now()))?;

@@ -91,7 +91,9 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             return of_exchange(target, error);
         }
         CheckError::Connect(error) => match error {
-            ConnectError::Resolve(ResolveError::Lookup { .. }) => "correct host".to_owned(),
+            ConnectError::Resolve(ResolveError::Lookup { .. } | ResolveError::Failed { .. }) => {
+                "correct host".to_owned()
+            }
             // The DNS server has to be repaired.
             ConnectError::Resolve(ResolveError::Timeout { .. }) => return None,
             ConnectError::NoDescriptor { .. } => return None,

@@ -184,7 +184,7 @@ pub async fn connect_for_client(
     let attempt = async |address: Arc<Address>| {
         open(&address).await.inspect_err(|error: &CheckError| error.note(target, &address, policy, dialer.clock.now()))
     };
-    let opened = race::first_success(dialer.addresses(target, limit).await?, left(), &attempt).await;
+    let opened = race::first_success(dialer.addresses_for_client(target, limit).await?, left(), &attempt).await;
     Ok(opened.map_err(|errors| CheckError::most_telling(errors, limit))?.admitted(permit))
 }
 

@@ -27,6 +27,8 @@ use crate::upstream::server::{Target, TargetAddress, TargetTls};
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(30);
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// Long enough for the second name server to answer if the first is silent.
+const MAX_WAIT_FOR_KNOWN_NAME: Duration = Duration::from_secs(1);
 const START_TLS_MESSAGE_ID: u32 = 1;
 
 /// Why no connection was made. No client request was sent, so another upstream may be tried.
@@ -107,7 +109,7 @@ impl Dialer {
     ) -> Result<UpstreamConnection, ConnectError> {
         let deadline = self.clock.now().after(limit);
         let left = || self.clock.now().until(deadline);
-        let addresses = self.addresses(target, limit).await?;
+        let addresses = self.addresses_for_client(target, limit).await?;
         let attempt = |address| self.connect_at(target, address, Handshake::Resumed, deadline, limit);
         let errors = match race::first_success(addresses, left(), attempt).await {
             Ok(connection) => return Ok(connection.admitted(permit)),
@@ -116,16 +118,39 @@ impl Dialer {
         Err(errors.into_iter().min_by_key(ConnectError::is_unreached).unwrap_or(ConnectError::Timeout(limit)))
     }
 
-    /// Returns the addresses of `target`, the best first.
+    /// Returns the addresses of `target`, the best first. While the name servers fail or are silent, these are the last
+    /// ones that they gave: a client that connects directly has them in its cache, often for an hour.
     pub async fn addresses(&self, target: &Target, limit: Duration) -> Result<Vec<Arc<Address>>, ConnectError> {
-        let found: Vec<_> = match target.endpoint.port() {
-            Some(port) => {
-                let found = self.resolve(&target.endpoint, limit).await?;
-                found.into_iter().map(|address| Some(SocketAddr::new(address, port))).collect()
+        let Some(port) = target.endpoint.port() else { return Ok(target.state.addresses.in_order(&[None])) };
+        let found: Vec<_> = match self.resolve(&target.endpoint, limit).await {
+            Ok(found) => found.into_iter().map(|address| Some(SocketAddr::new(address, port))).collect(),
+            Err(error @ ResolveError::Lookup { .. }) => {
+                // The name is gone, so a later outage of DNS must not bring its addresses back.
+                target.state.addresses.forget_last_answer();
+                return Err(error.into());
             }
-            None => vec![None],
+            Err(error @ (ResolveError::Failed { .. } | ResolveError::Timeout { .. })) => {
+                let last = target.state.addresses.last_answer();
+                if last.is_empty() {
+                    return Err(error.into());
+                }
+                if target.state.dns_log.is_due(self.clock.now()) {
+                    tracing::warn!(upstream = %target.upstream, %error, "DNS fails, so the last addresses stay in use");
+                }
+                last
+            }
         };
         Ok(target.state.addresses.in_order(&found))
+    }
+
+    /// Like [`Self::addresses`], but does not keep a client waiting for DNS while a known address works.
+    pub async fn addresses_for_client(
+        &self,
+        target: &Target,
+        limit: Duration,
+    ) -> Result<Vec<Arc<Address>>, ConnectError> {
+        let is_known = matches!(target.endpoint, TargetAddress::Name(..)) && target.state.addresses.has_working_one();
+        self.addresses(target, if is_known { MAX_WAIT_FOR_KNOWN_NAME.min(limit / 2) } else { limit }).await
     }
 
     /// Opens a connection to one address of `target` before `deadline`. `limit` is for the error's text.

@@ -106,12 +106,12 @@ impl Pool {
                 let gone = match connection.transport.liveness() {
                     Liveness::Quiet => false,
                     Liveness::Readable | Liveness::Closed => {
-                        connection.target.state.observe_idle_close(age);
+                        connection.target.state.observe_idle_close(age, now);
                         true
                     }
                 };
                 if gone
-                    || age >= connection.target.state.keep_idle(configured)
+                    || age >= connection.target.state.keep_idle(configured, now)
                     || !targets.is_current(&connection.target)
                     || !connection.is_reusable()
                 {
@@ -126,14 +126,15 @@ impl Pool {
         drop(closing);
     }
 
-    /// Closes the idle connections to `target` that have been idle for `least` or longer, and returns for how long they had.
-    pub(super) fn close_rested(&self, target: &Target, least: Duration) -> Vec<Duration> {
+    /// Closes the idle connections to `target` that have been idle for `least` or longer.
+    pub(super) fn close_rested(&self, target: &Target, least: Duration) {
         let now = self.now();
         let mut closing = Vec::new();
         if let Some(idle) = self.idle.borrow_mut().get_mut(&target.name) {
             closing.extend(idle.extract_if(.., |idle| idle.idle_for(now) >= least));
         }
-        closing.iter().map(|connection| connection.idle_for(now)).collect()
+        // Dropped outside the borrow, as in `sweep`.
+        drop(closing);
     }
 
     /// Closes every idle connection.
@@ -164,7 +165,7 @@ impl Pool {
                     return Some(connection);
                 }
                 Liveness::Quiet => {}
-                Liveness::Readable | Liveness::Closed => target.state.observe_idle_close(connection.idle_for(now)),
+                Liveness::Readable | Liveness::Closed => target.state.observe_idle_close(connection.idle_for(now), now),
             }
         }
     }

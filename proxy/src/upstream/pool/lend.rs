@@ -32,7 +32,7 @@ impl Pool {
     ) -> Result<UpstreamConnection, Failure> {
         let deadline = self.now().after(limit);
         let left = || self.now().until(deadline);
-        let mut silent = Vec::new();
+        let mut silent = None;
         // If the directory refuses anonymous binds, a new connection still works.
         if let Some(mut idle) = self.take_idle(target, need, self.now())
             && self.answers(&mut idle, left(), &mut silent).await
@@ -49,7 +49,7 @@ impl Pool {
                 None => self.wait(target, queue_timeout.min(left())).await?,
             };
             match granted {
-                Granted::Permit(permit) => break self.open(target, permit, !silent.is_empty(), left()).await?,
+                Granted::Permit(permit) => break self.open(target, permit, silent.is_some(), left()).await?,
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if is_dedicated || need == Need::Unused => {}
                 Granted::Connection(mut connection) => {
@@ -59,8 +59,10 @@ impl Pool {
                 }
             }
         };
-        // The server answers, so something on the way to it drops idle connections.
-        silent.into_iter().for_each(|idle| target.state.observe_idle_close(idle));
+        if let Some(idle) = silent {
+            // The server answers, so something on the way to it drops idle connections.
+            target.state.observe_idle_close(idle, self.now());
+        }
         connection.is_dedicated = is_dedicated;
         let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
         connection.slot = slot;
@@ -70,16 +72,16 @@ impl Pool {
     /// Returns whether a connection that a session has kept still works.
     pub async fn is_alive(&self, own: &mut ExclusiveConnection) -> bool {
         let limit = self.targets().policy.connect_timeout_seconds.duration();
-        self.answers(&mut own.connection, limit, &mut Vec::new()).await
+        self.answers(&mut own.connection, limit, &mut None).await
     }
 
     /// Returns whether the connection has answered lately, or does now: a bind that is lost on it cannot be sent again.
-    /// If it is silent, all that have been idle as long are closed, and their times are added to `silent`.
+    /// If it is silent, all that have been idle as long are closed, and `silent` gets its idle time.
     pub(super) async fn answers(
         &self,
         connection: &mut UpstreamConnection,
         left: Duration,
-        silent: &mut Vec<Duration>,
+        silent: &mut Option<Duration>,
     ) -> bool {
         let idle = connection.idle_for(self.now());
         if !connection.has_rested_too_long(self.now()) {
@@ -87,17 +89,14 @@ impl Pool {
             let limit = LONGEST_PROBE.min(left / 2);
             return !connection.has_seen_loss() || (connection.probe(limit).await.is_ok() && connection.is_in_step());
         }
-        let began = self.now();
         match connection.probe(LONGEST_PROBE.min(left / 2)).await {
             Ok(()) => return connection.is_in_step(),
             Err(ExchangeError::Timeout(_)) => {
-                let waited = self.now().since(began);
-                let others = self.close_rested(&connection.target, idle);
-                silent.push(idle);
-                silent.extend(others.into_iter().map(|other| other.saturating_sub(waited)));
+                self.close_rested(&connection.target, idle);
+                *silent = Some(idle);
             }
             Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {
-                connection.target.state.observe_idle_close(idle);
+                connection.target.state.observe_idle_close(idle, self.now());
             }
         }
         tracing::debug!(upstream = %connection.target.name, rested = ?idle, "a connection that had rested does not answer");

@@ -75,7 +75,7 @@ impl Pool {
         let others = self.idle.borrow().get(&target.name).map_or(0, Vec::len) - self.idle_readers(target, reader);
         let idle = (others > 1).then(|| self.take_idle(target, Need::SimpleBind(None), self.now())).flatten();
         let mut connection = match idle {
-            Some(mut idle) => self.answers(&mut idle, limit, &mut Vec::new()).await.then_some(idle)?,
+            Some(mut idle) => self.answers(&mut idle, limit, &mut None).await.then_some(idle)?,
             None => self.open(target, target.state.permits.try_take()?, false, limit).await.ok()?,
         };
         reader.log_in_ahead(&mut connection, limit).await;

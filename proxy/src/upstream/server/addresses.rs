@@ -53,6 +53,8 @@ struct Known {
     listed: Vec<Arc<Address>>,
     /// No longer listed, but with connections.
     former: Vec<Arc<Address>>,
+    /// True if DNS has said since that the name does not exist.
+    is_name_gone: bool,
     /// The one at which the last connection was made.
     preferred: Option<SocketAddr>,
 }
@@ -149,7 +151,8 @@ impl Address {
 impl Addresses {
     /// Takes the result of a lookup, and returns its addresses, the best first.
     pub fn in_order(&self, found: &[Option<SocketAddr>]) -> Vec<Arc<Address>> {
-        let Known { listed, former, preferred } = &mut *self.0.lock();
+        let Known { listed, former, is_name_gone, preferred } = &mut *self.0.lock();
+        *is_name_gone = false;
         former.append(listed);
         for socket in found {
             if listed.iter().all(|address| address.socket != *socket) {
@@ -161,6 +164,28 @@ impl Addresses {
         let mut order = listed.clone();
         order.sort_by_cached_key(|address| address.health().rank(address.socket == *preferred));
         order
+    }
+
+    /// Returns the result of the last lookup, unless the name has gone since.
+    #[must_use]
+    pub fn last_answer(&self) -> Vec<Option<SocketAddr>> {
+        let known = self.0.lock();
+        known.listed.iter().filter(|_| !known.is_name_gone).map(|address| address.socket).collect()
+    }
+
+    pub fn forget_last_answer(&self) {
+        self.0.lock().is_name_gone = true;
+    }
+
+    /// Returns true if an address of the last lookup has worked, and has not failed since.
+    #[must_use]
+    pub fn has_working_one(&self) -> bool {
+        let known = self.0.lock();
+        let works = |address: &Arc<Address>| {
+            let health = address.health();
+            !health.is_in_doubt() && (health.has_worked() || address.last_heard() > ProcessTick(0))
+        };
+        !known.is_name_gone && known.listed.iter().any(works)
     }
 
     pub fn prefer(&self, address: &Address) {

@@ -1,43 +1,58 @@
-//! Learns after which idle time a server closes its connections. Pure.
+//! Learns after which idle time a server, or a firewall before it, ends connections. Pure.
 //!
 //! A server may close an idle connection at the moment when a bind is written to it, and a written bind is never
 //! repeated. So the proxy closes idle connections before the server would.
 
 use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
+
 /// A connection closed after a shorter time points to a restart or a refusal, not to an idle timeout.
 const SHORTEST_PLAUSIBLE: Duration = Duration::from_secs(2);
 /// Two idle times agree if they differ by at most one part in this many.
 const AGREEMENT: u32 = 5;
+/// While a limit is in force, no connection stays idle for long enough to show that it was wrong, or has been raised.
+const LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IdleLimit {
-    last: Option<Duration>,
-    learned: Option<Duration>,
+    last: Option<Close>,
+    learned: Option<Close>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Close {
+    idle: Duration,
+    at: ProcessTick,
 }
 
 impl IdleLimit {
-    /// Records that the server closed a connection that had been idle for `idle`.
+    /// Records the end of a connection that had been idle for `idle`. Two in a row at about the same age teach a limit.
     ///
-    /// One close proves nothing, because a restart closes connections of any age. Two in a row at about the same age
-    /// do.
-    pub fn observe_close(&mut self, idle: Duration) {
-        if idle < SHORTEST_PLAUSIBLE {
+    /// The second one counts only if it was still in use after the first had ended. A restart ends all connections at
+    /// once, and those that were opened together have the same age. They would teach a limit of a few seconds, and the
+    /// proxy would replace its idle connections at that pace from then on.
+    pub fn observe_close(&mut self, idle: Duration, now: ProcessTick) {
+        if idle < SHORTEST_PLAUSIBLE || self.last.is_some_and(|last| now.since(last.at) < idle) {
             return;
         }
-        if let Some(last) = self.last
-            && last.abs_diff(idle) <= last.max(idle) / AGREEMENT
+        if let Some(last) = self.last.filter(|last| now.since(last.at) < LIFETIME)
+            && last.idle.abs_diff(idle) <= last.idle.max(idle) / AGREEMENT
         {
-            let agreed = last.min(idle);
-            self.learned = Some(self.learned.map_or(agreed, |learned| learned.min(agreed)));
+            let agreed = last.idle.min(idle);
+            self.learned = Some(Close { idle: self.in_force(now).map_or(agreed, |it| it.min(agreed)), at: now });
         }
-        self.last = Some(idle);
+        self.last = Some(Close { idle, at: now });
     }
 
     /// Returns how long a connection may stay idle: four fifths of the learned time, at most `configured`.
     #[must_use]
-    pub fn keep(&self, configured: Duration) -> Duration {
-        self.learned.map_or(configured, |learned| configured.min(learned * 4 / 5))
+    pub fn keep(&self, configured: Duration, now: ProcessTick) -> Duration {
+        self.in_force(now).map_or(configured, |learned| configured.min(learned * 4 / 5))
+    }
+
+    fn in_force(&self, now: ProcessTick) -> Option<Duration> {
+        self.learned.filter(|learned| now.since(learned.at) < LIFETIME).map(|learned| learned.idle)
     }
 }
 
@@ -45,24 +60,25 @@ impl IdleLimit {
 mod tests {
     use super::*;
 
-    const CONFIGURED: Duration = Duration::from_secs(600);
-
-    #[test]
-    fn two_agreeing_closes_teach_four_fifths() {
+    /// Returns the seconds that connections are kept at `second`, after closes at these seconds with these idle times.
+    fn kept(closes: &[(u64, u64)], second: u64) -> u64 {
         let mut limit = IdleLimit::default();
-        limit.observe_close(Duration::from_secs(60));
-        assert_eq!(limit.keep(CONFIGURED), CONFIGURED);
-        limit.observe_close(Duration::from_secs(61));
-        assert_eq!(limit.keep(CONFIGURED), Duration::from_secs(48));
+        for (at, idle) in closes {
+            limit.observe_close(Duration::from_secs(*idle), ProcessTick(at * 1_000));
+        }
+        limit.keep(Duration::from_secs(600), ProcessTick(second * 1_000)).as_secs()
     }
 
     #[test]
-    fn a_restart_teaches_nothing() {
-        let mut limit = IdleLimit::default();
-        for idle in [3, 40, 200, 7] {
-            limit.observe_close(Duration::from_secs(idle));
-        }
-        limit.observe_close(Duration::from_millis(10));
-        assert_eq!(limit.keep(CONFIGURED), CONFIGURED);
+    fn two_agreeing_closes_teach_four_fifths_for_an_hour() {
+        assert_eq!(kept(&[(100, 60)], 200), 600);
+        assert_eq!([200, 3_799, 3_800].map(|second| kept(&[(100, 60), (200, 61)], second)), [48, 48, 600]);
+    }
+
+    #[test]
+    fn a_server_restart_does_not_shorten_the_idle_timeout() {
+        assert_eq!(kept(&[(300, 3), (300, 40), (300, 200), (300, 7), (300, 0)], 301), 600);
+        assert_eq!(kept(&[(300, 3), (300, 3), (301, 3), (302, 4)], 303), 600, "connections that were opened together");
+        assert_eq!(kept(&[(300, 3), (86_700, 3)], 86_701), 600, "a restart every night");
     }
 }

@@ -129,6 +129,7 @@ pub struct TargetState {
     pub(super) sharing_log: LogThrottle,
     pub(super) refusal_log: LogThrottle,
     pub(super) certificate_log: LogThrottle,
+    pub(super) dns_log: LogThrottle,
     pub addresses: Addresses,
     /// From the last rootDSE; `None` while they are unknown or hidden.
     pub(super) suffixes: Mutex<Option<Suffixes>>,
@@ -168,6 +169,7 @@ impl TargetState {
             sharing_log: LogThrottle::every(Duration::from_secs(3_600)),
             refusal_log: LogThrottle::every(Duration::from_secs(60)),
             certificate_log: LogThrottle::every(Duration::from_secs(86_400)),
+            dns_log: LogThrottle::every(Duration::from_secs(60)),
             addresses: Addresses::default(),
             suffixes: Mutex::new(None),
             sickness: Mutex::new(None),
@@ -324,14 +326,14 @@ impl TargetState {
     }
 
     /// Records that the server closed a connection that had been idle for this long.
-    pub fn observe_idle_close(&self, idle: Duration) {
-        self.idle_limit.lock().observe_close(idle);
+    pub fn observe_idle_close(&self, idle: Duration, now: ProcessTick) {
+        self.idle_limit.lock().observe_close(idle, now);
     }
 
     /// Returns how long an idle connection may be kept.
     #[must_use]
-    pub fn keep_idle(&self, configured: Duration) -> Duration {
-        self.idle_limit.lock().keep(configured)
+    pub fn keep_idle(&self, configured: Duration, now: ProcessTick) -> Duration {
+        self.idle_limit.lock().keep(configured, now)
     }
 
     /// Returns the next turn of the round robin.

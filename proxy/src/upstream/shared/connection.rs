@@ -255,7 +255,7 @@ impl SharedConnection {
             open.requests.shrink_to_fit();
             // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
             let idle = now.since(*open.idle_since.get_or_insert(now)) + Duration::from_secs(2);
-            if idle >= self.target.state.keep_idle(max_idle) && open.multiplexer.outstanding() == 0 {
+            if idle >= self.target.state.keep_idle(max_idle, now) && open.multiplexer.outstanding() == 0 {
                 open.multiplexer.ping(&mut open.requests);
             }
             open.wake();

@@ -138,3 +138,29 @@ fn changed_files_need_no_restart() {
         wait::until_true("a login", PATIENCE, || site.logs_in(&proxy));
     }
 }
+
+#[test]
+fn the_last_addresses_stay_in_use_while_dns_fails_but_not_once_the_name_is_gone() {
+    let Some(site) = Site::start() else { return };
+    let etc = site.etc("nameserver GOOD\n", "");
+    let (proxy, names) = (site.proxy(&etc, FULL), site.servers[0].2.as_ref().unwrap());
+    // Each client keeps its connection, so the next one needs a new connection, and for that an address.
+    let mut clients = Vec::new();
+    let mut log_in = || {
+        let mut client = proxy.endpoint().connect();
+        let code = client.bind(&site.user, "right");
+        clients.push(client);
+        code
+    };
+    assert_eq!(log_in(), 0);
+    for manner in [Manner::Failing(SERVFAIL), Manner::Silent] {
+        names.set_manner(manner);
+        // The TTL of the records is 1 s.
+        std::thread::sleep(Duration::from_secs(2));
+        assert_eq!([(); 3].map(|()| log_in()), [0; 3]);
+    }
+    assert!(proxy.log().contains("DNS fails, so the last addresses stay in use"), "{}", proxy.log());
+    names.remove(FULL);
+    names.set_manner(Manner::Prompt);
+    wait::until_true("a login to fail", PATIENCE, || log_in() == 52);
+}
