@@ -2455,7 +2455,9 @@ spec:
                 properties:
                   connectTimeoutSeconds:
                     default: 3
-                    description: Seconds to get a connection, including failover and waiting for a free one.
+                    description: >-
+                      Seconds within which a request has tried the healthy servers, and for which it
+                      waits for a free connection.
                     format: int32
                     maximum: 3600
                     minimum: 1
@@ -2514,7 +2516,9 @@ spec:
                     type: integer
                   requestTimeoutSeconds:
                     default: 10
-                    description: Seconds to wait for the answer to a bind or an extended operation.
+                    description: >-
+                      Seconds to wait for the answer to a bind or an extended operation, and for a
+                      slow server to accept a connection.
                     format: int32
                     maximum: 3600
                     minimum: 1

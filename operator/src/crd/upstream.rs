@@ -110,10 +110,10 @@ pub struct UpstreamPolicy {
     /// The choice among healthy servers: Priority (the lowest priority number first), RoundRobin, LeastConnections or
     /// Affinity (all binds of one name go to one server).
     pub strategy: Strategy,
-    /// Seconds to get a connection, including failover and waiting for a free one.
+    /// Seconds within which a request has tried the healthy servers, and for which it waits for a free connection.
     #[schemars(range(min = 1, max = 3600))]
     pub connect_timeout_seconds: i32,
-    /// Seconds to wait for the answer to a bind or an extended operation.
+    /// Seconds to wait for the answer to a bind or an extended operation, and for a slow server to accept a connection.
     #[schemars(range(min = 1, max = 3600))]
     pub request_timeout_seconds: i32,
     /// The most connections from one pod to one server, used and idle. Each logged-in client needs one, unless it

@@ -132,10 +132,10 @@ pub enum UpstreamTlsMode {
 pub struct UpstreamPolicy {
     /// The choice among healthy servers.
     pub strategy: Strategy,
-    /// Seconds to get a connection, including failover and waiting for a free one.
+    /// Seconds within which a request has tried the healthy servers, and for which it waits for a free connection.
     #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
-    /// Seconds to wait for the answer to a bind or an extended operation.
+    /// Seconds to wait for the answer to a bind or an extended operation, and for a slow server to accept a connection.
     #[schemars(range(min = 1, max = HOUR))]
     pub request_timeout_seconds: Seconds,
     /// The most connections to one server, used and idle. Each logged-in client needs one, unless it

@@ -20,6 +20,16 @@ use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::metrics::Metrics;
 
+/// The order in which servers are tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tier {
+    Healthy,
+    /// It may be back: in a rolling restart, the second server stops before the checks have noticed the first one's return.
+    Down,
+    /// It answers, but may refuse right passwords.
+    Sick,
+}
+
 #[derive(Clone)]
 pub struct Targets {
     /// In the order of the configuration.
@@ -109,17 +119,25 @@ impl Targets {
 
     /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
     #[must_use]
-    pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<Arc<Target>> {
+    pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<(Arc<Target>, Tier)> {
         let turn = self.list.first().map_or(0, |target| target.state.next_turn());
-        let mut up: Vec<_> = self.order(name, turn, TargetState::is_first_choice).cloned().collect();
-        if up.len() < self.list.len() {
-            up.extend(self.order(name, turn, |state| state.is_up() && !state.is_first_choice()).cloned());
+        let healthy = self.order(name, turn, TargetState::is_first_choice);
+        let mut order: Vec<_> = healthy.map(|target| (target.clone(), Tier::Healthy)).collect();
+        if order.len() == self.list.len() {
+            return order;
         }
-        if !up.is_empty() {
-            return up;
+        // All others follow, whatever their state is by now. A server that comes up at this moment was not healthy above
+        // and is not down here, and a client would get 52 if it were the only one.
+        for target in self.order(name, turn, |_| true) {
+            if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
+                order.push((target.clone(), if target.state.was_last_seen_sick() { Tier::Sick } else { Tier::Down }));
+            }
         }
-        // All servers are down: one client per second may try them.
-        self.order(name, turn, |_| true).filter(|target| target.state.may_probe(now)).cloned().collect()
+        order.sort_by_key(|(_, tier)| *tier);
+        // Without health checks, one client in a second finds out whether such a server is back.
+        let is_due = |state: &TargetState| !self.policy.health_check.enabled && state.may_probe(now);
+        order.retain(|(target, _)| target.state.is_up() || !target.state.is_given_up(now) || is_due(&target.state));
+        order
     }
 
     fn order(

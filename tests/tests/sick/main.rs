@@ -11,6 +11,7 @@ mod harmless;
 mod leaving;
 mod line;
 mod password_change;
+mod pauses;
 mod seeded;
 mod server;
 mod site;

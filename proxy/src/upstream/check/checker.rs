@@ -162,7 +162,13 @@ impl Round {
     fn compare(&self, checked: &Arc<Target>) {
         let regular = &self.targets.policy.health_check;
         let servers = || self.targets.iter().filter(|target| !Arc::ptr_eq(target, checked)).chain([checked]);
-        let views = views(servers());
+        let now = self.dialer.clock.now();
+        let with_view = |address: Arc<Address>| {
+            let view = address.health().view_for_comparison(address.last_heard(), now).cloned();
+            Some((address, view?))
+        };
+        let views: Vec<_> =
+            servers().flat_map(|target| target.state.addresses.listed()).filter_map(with_view).collect();
         for target in servers() {
             let policy = if Arc::ptr_eq(target, checked) { &self.policy } else { regular };
             for address in target.state.addresses.all() {

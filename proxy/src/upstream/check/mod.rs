@@ -21,7 +21,6 @@ use super::server::Target;
 use super::server::address_health::{AddressHealth, Failure};
 use super::server::addresses::Address;
 use super::server::mark::CheckMark;
-use super::server::permits::Permit;
 use super::server::suffixes::Suffixes;
 use super::targets::Targets;
 use crate::codec::search::{Entry, Filter, Scope, Search};
@@ -149,7 +148,7 @@ async fn read_root_at(
     Ok((connection, root))
 }
 
-/// Opens a connection for a client. A failure returns `permit`.
+/// Opens a connection for a client. After `head_start`, it has begun with every address that it tries.
 ///
 /// The first connection to an address that has not answered a check yet reads the rootDSE before it is lent: the host
 /// name may have started to lead to this proxy a moment ago, and then every request sent there comes back. So
@@ -158,9 +157,9 @@ async fn read_root_at(
 pub async fn connect_for_client(
     dialer: &Dialer,
     target: &Arc<Target>,
-    permit: Permit,
     targets: &Targets,
     has_doubt: bool,
+    head_start: Duration,
     limit: Duration,
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
@@ -184,8 +183,9 @@ pub async fn connect_for_client(
     let attempt = async |address: Arc<Address>| {
         open(&address).await.inspect_err(|error: &CheckError| error.note(target, &address, policy, dialer.clock.now()))
     };
-    let opened = race::first_success(dialer.addresses_for_client(target, limit).await?, left(), &attempt).await;
-    Ok(opened.map_err(|errors| CheckError::most_telling(errors, limit))?.admitted(permit))
+    let addresses = dialer.addresses_for_client(target, limit).await?;
+    let opened = race::first_success(addresses, head_start.min(left()), &attempt).await;
+    opened.map_err(|errors| CheckError::most_telling(errors, limit))
 }
 
 /// Returns the rootDSE unless it is hidden, and notes what it tells about the server. No other request may be outstanding

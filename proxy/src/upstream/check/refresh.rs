@@ -98,6 +98,7 @@ mod tests {
     use super::*;
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
+    use crate::upstream::check::diagnosis::silence;
     use crate::upstream::discover::listing::{Addresses, Answer};
     use crate::upstream::server::mark::CheckMark;
 
@@ -131,7 +132,7 @@ mod tests {
     }
 
     fn order(targets: &Targets) -> Vec<String> {
-        targets.in_order(None, ProcessTick(0)).iter().map(|target| target.name.to_string()).collect()
+        targets.in_order(None, ProcessTick(0)).iter().map(|(target, _)| target.name.to_string()).collect()
     }
 
     #[test]
@@ -144,6 +145,27 @@ mod tests {
         assert_eq!(seen_by(&first), [(true, false), (true, true), (true, false), (true, false)]);
         let second = listed(&first, &[(1, 7), (3, 0)]);
         assert_eq!(seen_by(&second), [(true, false), (false, false), (true, true), (true, false)]);
+    }
+
+    #[test]
+    fn a_server_that_goes_down_and_up_meanwhile_is_in_the_order_exactly_once() {
+        let targets = listed(&loaded("corp.example", None), &[(1, 7)]);
+        let (spare, policy) = (
+            targets.iter().last().unwrap(),
+            HealthCheck { failure_threshold: 1, success_threshold: 1, ..HealthCheck::default() },
+        );
+        spare.state.addresses.in_order(&[None]);
+        std::thread::scope(|scope| {
+            let flapping = scope.spawn(|| {
+                for _ in 0..20_000 {
+                    spare.record_check(Err(Some(silence(Duration::ZERO))), &policy);
+                    spare.record_check(Ok(()), &policy);
+                }
+            });
+            while !flapping.is_finished() {
+                assert_eq!(order(&targets), ["site/dc1:389", "spare"]);
+            }
+        });
     }
 
     #[test]

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::time::ProcessTick;
+use tokio::sync::SemaphorePermit;
+
 use super::exclusive::ExclusiveConnection;
 use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
@@ -15,27 +18,46 @@ use crate::upstream::server::session_slots::SessionSlot;
 
 const LONGEST_PROBE: Duration = Duration::from_secs(1);
 
+/// How long a request waits for a server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    /// After this time, the next server or address is tried too.
+    pub(super) head_start: Duration,
+    /// Until then, an attempt stays open.
+    pub(super) deadline: ProcessTick,
+}
+
+impl Patience {
+    pub(super) fn of(limit: Duration, now: ProcessTick) -> Self {
+        Self { head_start: limit, deadline: now.after(limit) }
+    }
+
+    pub(super) fn left(self, now: ProcessTick) -> Duration {
+        now.until(self.deadline)
+    }
+}
+
 enum Granted {
     Permit(Permit),
     Connection(UpstreamConnection),
 }
 
 impl Pool {
-    /// Lends a connection to `target`. Waits up to `queue_timeout` while all are in use, then up to `limit` for the server.
+    /// Lends a connection to `target`. Waits up to `queue_timeout` while all are in use, and then for the server.
     pub(super) async fn lend(
         &self,
         target: &Arc<Target>,
         need: Need,
         slot: Option<SessionSlot>,
         queue_timeout: Duration,
-        limit: Duration,
+        patience: Patience,
     ) -> Result<UpstreamConnection, Failure> {
-        let deadline = self.now().after(limit);
-        let left = || self.now().until(deadline);
+        let began = self.now();
+        let left = || patience.left(self.now());
         let mut silent = None;
         // If the directory refuses anonymous binds, a new connection still works.
         if let Some(mut idle) = self.take_idle(target, need, self.now())
-            && self.answers(&mut idle, left(), &mut silent).await
+            && self.answers(&mut idle, patience.head_start, &mut silent).await
             && let Some(mut connection) = self.prepared(idle, need, left()).await
         {
             connection.slot = slot;
@@ -49,18 +71,18 @@ impl Pool {
                 None => self.wait(target, queue_timeout.min(left())).await?,
             };
             match granted {
-                Granted::Permit(permit) => break self.open(target, permit, silent.is_some(), left()).await?,
+                Granted::Permit(permit) => break self.open(target, permit, silent.is_some(), patience).await?,
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if is_dedicated || need == Need::Unused => {}
                 Granted::Connection(mut connection) => {
-                    if self.answers(&mut connection, left(), &mut silent).await {
+                    if self.answers(&mut connection, patience.head_start, &mut silent).await {
                         break connection;
                     }
                 }
             }
         };
-        if let Some(idle) = silent {
-            // The server answers, so something on the way to it drops idle connections.
+        // The server has answered a new connection at once, so it has not paused: something on the way drops idle ones.
+        if let Some(idle) = silent.filter(|_| self.now().since(began) < 2 * LONGEST_PROBE) {
             target.state.observe_idle_close(idle, self.now());
         }
         connection.is_dedicated = is_dedicated;
@@ -108,16 +130,16 @@ impl Pool {
         target: &Arc<Target>,
         permit: Permit,
         has_doubt: bool,
-        limit: Duration,
+        patience: Patience,
     ) -> Result<UpstreamConnection, Failure> {
-        let targets = self.targets();
-        let health_check = &targets.policy.health_check;
-        match check::connect_for_client(&self.dialer, target, permit, &targets, has_doubt, limit).await {
-            Ok(connection) => Ok(connection),
+        let _turn = self.turn_to_connect(target, patience).await?;
+        let (targets, limit) = (self.targets(), patience.left(self.now()));
+        let connecting =
+            check::connect_for_client(&self.dialer, target, &targets, has_doubt, patience.head_start, limit);
+        match connecting.await {
+            Ok(connection) => Ok(connection.admitted(permit)),
             Err(error) => {
-                target.record_health(Err(diagnose(target, &error)), health_check);
-                target.metrics.connect_failure(error.kind());
-                tracing::debug!(upstream = %target.name, %error, "cannot connect");
+                self.record_connect_failure(target, &error);
                 if matches!(error, CheckError::Connect(ConnectError::NoDescriptor { .. })) {
                     // Idle connections to other directories hold file descriptors that are needed now.
                     self.close_all();
@@ -128,6 +150,30 @@ impl Pool {
         }
     }
 
+    /// While a server is down and has not answered since, only a few attempts are open at once. The first one that succeeds
+    /// lets all others go on.
+    async fn turn_to_connect<'t>(
+        &self,
+        target: &'t Target,
+        patience: Patience,
+    ) -> Result<Option<SemaphorePermit<'t>>, Failure> {
+        let state = &target.state;
+        if state.is_up() {
+            return Ok(None);
+        }
+        let (answers, turn) = (state.answers(), state.attempts_in_doubt.acquire());
+        match tokio::time::timeout(patience.left(self.now()), turn).await {
+            Ok(Ok(turn)) => Ok((state.answers() == answers).then_some(turn)),
+            Ok(Err(_)) | Err(_) => Err(Failure::Unreachable),
+        }
+    }
+
+    pub(super) fn record_connect_failure(&self, target: &Target, error: &CheckError) {
+        target.record_health(Err(diagnose(target, error)), &self.targets().policy.health_check);
+        target.metrics.connect_failure(error.kind());
+        tracing::debug!(upstream = %target.name, %error, "cannot connect");
+    }
+
     /// Waits in the queue of `target` for a connection.
     async fn wait(&self, target: &Arc<Target>, limit: Duration) -> Result<Granted, Failure> {
         if limit.is_zero() {
@@ -136,18 +182,13 @@ impl Pool {
         let place = target.state.permits.wait(self.worker, self.now()).map_err(|_| Failure::Full)?;
         let _waiting = Waiting::for_connection(self, target);
         (self.reclaim)(ReclaimRequest::ShedIdle(target.name.clone()));
+        let claim = Claim { pool: self, key: (target.name.clone(), place.serial) };
         match tokio::time::timeout(limit, place.granted).await {
             Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
-            Ok(Ok(Grant::SetAside)) => {
-                let set_aside = self.set_aside.borrow_mut().remove(&(target.name.clone(), place.serial));
-                set_aside.map(Granted::Connection).ok_or(Failure::Unreachable)
-            }
+            Ok(Ok(Grant::SetAside)) => claim.take().map(Granted::Connection).ok_or(Failure::Unreachable),
             Ok(Err(_)) => Err(Failure::Unreachable),
-            Err(_) => {
-                // A connection may have been set aside between the deadline and this line.
-                let late = self.set_aside.borrow_mut().remove(&(target.name.clone(), place.serial));
-                late.map(Granted::Connection).ok_or(Failure::Full)
-            }
+            // A connection may have been set aside between the deadline and this line.
+            Err(_) => claim.take().map(Granted::Connection).ok_or(Failure::Full),
         }
     }
 
@@ -170,6 +211,27 @@ impl Pool {
                 tracing::debug!(upstream = %connection.target.name, %error, "cannot make a connection anonymous");
                 None
             }
+        }
+    }
+}
+
+/// A waiter's right to the connection that is set aside for it.
+struct Claim<'p> {
+    pool: &'p Pool,
+    key: (Arc<str>, u64),
+}
+
+impl Claim<'_> {
+    fn take(&self) -> Option<UpstreamConnection> {
+        self.pool.set_aside.borrow_mut().remove(&self.key)
+    }
+}
+
+/// The wait is dropped if another server answers first, perhaps just after a connection was set aside for it.
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        if let Some(connection) = self.take() {
+            self.pool.take_back(connection);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Lends upstream connections to the sessions of one worker.
 
 pub(crate) mod exclusive;
+mod failover;
 mod idle;
 mod lend;
 mod readers;
@@ -17,6 +18,7 @@ use thiserror::Error;
 use tokio::sync::Notify;
 
 use self::exclusive::ExclusiveConnection;
+use self::lend::Patience;
 use super::check::diagnosis::silence;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
@@ -24,7 +26,7 @@ use super::select::affinity::NameHash;
 use super::server::address_health::{Advice, Failure as AddressFailure};
 use super::server::session_slots::{HeldByClients, SlotKind};
 use super::server::{Target, TargetState};
-use super::targets::Targets;
+use super::targets::{Targets, Tier};
 use crate::codec::bind::Bind;
 use crate::metrics::Metrics;
 
@@ -74,7 +76,7 @@ impl Need {
 
 /// How long idle anonymous sessions may take to give their connections back.
 const RETURN_GRACE: Duration = Duration::from_millis(20);
-/// The time to connect is divided among at most this many servers. A 64th of it would be too short for any of them.
+/// `connectTimeoutSeconds` is divided into the head starts of at most this many servers. A 64th of it would be too short for any of them.
 const MAX_SHARES: u32 = 4;
 
 /// Why no connection was lent. No client request was sent to a directory.
@@ -189,7 +191,8 @@ impl Pool {
         self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
     }
 
-    /// Lends an idle or a new connection, within `connectTimeoutSeconds` in total.
+    /// Lends an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
+    /// `requestTimeoutSeconds`, and for a free connection for the former.
     ///
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. A bind whose name has a server of its own waits for that one, because
@@ -210,7 +213,10 @@ impl Pool {
         target: &Arc<Target>,
         limit: Duration,
     ) -> Option<Box<ExclusiveConnection>> {
-        self.lend(target, Need::Read(None), None, limit, limit).await.ok().map(ExclusiveConnection::new)
+        self.lend(target, Need::Read(None), None, limit, Patience::of(limit, self.now()))
+            .await
+            .ok()
+            .map(ExclusiveConnection::new)
     }
 
     pub(super) async fn find(
@@ -219,56 +225,42 @@ impl Pool {
         last: Option<&TargetState>,
     ) -> Result<UpstreamConnection, CheckoutError> {
         let current = self.targets();
-        let deadline = self.now().after(current.policy.connect_timeout_seconds.duration());
+        let (now, connect_timeout) = (self.now(), current.policy.connect_timeout_seconds.duration());
+        let deadline = now.after(connect_timeout);
         let left = || self.now().until(deadline);
-        let mut targets = current.in_order(need.name(), self.now());
-        let is_last = |target: &Arc<Target>| {
+        let mut servers = current.in_order(need.name(), now);
+        let is_last = |(target, _): &(Arc<Target>, Tier)| {
             last.is_some_and(|last| std::ptr::eq(last, &*target.state) && last.is_first_choice())
                 && current.takes_new_clients(target)
         };
         if need.name().is_none()
-            && let Some(place) = targets.iter().position(is_last)
+            && let Some(place) = servers.iter().position(is_last)
         {
-            targets[..=place].rotate_right(1);
+            servers[..=place].rotate_right(1);
         }
-        let waits_if_full = need.name().is_some();
-        let mut failed: Option<&Arc<Target>> = None;
-        let mut full = Vec::new();
-        for (index, target) in targets.iter().enumerate() {
-            if let Some(failed) = failed.take().filter(|failed| failed.upstream != target.upstream) {
-                self.metrics.failover(&failed.upstream, &target.upstream);
-            }
-            let share = left() / u32::try_from(targets.len() - index).unwrap_or(u32::MAX).min(MAX_SHARES);
-            let queue_timeout = if targets.len() > 1 { RETURN_GRACE } else { left() };
-            let lent = match self.slot_soon(target, need.slot_kind()).await {
-                None if !waits_if_full || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-                slot => self.lend(target, need, slot, queue_timeout, share).await,
-            };
-            match lent {
-                Ok(connection) => return Ok(connection),
-                Err(Failure::Full) => {
-                    full.push(target);
-                    if waits_if_full {
-                        break;
-                    }
-                }
-                Err(Failure::Unreachable) => failed = Some(target),
-            }
-        }
+        let best = servers.iter().take_while(|(_, tier)| *tier == servers[0].1).count();
+        let patience = Patience {
+            head_start: connect_timeout / u32::try_from(best).unwrap_or(u32::MAX).clamp(1, MAX_SHARES),
+            deadline: now.after(connect_timeout.max(current.policy.request_timeout_seconds.duration())),
+        };
+        let full = match self.first_to_connect(&servers, need, connect_timeout, patience).await {
+            Ok(connection) => return Ok(connection),
+            Err(full) => full,
+        };
         let Some(first) = full.first() else { return Err(CheckoutError::Unavailable) };
         let lent = match need {
             Need::SimpleBind(_) | Need::Read(_) | Need::OpaqueBind => {
                 // A login works even if the client cannot keep the connection afterwards.
                 for target in &full {
-                    if let Ok(connection) = self.lend(target, need, None, Duration::ZERO, left()).await {
+                    if let Ok(connection) = self.lend(target, need, None, Duration::ZERO, patience).await {
                         return Ok(connection);
                     }
                 }
-                self.lend(first, need, None, left(), left()).await
+                self.lend(first, need, None, left(), patience).await
             }
             Need::Anonymous | Need::Unused | Need::Dedicated(_) => {
                 match self.slot(first, need.slot_kind(), left()).await {
-                    Some(slot) => self.lend(first, need, Some(slot), left(), left()).await,
+                    Some(slot) => self.lend(first, need, Some(slot), left(), patience).await,
                     None => Err(Failure::Full),
                 }
             }

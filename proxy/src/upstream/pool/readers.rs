@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::exclusive::ExclusiveConnection;
+use super::lend::Patience;
 use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::reader::Reader;
@@ -76,7 +77,10 @@ impl Pool {
         let idle = (others > 1).then(|| self.take_idle(target, Need::SimpleBind(None), self.now())).flatten();
         let mut connection = match idle {
             Some(mut idle) => self.answers(&mut idle, limit, &mut None).await.then_some(idle)?,
-            None => self.open(target, target.state.permits.try_take()?, false, limit).await.ok()?,
+            None => self
+                .open(target, target.state.permits.try_take()?, false, Patience::of(limit, self.now()))
+                .await
+                .ok()?,
         };
         reader.log_in_ahead(&mut connection, limit).await;
         self.take_back(connection);

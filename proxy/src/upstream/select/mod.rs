@@ -21,8 +21,7 @@ pub struct Candidate {
 
 /// Returns the indexes of the upstreams to try, best first.
 ///
-/// Those with weight 0 come last. Those that are down are left out, so that an outage is answered at once;
-/// [`super::server::health`] lets one client through now and then.
+/// Those with weight 0 come last. Those that are not `up` are left out.
 ///
 /// `name` is the name of a bind. With [`Strategy::Affinity`] it alone decides among equal priorities.
 pub fn order(

@@ -12,6 +12,9 @@ use crate::upstream::select::affinity::NameHash;
 /// No check can tell when a sickness ends that only clients' binds have shown, so it is tried again after this time.
 const PASSED_OVER: Duration = Duration::from_secs(60);
 
+/// After this long without an answer, a server is no longer taken to be in a pause, and nobody waits for it.
+const MAX_PAUSE: Duration = Duration::from_secs(25);
+
 /// The way in which a connection or a check has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
@@ -105,6 +108,15 @@ impl AddressHealth {
         self.failing.is_some()
     }
 
+    /// Returns true if it lets connections time out, and has answered nobody for longer than a pause lasts.
+    #[must_use]
+    pub fn is_long_silent(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
+        self.failing.filter(|failing| failing.last == Failure::Timeout).is_some_and(|failing| {
+            let last_check = self.seen.as_ref().map_or(failing.since, |seen| seen.at);
+            now.since(last_check.max(last_heard)) >= MAX_PAUSE
+        })
+    }
+
     #[must_use]
     pub fn has_worked(&self) -> bool {
         self.has_worked
@@ -125,6 +137,16 @@ impl AddressHealth {
     #[must_use]
     pub fn view(&self) -> Option<&View> {
         self.seen.as_ref().filter(|_| self.failing.is_none()).map(|seen| &seen.latest)
+    }
+
+    /// Returns what the server shows or, while it may only have paused, what it showed last.
+    ///
+    /// An empty replica is recognised beside a server that has the entries. If a pause of that server took the evidence
+    /// away, the replica would count as healthy just when it is the only one to answer, and refuse every password.
+    #[must_use]
+    pub fn view_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<&View> {
+        let has_paused = |failing: Failing| failing.last == Failure::Timeout && !self.is_long_silent(last_heard, now);
+        self.seen.as_ref().filter(|_| self.failing.is_none_or(has_paused)).map(|seen| &seen.latest)
     }
 
     /// Returns true if the binds of two checks have ended in an error, and no other server has done better.
@@ -367,6 +389,18 @@ mod tests {
         assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, false, now)), [Stay, CutOff]);
         assert_eq!([false, true].map(|other| advice(&frozen, 0, 25_000, other, 30_000)), [Stay, Leave]);
         assert_eq!([false, true].map(|other| advice(&full, 0, 0, other, 30_000)), [Stay, CutOff]);
+    }
+
+    #[test]
+    fn a_pause_ends_25_seconds_after_the_last_answer_to_a_check_or_a_client() {
+        let is_over = |failure, last_heard, now| {
+            let mut health = checked(&[Entry]);
+            health.failed(failure, &HealthCheck::default(), ProcessTick(13_000));
+            health.is_long_silent(ProcessTick(last_heard), ProcessTick(now))
+        };
+        assert_eq!([29_999, 30_000].map(|now| is_over(Failure::Timeout, 0, now)), [false, true]);
+        assert_eq!([32_999, 33_000].map(|now| is_over(Failure::Timeout, 8_000, now)), [false, true]);
+        assert!(!is_over(Failure::Other, 0, 600_000), "a server that refuses connections keeps nobody waiting");
     }
 
     #[test]

@@ -210,6 +210,15 @@ impl Addresses {
         known.listed.is_empty() || known.listed.iter().any(|address| address.is_well())
     }
 
+    /// Returns true if an attempt to connect would only make its client wait: no address works, and one has been silent for
+    /// long. So does a name that has never had an address.
+    pub(super) fn are_long_silent(&self, now: ProcessTick) -> bool {
+        let listed = self.listed();
+        let is_long_silent = |address: &Arc<Address>| address.health().is_long_silent(address.last_heard(), now);
+        listed.iter().all(|address| address.health().is_in_doubt())
+            && (listed.is_empty() || listed.iter().any(is_long_silent))
+    }
+
     /// Returns a sickness if one address has it, and none is known to be well.
     pub(super) fn sickness(&self) -> Option<Sickness> {
         let mut found = None;

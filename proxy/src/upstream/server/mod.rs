@@ -26,6 +26,7 @@ use bindproxy_status::UpstreamReason;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use tokio::sync::Semaphore;
 
 use self::addresses::Addresses;
 use self::candidates::Candidates;
@@ -44,6 +45,8 @@ use crate::metrics::UpstreamMetrics;
 
 /// Bounds the list of addresses, because a host name may get new ones all the time.
 const MAX_ADDRESSES: usize = 64;
+/// More would fill the backlog of a server that has paused, and give it dead connections to work through at its return.
+const MAX_ATTEMPTS_IN_DOUBT: usize = 16;
 
 /// One server of an upstream, in one generation of the configuration.
 pub struct Target {
@@ -135,6 +138,8 @@ pub struct TargetState {
     pub(super) suffixes: Mutex<Option<Suffixes>>,
     sickness: Mutex<Option<Sickness>>,
     is_sick: AtomicBool,
+    /// Limits the connection attempts while the server does not answer.
+    pub(super) attempts_in_doubt: Semaphore,
     /// Sessions that wait for a connection.
     pub(super) waiting: AtomicU32,
     health: Mutex<Health>,
@@ -174,6 +179,7 @@ impl TargetState {
             suffixes: Mutex::new(None),
             sickness: Mutex::new(None),
             is_sick: AtomicBool::new(false),
+            attempts_in_doubt: Semaphore::new(MAX_ATTEMPTS_IN_DOUBT),
             waiting: AtomicU32::new(0),
             health: Mutex::new(Health::default()),
             up: AtomicBool::new(true),
@@ -294,6 +300,23 @@ impl TargetState {
     /// Returns whether a client may try this upstream although it is down.
     pub fn may_probe(&self, now: ProcessTick) -> bool {
         self.health.lock().may_probe(now)
+    }
+
+    /// Returns true if a server that is down is not worth an attempt: it has been silent for long, or must not be used.
+    #[must_use]
+    pub fn is_given_up(&self, now: ProcessTick) -> bool {
+        let is_harmful =
+            |fault: &Fault| matches!(fault.reason, UpstreamReason::PointsAtItself | UpstreamReason::OwnIdentity);
+        let is_harmful = self.last_fault.lock().as_ref().is_some_and(is_harmful);
+        is_harmful || self.addresses.are_long_silent(now)
+    }
+
+    /// Returns true if the server was sick when it last answered, whether it is up or not.
+    #[must_use]
+    pub fn was_last_seen_sick(&self) -> bool {
+        let listed = self.addresses.listed();
+        self.is_sick.load(Ordering::Relaxed)
+            || (!listed.is_empty() && listed.iter().all(|address| address.health().sickness().is_some()))
     }
 
     /// Returns whether the last check came back to this proxy.

@@ -1,0 +1,133 @@
+//! Tries the servers in their order, and takes the first connection that comes about.
+//!
+//! A request moves on to the next server after a short head start, but the earlier attempts stay open. A server that has
+//! only paused, as a virtual machine does for a snapshot, so still gets its clients if no other is faster.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use super::lend::Patience;
+use super::{Failure, Need, Pool, RETURN_GRACE};
+use crate::upstream::check::CheckError;
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::server::Target;
+use crate::upstream::server::address_health::Failure as AddressFailure;
+use crate::upstream::targets::Tier;
+
+/// With less time left than this, the request has used its time up, and no further server is tried.
+const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
+
+/// A server, with its place in the order.
+type Server = (Arc<Target>, Tier);
+
+struct Attempt<'s, F> {
+    server: &'s Server,
+    lending: Pin<Box<F>>,
+    /// True once its head start is over.
+    is_overdue: bool,
+}
+
+impl Pool {
+    /// Returns a connection, or else the servers that had none to spare.
+    pub(super) async fn first_to_connect<'s>(
+        &self,
+        servers: &'s [Server],
+        need: Need,
+        queue_timeout: Duration,
+        patience: Patience,
+    ) -> Result<UpstreamConnection, Vec<&'s Arc<Target>>> {
+        let queue_timeout = if servers.len() > 1 { RETURN_GRACE } else { queue_timeout };
+        let attempt = |server: &'s Server| {
+            let lending = Box::pin(self.lend_with_slot(&server.0, need, queue_timeout, patience));
+            Attempt { server, lending, is_overdue: false }
+        };
+        let mut waiting = servers.iter().peekable();
+        let (mut running, mut full) = (Vec::new(), Vec::new());
+        let mut passed_over: Option<&Server> = None;
+        loop {
+            if running.iter().all(|attempt: &Attempt<'_, _>| attempt.is_overdue) {
+                let is_next = |(_, tier): &&Server| {
+                    may_begin(*tier, need, running.iter().map(|attempt| attempt.server), &full)
+                        && patience.left(self.now()) >= MIN_ATTEMPT_TIME
+                };
+                match waiting.next_if(is_next) {
+                    Some(next) => {
+                        if let Some((from, _)) = passed_over.take().filter(|(from, _)| from.upstream != next.0.upstream)
+                        {
+                            self.metrics.failover(&from.upstream, &next.0.upstream);
+                        }
+                        running.push(attempt(next));
+                    }
+                    // A full server frees a connection sooner than a silent one comes back.
+                    None if running.is_empty() || !full.is_empty() => {
+                        running.iter().for_each(|late| self.record_overdue(&late.server.0, patience));
+                        return Err(full.into_iter().map(|(target, _)| target).collect());
+                    }
+                    None => {}
+                }
+            }
+            match tokio::time::timeout(patience.head_start, next_result(&mut running)).await {
+                Ok((_, Ok(connection))) => {
+                    let overtaken = running.iter().filter(|other| other.is_overdue);
+                    overtaken.for_each(|late| self.record_overdue(&late.server.0, patience));
+                    return Ok(connection);
+                }
+                Ok((server, Err(Failure::Full))) => full.push(server),
+                Ok((server, Err(Failure::Unreachable))) => passed_over = Some(server),
+                Err(_) => {
+                    passed_over = running.last().map(|attempt| attempt.server);
+                    running.iter_mut().for_each(|attempt| attempt.is_overdue = true);
+                }
+            }
+        }
+    }
+
+    async fn lend_with_slot(
+        &self,
+        target: &Arc<Target>,
+        need: Need,
+        queue_timeout: Duration,
+        patience: Patience,
+    ) -> Result<UpstreamConnection, Failure> {
+        match self.slot_soon(target, need.slot_kind()).await {
+            None if need.name().is_none() || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
+            slot => self.lend(target, need, slot, queue_timeout, patience).await,
+        }
+    }
+
+    /// Counts an attempt that another server has overtaken as a timeout, so that the next clients need not wait for it.
+    fn record_overdue(&self, target: &Target, patience: Patience) {
+        self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(patience.head_start)));
+        let (targets, now) = (self.targets(), self.now());
+        // The attempt has left out the sick addresses.
+        for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
+            target.update(address, |health| health.failed(AddressFailure::Timeout, &targets.policy.health_check, now));
+        }
+    }
+}
+
+/// Returns whether a server of this tier is tried, now that the `overdue` ones have had their head start.
+fn may_begin<'s>(tier: Tier, need: Need, mut overdue: impl Iterator<Item = &'s Server>, full: &[&Server]) -> bool {
+    // A name with a server of its own waits for that one, because another would count its failures separately.
+    let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
+    // An empty replica answers a right password with 49, which is worse than waiting for a primary that has paused.
+    let waits_for_overdue_one = tier == Tier::Sick && overdue.any(|(_, other)| *other < tier);
+    !waits_for_full_one && !waits_for_overdue_one
+}
+
+/// Waits for one of the attempts to end, and removes it. If several have ended, the best server's comes first.
+async fn next_result<'s, F: Future>(running: &mut Vec<Attempt<'s, F>>) -> (&'s Server, F::Output) {
+    poll_fn(|cx| {
+        let ended =
+            running.iter_mut().enumerate().find_map(|(place, attempt)| match attempt.lending.as_mut().poll(cx) {
+                Poll::Ready(result) => Some((place, result)),
+                Poll::Pending => None,
+            });
+        ended.map_or(Poll::Pending, |(place, result)| Poll::Ready((running.remove(place).server, result)))
+    })
+    .await
+}

@@ -1,0 +1,110 @@
+//! A server that pauses, is slow or restarts fails no login that it would serve directly.
+
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::line::State;
+use crate::server::{PERSONS, RIGHT, Server};
+use crate::site::{BRISK, Site};
+
+/// `connectTimeoutSeconds` keeps its default, and a busy machine cannot make the wait too short.
+const LONG_WAIT: &str = "requestTimeoutSeconds: 60";
+
+/// Begins `count` logins, one every `gap`, then calls `meanwhile`, and returns their results.
+fn logins(front: &Endpoint, count: usize, gap: Duration, meanwhile: impl FnOnce()) -> Vec<u32> {
+    thread::scope(|scope| {
+        let begin = |number| {
+            let login = scope.spawn(move || login(front, &Slapd::dn(&format!("person-{}", number % PERSONS)), RIGHT));
+            sleep(gap);
+            login
+        };
+        let begun: Vec<_> = (0..count).map(begin).collect();
+        meanwhile();
+        begun.into_iter().map(|login| login.join().unwrap()).collect()
+    })
+}
+
+/// Freezes a server for 8 s, and returns the results of the logins that began meanwhile.
+fn logins_during_pause(front: &Endpoint, server: &Server) -> Vec<u32> {
+    server.process().freeze();
+    logins(front, 16, Duration::from_millis(500), || server.process().thaw())
+}
+
+#[test]
+fn logins_wait_for_the_only_server_while_it_pauses() {
+    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
+    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
+    assert_eq!(site.servers[0].binds().iter().sum::<usize>(), 16, "no bind is sent twice");
+}
+
+#[test]
+fn a_rush_of_logins_gets_in_at_a_server_that_takes_longer_than_the_connect_timeout() {
+    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", LONG_WAIT).start();
+    site.lines[0].set(State::Slow);
+    let results = logins(&proxy.endpoint(), 100, Duration::ZERO, || {
+        sleep(Duration::from_secs(3));
+        site.lines[0].set(State::Open);
+    });
+    assert_eq!(results, [0; 100]);
+    assert!(!proxy.log().contains("upstream is down"), "{}", proxy.log());
+}
+
+#[test]
+fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
+    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let mut servers = [first, second];
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
+    site.lines[0].set(State::Refused);
+    wait::until_true("the first server to count as down", PATIENCE, || {
+        assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [0]);
+        proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]) == 0.0
+    });
+    site.lines[0].set(State::Open);
+    site.lines[1].set(State::Refused);
+    assert_eq!(logins(&proxy.endpoint(), 8, Duration::from_millis(50), || {}), [0; 8]);
+}
+
+#[test]
+fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() {
+    let (Some(first), Some(mut second)) = (Server::slapd(), Server::slapd()) else { return };
+    second.empty();
+    let mut servers = [first, second];
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", &format!("{LONG_WAIT}, {BRISK}")).start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "ldap1")], 1.0);
+    assert_eq!(logins_during_pause(&proxy.endpoint(), &site.servers[0]), [0; 16]);
+}
+
+#[test]
+fn after_a_long_silence_logins_fail_without_an_attempt_until_the_server_is_back() {
+    let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", BRISK).start();
+    let (front, attempts) = (proxy.endpoint(), || site.lines[0].connections());
+    assert_eq!(logins(&front, 1, Duration::ZERO, || {}), [0]);
+    site.servers[0].process().freeze();
+    let frozen = wait::Stopwatch::start();
+
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
+    let before = attempts();
+    assert_eq!(logins(&front, 200, Duration::ZERO, || {}), [52; 200]);
+    assert!(attempts() - before < 100, "{} attempts at a server that is down", attempts() - before);
+
+    sleep(Duration::from_secs(27).saturating_sub(frozen.elapsed()));
+    let failures = || proxy.metric("bindproxy_upstream_connect_failures_total", &[]);
+    let before = failures();
+    assert_eq!((logins(&front, 20, Duration::ZERO, || {}), failures()), (vec![52; 20], before));
+
+    site.servers[0].process().thaw();
+    wait::until_true("a login", PATIENCE, || logins(&front, 1, Duration::ZERO, || {}) == [0]);
+}
