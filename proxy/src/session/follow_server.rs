@@ -8,8 +8,11 @@ use crate::upstream::server::address_health::Advice;
 use crate::worker::sessions::Phase;
 
 impl Session {
-    pub(super) fn follow_server(&mut self) -> Flow {
+    pub(super) async fn follow_server(&mut self) -> Flow {
         self.is_leaving = false;
+        if !self.test_connection().await {
+            return self.lose_upstream("the directory server does not answer on an open connection");
+        }
         let is_free = self.login == Login::Anonymous && self.dedicated.is_none() && !self.is_tied_to_connection();
         match self.advice() {
             Advice::CutOff => return self.lose_upstream("the directory server answers nothing"),
@@ -27,6 +30,22 @@ impl Session {
         self.detach();
         self.last_server = None;
         Flow::Continue
+    }
+
+    /// Lends the connection for a test of its server, if nothing of the client is under way on it. Returns false if the
+    /// connection is lost.
+    async fn test_connection(&mut self) -> bool {
+        let is_idle =
+            matches!(self.login, Login::Bound(_)) && matches!(self.phase(), Phase::Idle | Phase::IdleAttached);
+        let is_clean =
+            |attached: &Attachment| !attached.expects_strays() && !attached.is_sending() && attached.held_len() == 0;
+        if !is_idle || !self.attached.as_ref().is_some_and(is_clean) || self.large_request.is_some() {
+            return true;
+        }
+        match self.attached.as_mut().and_then(Attachment::own) {
+            Some(own) => self.worker.pool.test_if_due(own).await,
+            None => true,
+        }
     }
 
     /// A shared connection is its group's concern.

@@ -201,7 +201,7 @@ impl Session {
             Step::Attach(request, class) => self.attach_for(&request, class).await,
             Step::Carry => self.carry().await,
             Step::UpstreamLost(detail) => self.lose_upstream(&detail),
-            Step::Commanded(command) => self.obey(command),
+            Step::Commanded(command) => self.obey(command).await,
         };
         if matches!(flow, Flow::Continue) && self.has_lost_dedicated() { dedicated::LOST } else { flow }
     }

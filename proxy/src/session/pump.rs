@@ -302,7 +302,7 @@ impl Session {
         attached.poll_flush(cx).map_err(|error| error.to_string())
     }
 
-    pub(super) fn obey(&mut self, command: Command) -> super::Flow {
+    pub(super) async fn obey(&mut self, command: Command) -> super::Flow {
         use super::Flow;
         match command {
             Command::Detach => {
@@ -311,7 +311,7 @@ impl Session {
                 }
                 Flow::Continue
             }
-            Command::FollowServer => self.follow_server(),
+            Command::FollowServer => self.follow_server().await,
             Command::CloseIdle => Flow::End(Closing::Idle.into()),
             Command::CloseExchange => Flow::Dismiss(Closing::SaslStep.into()),
             Command::CloseAged => Flow::Dismiss(Closing::Age.into()),

@@ -236,8 +236,27 @@ impl Targets {
             return Advice::Stay;
         }
         let situation =
-            Situation { opened, last_heard: address.last_heard(), is_another_well: self.has_well_server(), now };
+            Situation { opened, last_heard: address.last_heard(), is_another_well: self.has_serving_server(), now };
         address.health().advice(situation, &self.policy.health_check)
+    }
+
+    /// Returns whether a session should test its idle connection to `address`, see `AddressHealth::begin_test`.
+    #[must_use]
+    pub fn begin_test(&self, target: &Target, address: &Address, now: ProcessTick) -> bool {
+        // A test that times out costs its client the connection.
+        address.health().is_in_doubt()
+            && self.has_serving_server()
+            && target.update(address, |health| health.begin_test(&self.policy.health_check, now))
+    }
+
+    /// Returns true if a new connection would work at this moment. When all servers pause together, one of them always
+    /// counts as down before the others.
+    fn has_serving_server(&self) -> bool {
+        let serves = |address: &Arc<Address>| address.is_well() && !address.health().is_in_doubt();
+        self.list.iter().filter(|target| target.state.is_first_choice()).any(|target| {
+            let addresses = target.state.addresses.listed();
+            addresses.is_empty() || addresses.iter().any(serves)
+        })
     }
 
     /// Returns whether a session may have a connection that it should leave.
@@ -245,7 +264,9 @@ impl Targets {
     pub fn has_connections_to_move(&self) -> bool {
         let has_some = |target: &Arc<Target>| {
             let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
-            used.any(|address| !address.is_well() || self.has_better_than(target, &address))
+            used.any(|address| {
+                !address.is_well() || address.health().is_in_doubt() || self.has_better_than(target, &address)
+            })
         };
         self.list.iter().any(has_some)
     }

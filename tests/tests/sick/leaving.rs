@@ -1,12 +1,13 @@
 //! Clients that stay connected follow the servers, and do not hold up a stop.
 
-use bindproxy_tests::ber;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::Configuration;
-use bindproxy_tests::request::{self, Scope};
-use bindproxy_tests::slapd::{PEOPLE, Settings, Slapd};
+use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, PEOPLE, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{ber, crowd};
 
+use crate::harmless::during_checks;
 use crate::line::State;
 use crate::server::{RIGHT, Server, slapd};
 use crate::site::{BRISK, Site};
@@ -21,11 +22,12 @@ fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
 }
 
 #[test]
-fn a_pool_is_cut_off_from_a_frozen_server_although_there_is_no_other() {
+fn a_pool_is_cut_off_from_a_frozen_server_beside_a_healthy_one() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
-        let (Some(server), dn) = (slapd(Settings::default()), Slapd::dn("service")) else { return };
-        let policy = format!("{BRISK}, sharing: {{{sharing}}}");
+        let (Some(server), Some(other)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+        let (dn, policy) = (Slapd::dn("service"), format!("{BRISK}, sharing: {{{sharing}}}"));
         let proxy = Configuration::in_front_of(&server.endpoint())
+            .upstream("other", &other.endpoint(), "priority: 1")
             .section("upstreamPolicy", &policy)
             .argument("--workers=2")
             .start();
@@ -40,6 +42,41 @@ fn a_pool_is_cut_off_from_a_frozen_server_although_there_is_no_other() {
         assert_eq!(codes_to_end(waiting), [(2, 52), (0, 52)], "{sharing}");
         assert_eq!(codes_to_end(idle), [(0, 52)], "{sharing}");
     }
+}
+
+#[test]
+fn a_pool_outlasts_a_long_pause_of_the_only_server() {
+    for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
+        let (Some(server), Some(clock)) = (slapd(Settings::default()), slapd(Settings::default())) else { return };
+        let policy = format!("{BRISK}, sharing: {{{sharing}}}");
+        let [proxy, _ticking] = [&server, &clock]
+            .map(|it| Configuration::in_front_of(&it.endpoint()).section("upstreamPolicy", &policy).start());
+        let mut pool = [(); 3].map(|()| crowd::log_in(&proxy.endpoint(), ADMIN, ADMIN_PASSWORD));
+        let ([reading, writing, idle], dn) = (&mut pool, Slapd::dn("service"));
+        server.process().freeze();
+        reading.send(&request::message(2, &request::search(&dn, Scope::Base, &request::present("title"), &[], 0)));
+        writing.send(&request::message(2, &request::modify(&dn, &[(Change::Replace, "sn", &[b"written"])])));
+        proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
+        during_checks(&clock, || {});
+        server.process().thaw();
+        assert_eq!([reading.frame().code(), writing.frame().code()], [0; 2], "{sharing}");
+        assert_eq!(idle.who_am_i(), format!("dn:{ADMIN}"), "{sharing}");
+    }
+}
+
+#[test]
+fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_does() {
+    let (Some(first), Some(second)) = (Server::slapd(), Server::slapd()) else { return };
+    let mut servers = [first, second];
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let (proxy, dn) = (site.by_upstreams().start(), Slapd::dn("service"));
+    let mut pool = [(); 8].map(|()| crowd::log_in(&proxy.endpoint(), &dn, RIGHT));
+    let Server::Slapd(first) = &site.servers[0] else { return };
+    site.lines[0].set(State::Full);
+    // The third test comes 5 s after the clients would have been sent away.
+    wait::until_true("three tests of an open connection", PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
+    assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]), 0.0);
+    assert!(pool.iter_mut().all(|client| client.who_am_i() == format!("dn:{dn}")));
 }
 
 #[test]

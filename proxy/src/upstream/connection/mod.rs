@@ -227,14 +227,18 @@ impl UpstreamConnection {
 
     /// Finds out whether the connection still leads to the directory. Any result proves that.
     pub(super) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
-        let request = build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0);
         let rest = self.idle_for(self.clock.now());
-        let probed = self.search(&request, OWN_MESSAGE_ID, limit, |_| {}).await.map(drop);
+        let probed = self.read_root(limit).await.map(drop);
         match probed {
             Ok(()) => self.address.safe_rest.lock().survived(rest),
             Err(_) => *self.address.safe_rest.lock() = SafeRest::default(),
         }
         probed
+    }
+
+    /// Reads the rootDSE without any attribute, and returns the result code if it is readable.
+    pub(super) async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
+        self.search(&build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0), OWN_MESSAGE_ID, limit, |_| {}).await
     }
 
     /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer

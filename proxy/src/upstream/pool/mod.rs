@@ -25,6 +25,7 @@ use super::connection::connect::Dialer;
 use super::select::affinity::NameHash;
 use super::server::address_health::{Advice, Failure as AddressFailure};
 use super::server::session_slots::{HeldByClients, SlotKind};
+use super::server::sickness::is_server_fault;
 use super::server::{Target, TargetState};
 use super::targets::{Targets, Tier};
 use crate::codec::bind::Bind;
@@ -189,6 +190,20 @@ impl Pool {
     #[must_use]
     pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
         self.targets.borrow().advice(own.address(), own.connection.opened, self.now())
+    }
+
+    /// Tests a session's idle connection if its server fails the health checks, and a test is due. Returns false if the
+    /// connection is lost.
+    pub async fn test_if_due(&self, own: &mut ExclusiveConnection) -> bool {
+        let targets = self.targets();
+        if !targets.begin_test(own.target(), own.address(), self.now()) {
+            return true;
+        }
+        let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
+        if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
+            own.target().update(own.address(), |health| health.passed_test(self.now()));
+        }
+        result.is_ok()
     }
 
     /// Lends an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and

@@ -67,6 +67,9 @@ struct Failing {
     count: u32,
     last: Failure,
     is_down: bool,
+    /// When an open connection was last tested, and when one last passed the test.
+    tested: Option<ProcessTick>,
+    passed: Option<ProcessTick>,
 }
 
 #[derive(Debug)]
@@ -172,8 +175,10 @@ impl AddressHealth {
     }
 
     pub fn failed(&mut self, last: Failure, policy: &HealthCheck, now: ProcessTick) {
-        let (since, count) = self.failing.map_or((now, 1), |failing| (failing.since, failing.count.saturating_add(1)));
-        self.failing = Some(Failing { since, count, last, is_down: count >= policy.failure_threshold });
+        let first = Failing { since: now, count: 0, last, is_down: false, tested: None, passed: None };
+        let failing = self.failing.unwrap_or(first);
+        let count = failing.count.saturating_add(1);
+        self.failing = Some(Failing { count, last, is_down: count >= policy.failure_threshold, ..failing });
         // It may come back with another database.
         self.logins_without_base = Logins::None;
     }
@@ -269,23 +274,42 @@ impl AddressHealth {
         self.unfounded.get_or_insert_default().append(all);
     }
 
-    /// A login cannot move without its password, so a client is sent away only where that helps it.
+    /// Returns true if the caller should now test an open connection, and report to [`Self::passed_test`].
+    ///
+    /// A server at its limit of connections fails every check, but serves the clients that it has. Only one of their
+    /// connections can show that, and the first test comes early enough to decide whether they are sent away.
+    pub fn begin_test(&mut self, policy: &HealthCheck, now: ProcessTick) -> bool {
+        let is_due = |it: &&mut Failing| {
+            it.last != Failure::Tls && now.since(it.tested.unwrap_or(it.since)) >= patience(policy) / 2
+        };
+        self.failing.as_mut().filter(is_due).map(|failing| failing.tested = Some(now)).is_some()
+    }
+
+    pub fn passed_test(&mut self, now: ProcessTick) {
+        if let Some(failing) = &mut self.failing {
+            failing.passed = Some(now);
+        }
+    }
+
+    /// A login cannot move without its password, so a client is sent away only if another server would serve it now.
+    /// Otherwise it waits, as it would without the proxy; TCP ends the connection to a host that is gone.
     #[must_use]
     pub fn advice(
         &self,
         Situation { opened, last_heard, is_another_well, now }: Situation,
         policy: &HealthCheck,
     ) -> Advice {
-        let patience = policy.interval_seconds.duration() * policy.failure_threshold.saturating_sub(1).max(1);
-        let is_silent = now.since(last_heard) >= patience;
-        if let Some(failing) = self.failing.filter(|it| it.is_down && now.since(it.since) >= patience) {
-            return match (is_silent, is_another_well) {
-                (true, _) if is_another_well || failing.last == Failure::Timeout => Advice::CutOff,
-                (false, true) => Advice::Leave,
-                (_, _) => Advice::Stay,
-            };
+        if !is_another_well {
+            return Advice::Stay;
         }
-        let Some((sickness, seen)) = self.diagnosed.zip(self.seen.as_ref()).filter(|_| is_another_well) else {
+        let patience = patience(policy);
+        let is_silent = now.since(last_heard) >= patience;
+        if let Some(failing) = self.failing.filter(|it| it.is_down && now.since(it.since) >= patience)
+            && failing.passed.is_none_or(|passed| now.since(passed) > patience)
+        {
+            return if is_silent { Advice::CutOff } else { Advice::Leave };
+        }
+        let Some((sickness, seen)) = self.diagnosed.zip(self.seen.as_ref()) else {
             return Advice::Stay;
         };
         match sickness {
@@ -302,6 +326,11 @@ impl AddressHealth {
             | Sickness::Distrusted => Advice::Stay,
         }
     }
+}
+
+/// The time from the first failed check to the one that makes a server count as down.
+fn patience(policy: &HealthCheck) -> Duration {
+    policy.interval_seconds.duration() * policy.failure_threshold.saturating_sub(1).max(1)
 }
 
 #[cfg(test)]
@@ -378,17 +407,30 @@ mod tests {
         assert!(health.is_well());
     }
 
+    fn down(failure: Failure) -> AddressHealth {
+        let mut health = AddressHealth::default();
+        (0..3).for_each(|_| health.failed(failure, &HealthCheck::default(), ProcessTick(20_000)));
+        health
+    }
+
     #[test]
-    fn requests_are_cut_off_only_at_a_server_from_which_no_client_hears() {
-        let down = |failure| {
-            let mut health = AddressHealth::default();
-            (0..3).for_each(|_| health.failed(failure, &HealthCheck::default(), ProcessTick(20_000)));
-            health
-        };
+    fn requests_are_cut_off_only_at_a_silent_server_beside_a_healthy_one() {
         let (frozen, full) = (down(Failure::Timeout), down(Failure::Other));
-        assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, false, now)), [Stay, CutOff]);
+        assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, true, now)), [Stay, CutOff]);
+        assert_eq!(advice(&frozen, 0, 0, false, 600_000), Stay);
         assert_eq!([false, true].map(|other| advice(&frozen, 0, 25_000, other, 30_000)), [Stay, Leave]);
         assert_eq!([false, true].map(|other| advice(&full, 0, 0, other, 30_000)), [Stay, CutOff]);
+    }
+
+    #[test]
+    fn clients_stay_at_a_server_that_is_down_while_its_open_connections_pass_their_tests() {
+        let (mut full, policy) = (down(Failure::Timeout), HealthCheck::default());
+        let begun = [24_999, 25_000, 25_001, 30_000].map(|now| full.begin_test(&policy, ProcessTick(now)));
+        assert_eq!(begun, [false, true, false, true]);
+        full.passed_test(ProcessTick(30_000));
+        full.failed(Failure::Timeout, &policy, ProcessTick(31_000));
+        assert_eq!([40_000, 40_001].map(|now| advice(&full, 0, 30_000, true, now)), [Stay, CutOff]);
+        assert!(!down(Failure::Tls).begin_test(&policy, ProcessTick(25_000)), "its certificate is not trusted");
     }
 
     #[test]
