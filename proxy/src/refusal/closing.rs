@@ -95,6 +95,8 @@ closings! {
         "the directory did not finish an answer; see its log";
     ServerOutOfUse: UpstreamLost, Some((code::UNAVAILABLE, "the directory server is out of use; connect again")),
         "its directory server is down or sick; `bindproxy status` says why";
+    FailBack: UpstreamLost, Some((code::UNAVAILABLE, "a server that takes writes is available again; connect again")),
+        "a standby has refused its write, and a server with a better priority is back";
     RelayIdle: Idle, None,
         "it was idle for the idleTimeoutSeconds of its relay";
     NoRelayTarget: UpstreamLost, None,

@@ -17,7 +17,10 @@ impl Session {
         match self.advice() {
             Advice::CutOff => return self.lose_upstream("the directory server answers nothing"),
             Advice::Leave => {}
-            Advice::Stay if is_free && self.has_better_server() => {}
+            Advice::Stay if is_free && self.has_own_connection() && self.has_better_server() => {}
+            Advice::Stay if self.is_due_to_fail_back(self.worker.now()) && !is_free => {
+                return Flow::Dismiss(Closing::FailBack.into());
+            }
             Advice::Stay => return Flow::Continue,
         }
         if matches!(self.phase(), Phase::Working | Phase::Stalled) {
@@ -48,15 +51,15 @@ impl Session {
         }
     }
 
+    fn has_own_connection(&self) -> bool {
+        matches!(self.attached, Some(Attachment::Own(..)))
+    }
+
     /// A shared connection is its group's concern.
     pub(super) fn advice(&self) -> Advice {
         match &self.attached {
             Some(Attachment::Own(own, _)) => self.worker.pool.advice(own),
             Some(Attachment::Shared(_)) | None => Advice::Stay,
         }
-    }
-
-    fn has_better_server(&self) -> bool {
-        matches!(&self.attached, Some(Attachment::Own(own, _)) if self.worker.pool.has_better_than(own))
     }
 }

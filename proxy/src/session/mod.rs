@@ -15,6 +15,7 @@ mod client_side;
 pub mod close;
 mod decide;
 mod dedicated;
+mod fail_back;
 mod follow_server;
 pub mod forward_bind;
 mod large_request;

@@ -123,6 +123,7 @@ impl Session {
             attached.target().metrics.answered(kind, result, taken, count);
             if let Some(code @ 1..) = code {
                 attached.target().request_answered(attached.address(), code);
+                self.note_failed_request(request, code);
             }
         }
         let result = code.map_or(RequestResult::Other, RequestResult::from_code);

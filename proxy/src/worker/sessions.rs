@@ -92,6 +92,8 @@ pub struct SessionHandle {
     idle_limit: Cell<Option<Duration>>,
     phase: Cell<Phase>,
     has_own_connection: Cell<bool>,
+    /// Set while the session waits for a moment to leave a standby that has refused its write.
+    failing_back_since: Cell<Option<ProcessTick>>,
     oldest_extended: Cell<Option<ProcessTick>>,
     /// Deadline for the rest of a request that has arrived in part.
     rest_due: Cell<Option<ProcessTick>>,
@@ -118,6 +120,19 @@ impl SessionHandle {
     /// Records whether closing the session would free an upstream connection.
     pub fn note_own_connection(&self, has_one: bool) {
         self.has_own_connection.set(has_one);
+    }
+
+    /// Asks for [`Command::FollowServer`] at every sweep, until [`Self::stop_failing_back`].
+    pub fn start_failing_back(&self, now: ProcessTick) {
+        self.failing_back_since.set(self.failing_back_since.get().or(Some(now)));
+    }
+
+    pub fn stop_failing_back(&self) {
+        self.failing_back_since.set(None);
+    }
+
+    pub fn failing_back_since(&self) -> Option<ProcessTick> {
+        self.failing_back_since.get()
     }
 
     /// Records the session's phase before it sleeps, and how to wake it.
@@ -174,6 +189,7 @@ impl SessionTable {
             idle_limit: Cell::new(None),
             phase: Cell::new(Phase::Idle),
             has_own_connection: Cell::new(false),
+            failing_back_since: Cell::new(None),
             oldest_extended: Cell::new(None),
             rest_due: Cell::new(None),
             command: Cell::new(None),
@@ -218,7 +234,8 @@ impl SessionTable {
             } else {
                 None
             };
-            let may_move = limits.has_connections_to_move && session.has_own_connection.get();
+            let may_move = limits.has_connections_to_move && session.has_own_connection.get()
+                || session.failing_back_since.get().is_some();
             if let Some(command) = command.or(session.command.get()).or(may_move.then_some(Command::FollowServer)) {
                 session.tell(command);
             }

@@ -7,6 +7,7 @@ mod binds;
 mod certificate;
 mod clients;
 mod empty;
+mod fail_back;
 mod harmless;
 mod leaving;
 mod line;

@@ -1,0 +1,51 @@
+//! Brings a writer back from a read-only standby.
+//!
+//! An application that opens its pool while the primary pauses lands at the standby, and a logged-in client cannot be
+//! moved. It would get a referral for every write until it reconnects, which a pool may not do for days.
+
+use std::time::Duration;
+
+use bindproxy_core::time::ProcessTick;
+
+use super::Session;
+use crate::codec::{code, op};
+use crate::worker::sessions::Phase;
+
+/// A client that follows the referral fails the write if its first connection ends meanwhile.
+const IDLE_BEFORE_CLOSE: Duration = Duration::from_secs(1);
+/// A client that never pauses for so long is disconnected between two requests after this time.
+const MAX_WAIT_FOR_IDLE: Duration = Duration::from_secs(30);
+
+impl Session {
+    /// Notes the result of a request that has not succeeded.
+    pub(super) fn note_failed_request(&self, request: u8, result: u32) {
+        // Of the extended operations, those that a standby refuses are password changes and transactions.
+        let is_write = matches!(
+            request,
+            op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST
+        );
+        if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.has_better_server() {
+            self.handle.start_failing_back(self.worker.now());
+        }
+    }
+
+    /// Returns true if the client should be disconnected now, so that its next connection goes to the better server.
+    pub(super) fn is_due_to_fail_back(&self, now: ProcessTick) -> bool {
+        let Some(since) = self.handle.failing_back_since() else { return false };
+        if !self.has_better_server() {
+            self.handle.stop_failing_back();
+            return false;
+        }
+        let is_idle = matches!(self.phase(), Phase::Idle | Phase::IdleAttached | Phase::Continuing);
+        let has_paused = self.handle.quiet_for(now).min(now.since(since)) >= IDLE_BEFORE_CLOSE;
+        is_idle && !self.paging.is_open() && (has_paused || now.since(since) >= MAX_WAIT_FOR_IDLE)
+    }
+
+    /// Returns true if a new connection would go to a better server than that of the session's connection.
+    pub(super) fn has_better_server(&self) -> bool {
+        self.attached.as_ref().is_some_and(|attached| {
+            self.worker
+                .with_settings(|settings| settings.targets.has_better_than(attached.target(), attached.address()))
+        })
+    }
+}
