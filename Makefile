@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick ordinary sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -101,6 +101,13 @@ sick: ## one of two or three real servers gets sick, and all clients must be ser
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
 	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
+
+ordinary: ## real servers pause and restart, and what succeeds directly must succeed through the proxy (MINUTES=5, SEED=7)
+	@.ci/need cargo cc
+	@.ci/packages $(ALL_PACKAGES)
+	@cargo build --locked --package bindproxy --bins
+	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
+	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture ordinary::
 
 sick-table: ## the seconds until clients are served again, for each way to fail, beside haproxy
 	@.ci/need cargo cc

@@ -16,8 +16,8 @@ use crate::server::{PERSONS, RIGHT, accounts};
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// A client that waits longer is not served. The proxy may take 3 s to find a server.
-const SLOW: Duration = Duration::from_millis(3_800);
-const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
+pub(crate) const SLOW: Duration = Duration::from_millis(3_800);
+pub(crate) const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Habit {

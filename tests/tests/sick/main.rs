@@ -1,4 +1,5 @@
-//! While one server is well, every client is served again within 30 s, however the others fail.
+//! While one server is well, every client is served again within 30 s, however the others fail. And failover makes no
+//! request fail that succeeds directly.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 
@@ -11,6 +12,7 @@ mod fail_back;
 mod harmless;
 mod leaving;
 mod line;
+mod ordinary;
 mod password_change;
 mod pauses;
 mod seeded;

@@ -52,7 +52,7 @@ fn directory_server_389() {
     promise_holds("directory_server_389", &[5], 2, Server::server_389);
 }
 
-fn asked(variable: &str) -> Option<u64> {
+pub(crate) fn asked(variable: &str) -> Option<u64> {
     let name = format!("BINDPROXY_SICK_{variable}");
     let text = std::env::var(&name).ok().filter(|text| !text.is_empty())?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))

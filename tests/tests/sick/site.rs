@@ -68,16 +68,21 @@ impl<'a> Site<'a> {
         self.servers[0].ldaps().server_name
     }
 
+    /// Returns where clients and the proxy reach each server.
+    pub(crate) fn endpoints(&self) -> Vec<Endpoint> {
+        let endpoint = |line: &Line| match &self.ca_file {
+            Some(file) => {
+                Endpoint { server_name: self.server_name(), ..line.endpoint().secured(Security::Ldaps, file) }
+            }
+            None => line.endpoint(),
+        };
+        self.lines.iter().map(endpoint).collect()
+    }
+
     /// Returns a configuration with an upstream for each server, the first being the best.
     pub(crate) fn by_upstreams(&self) -> Configuration {
-        self.lines.iter().enumerate().fold(Configuration::default(), |all, (number, line)| {
-            let endpoint = match &self.ca_file {
-                Some(file) => {
-                    Endpoint { server_name: self.server_name(), ..line.endpoint().secured(Security::Ldaps, file) }
-                }
-                None => line.endpoint(),
-            };
-            all.upstream(&format!("ldap{number}"), &endpoint, &format!("priority: {number}"))
+        self.endpoints().iter().enumerate().fold(Configuration::default(), |all, (number, endpoint)| {
+            all.upstream(&format!("ldap{number}"), endpoint, &format!("priority: {number}"))
         })
     }
 

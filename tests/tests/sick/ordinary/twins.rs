@@ -1,0 +1,143 @@
+//! Pairs of clients that do the same work at the same moment: one directly, and one through the proxy.
+
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use bindproxy_tests::ldap::{Connection, Endpoint, Frame};
+use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::slapd::{PEOPLE, Slapd};
+use bindproxy_tests::wait::Stopwatch;
+
+use crate::clients::PAGED_RESULTS;
+use crate::server::RIGHT;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Habit {
+    /// A new connection for each login.
+    Login,
+    /// Stays logged in, and searches.
+    Pool,
+    Writer,
+    Pages,
+}
+
+/// Why a piece of work has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    Code(u32),
+    Disconnected,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Outcome {
+    pub(super) result: Result<(), Fault>,
+    /// By the clock of the day.
+    pub(super) ended: Duration,
+    /// How long the new login took, if the client had lost the one that it had.
+    pub(super) new_login: Option<Duration>,
+}
+
+/// One piece of work of a pair.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Round {
+    pub(super) habit: Habit,
+    pub(super) began: Duration,
+    pub(super) direct: Outcome,
+    pub(super) proxied: Outcome,
+}
+
+pub(super) struct Twins {
+    habit: Habit,
+    direct: Client,
+    proxied: Client,
+}
+
+struct Client {
+    /// It takes the next one if it cannot connect.
+    servers: Vec<Endpoint>,
+    dn: String,
+    connection: Option<Connection>,
+}
+
+impl Twins {
+    pub(super) fn new(habit: Habit, servers: &[Endpoint], proxy: &Endpoint) -> Self {
+        let client = |servers, uid| Client { servers, dn: Slapd::dn(uid), connection: None };
+        Self { habit, direct: client(servers.to_vec(), "person-0"), proxied: client(vec![proxy.clone()], "person-1") }
+    }
+
+    pub(super) fn round(&mut self, clock: &Stopwatch) -> Round {
+        let (habit, began) = (self.habit, clock.elapsed());
+        thread::scope(|scope| {
+            let direct = scope.spawn(|| self.direct.work(habit, clock));
+            let proxied = self.proxied.work(habit, clock);
+            Round { habit, began, direct: direct.join().unwrap(), proxied }
+        })
+    }
+
+    pub(super) fn pause(&self) {
+        // A writer that never rests for a second is brought back to the primary only after 30 s.
+        sleep(Duration::from_millis(if self.habit == Habit::Writer { 2_500 } else { 300 }));
+    }
+}
+
+impl Client {
+    /// Like a connection pool, it repeats its work once on a new connection if the old one has ended.
+    fn work(&mut self, habit: Habit, clock: &Stopwatch) -> Outcome {
+        let was_connected = self.connection.is_some();
+        let (mut result, mut new_login) =
+            (if was_connected { self.request(habit) } else { Err(Fault::Disconnected) }, None);
+        if result == Err(Fault::Disconnected) {
+            let login = Stopwatch::start();
+            result = self.log_in();
+            new_login = was_connected.then(|| login.elapsed());
+            result = result.and_then(|()| self.request(habit));
+        }
+        if habit == Habit::Login || result == Err(Fault::Disconnected) {
+            self.connection = None;
+        }
+        Outcome { result, ended: clock.elapsed(), new_login }
+    }
+
+    fn log_in(&mut self) -> Result<(), Fault> {
+        self.connection = self.servers.iter().find_map(|server| server.try_connect().ok());
+        let logged_in = self.call(&request::bind(&self.dn, RIGHT), &[]);
+        logged_in.map(drop).inspect_err(|_| self.connection = None)
+    }
+
+    fn request(&mut self, habit: Habit) -> Result<(), Fault> {
+        let people = request::search(PEOPLE, Scope::Subtree, &request::present("sn"), &["sn"], 0);
+        match habit {
+            Habit::Login => Ok(()),
+            Habit::Pool => self.call(&people, &[]).map(drop),
+            Habit::Writer => self.call(&request::modify(&self.dn, &[(Change::Replace, "sn", &[b"y"])]), &[]).map(drop),
+            Habit::Pages => {
+                let mut cookie = Vec::new();
+                loop {
+                    let done = self.call(&people, &[request::page(6, &cookie)])?;
+                    cookie = done.control(PAGED_RESULTS).map(|value| request::cookie(&value)).unwrap_or_default();
+                    if cookie.is_empty() {
+                        return Ok(());
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the final answer if it is a success.
+    fn call(&mut self, operation: &[u8], controls: &[Vec<u8>]) -> Result<Frame, Fault> {
+        let connection = self.connection.as_mut().ok_or(Fault::Disconnected)?;
+        connection.set_patience(Duration::from_secs(120));
+        let message_id = connection.next_id();
+        connection
+            .try_send(&request::message_with(message_id, operation, controls))
+            .map_err(|_| Fault::Disconnected)?;
+        loop {
+            let frame = connection.try_frame().ok().flatten().filter(|frame| frame.message_id() == message_id);
+            match frame.ok_or(Fault::Disconnected)? {
+                frame if !frame.is_final() => {}
+                frame if frame.code() == 0 => return Ok(frame),
+                frame => return Err(Fault::Code(frame.code())),
+            }
+        }
+    }
+}
