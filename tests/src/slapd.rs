@@ -58,6 +58,8 @@ pub struct Settings {
     pub checks_codes: bool,
     /// Copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
+    /// `sync_use_subentry`: keeps the `contextCSN` of that copy in `cn=ldapsync`.
+    pub has_sync_subentry: bool,
     /// `updateref`: answers a write with a referral to that provider.
     pub refers_writes: bool,
     /// `ppolicy_forward_updates`: only that provider writes the failed binds.
@@ -344,6 +346,7 @@ fn configuration(directory: &Path, settings: &Settings) -> String {
     let certificates = if settings.demands_certificates { "demand" } else { "try" };
     let sync_module = if settings.provides_sync { "moduleload syncprov" } else { "" };
     let sync = if settings.provides_sync { "overlay syncprov" } else { "" };
+    let sync_subentry = if settings.has_sync_subentry { "sync_use_subentry true" } else { "" };
     let sort_module = if settings.sorts { "moduleload sssvlv" } else { "" };
     let sort = if settings.sorts { "overlay sssvlv" } else { "" };
     let code_module = if settings.checks_codes { "moduleload otp" } else { "" };
@@ -412,6 +415,7 @@ rootpw {ADMIN_PASSWORD}
 directory {directory}/db
 maxsize 268435456
 dbnosync
+{sync_subentry}
 index objectClass,uid eq
 {disabled}
 access to attrs=userPassword by self write by anonymous auth by * none

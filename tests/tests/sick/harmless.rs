@@ -72,6 +72,26 @@ fn access_rules_may_be_tightened_one_server_at_a_time() {
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &[]), 0.0);
 }
 
+#[test]
+fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
+    let Some(provider) = slapd(Settings { provides_sync: true, ..Settings::default() }) else { return };
+    // The first write gives a provider its contextCSN.
+    let dn = provider.add_user("late", RIGHT);
+    let replica = Settings { follows: Some(provider.endpoint()), ..Settings::default() };
+    let hides = with_rule("to attrs=contextCSN by * none\naccess to * by * read").access;
+    for settings in [Settings { has_sync_subentry: true, ..replica.clone() }, Settings { access: hides, ..replica }] {
+        let replica = Slapd::start(&settings).unwrap();
+        wait::until_true("the copy", PATIENCE, || login(&replica.endpoint(), &dn, RIGHT) == 0);
+        // It writes its contextCSN when the first copy is complete, and begins the second after that.
+        let copies = || provider.logged("SRCH attr=* +");
+        let before = copies();
+        wait::until_true("the next copy", PATIENCE, || copies() > before);
+        let proxy = two(&replica.endpoint(), &provider).start();
+        during_checks(&replica, || {});
+        assert!(!is_sick(&proxy), "{}", proxy.log());
+    }
+}
+
 /// Holds the searches for `jpegPhoto` back.
 #[derive(Default)]
 struct SlowSearch(AtomicBool);

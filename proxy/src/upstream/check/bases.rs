@@ -6,7 +6,7 @@ use bindproxy_core::account::survey;
 
 use super::MESSAGE_ID;
 use super::trial_bind::{TrialBind, is_within};
-use crate::codec::search::Entry;
+use crate::codec::search::{Entry, Filter, Search};
 use crate::codec::{build, code};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::reader::{CheckLogin, Reader};
@@ -20,6 +20,8 @@ pub(super) struct Inspection<'a> {
     pub(super) root: Option<&'a Entry>,
     pub(super) reader: Option<&'a Reader>,
     pub(super) trial: Option<TrialBind>,
+    /// True if a base entry without a `contextCSN` would count against the server.
+    pub(super) expects_csn: bool,
     /// For each request.
     pub(super) limit: Duration,
 }
@@ -96,10 +98,31 @@ impl Inspection<'_> {
         let mut answers = Vec::new();
         for base in bases {
             if connection.is_in_step() {
-                answers.push((base.to_lowercase(), self.read(connection, base).await));
+                let answer = match self.read(connection, base).await {
+                    BaseAnswer::Entry if self.expects_csn => self.look_for_csn(connection, base).await,
+                    answer => answer,
+                };
+                answers.push((base.to_lowercase(), answer));
             }
         }
         answers
+    }
+
+    /// A complete replica may keep its `contextCSN` in a subentry (`sync_use_subentry`), or hide it.
+    async fn look_for_csn(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {
+        if self.read(connection, &format!("cn=ldapsync,{base}")).await == BaseAnswer::Synchronized {
+            return BaseAnswer::Synchronized;
+        }
+        let Ok(filter) = Filter::parse("(!(contextCSN=*))") else { return BaseAnswer::Entry };
+        // For an attribute that the client may not search, the filter is undefined, and so is its negation.
+        let request = build::search(MESSAGE_ID, Search { filter, ..Search::of_entry(base, &["1.1"]) }, 0);
+        let mut answer = BaseAnswer::Entry;
+        if connection.is_in_step() {
+            let lacks_csn =
+                connection.search(&request, MESSAGE_ID, self.limit, |_| answer = BaseAnswer::Unsynchronized);
+            lacks_csn.await.ok();
+        }
+        answer
     }
 
     async fn read(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {

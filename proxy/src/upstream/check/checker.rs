@@ -127,8 +127,14 @@ impl Round {
         {
             kept = None;
         }
-        let trial = TrialBind::due(&address, &views(self.targets.iter()));
-        let inspection = Inspection { root: root.as_ref(), reader: self.targets.reader.as_deref(), trial, limit };
+        let views = views(self.targets.iter());
+        let inspection = Inspection {
+            root: root.as_ref(),
+            reader: self.targets.reader.as_deref(),
+            trial: TrialBind::due(&address, &views),
+            expects_csn: views.iter().any(|(_, view)| view.shows_replication()),
+            limit,
+        };
         let view = inspection.view(connection, &mut kept).await;
         self.kept.lock().extend(kept);
         target.update(&address, |health| {

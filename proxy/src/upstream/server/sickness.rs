@@ -30,6 +30,9 @@ pub enum Sickness {
 pub enum BaseAnswer {
     /// The entry with a `contextCSN`, which an OpenLDAP replica gets when its first copy is complete.
     Synchronized,
+    /// The entry, which is known to have no `contextCSN`.
+    Unsynchronized,
+    /// The entry, which may have a `contextCSN` that is hidden or that nobody has looked for.
     Entry,
     /// The server has the entry, and may not show it.
     Forbidden,
@@ -106,7 +109,7 @@ impl BaseAnswer {
     fn fill(self) -> Option<u8> {
         match self {
             Self::Missing => Some(0),
-            Self::Entry | Self::Forbidden => Some(1),
+            Self::Unsynchronized | Self::Entry | Self::Forbidden => Some(1),
             Self::Synchronized => Some(2),
             Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered | Self::Unknown => None,
         }
@@ -171,7 +174,14 @@ impl View {
         let mut answers = self.as_reader().unwrap_or(&self.anonymous).iter();
         self.is_unsynchronized
             || self.reader == ReaderView::Missing
-            || answers.any(|(_, it)| matches!(it, BaseAnswer::Missing | BaseAnswer::Entry))
+            || answers.any(|(_, it)| matches!(it, BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry))
+    }
+
+    /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
+    #[must_use]
+    pub fn shows_replication(&self) -> bool {
+        let mut answers = self.as_reader().into_iter().flatten().chain(&self.anonymous);
+        answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }
 
     #[must_use]
@@ -199,8 +209,10 @@ fn sickness_of_bases<'a>(own: &Bases, others: impl Iterator<Item = &'a Bases> + 
             BaseAnswer::Dropped => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Disconnects),
             BaseAnswer::Unanswered => is_needed.then_some(Sickness::BaseUnanswered),
             BaseAnswer::Missing => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Empty),
-            BaseAnswer::Entry => elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete),
-            BaseAnswer::Synchronized | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
+            BaseAnswer::Unsynchronized => {
+                elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete)
+            }
+            BaseAnswer::Synchronized | BaseAnswer::Entry | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
         }
     })
 }
@@ -243,9 +255,7 @@ impl fmt::Display for Sickness {
             Self::Empty => {
                 write!(f, "it denies the base entry or the reading account that another server has; {SAME_RULES}")
             }
-            Self::Incomplete => {
-                write!(f, "its base entry lacks the contextCSN that another server shows; {SAME_RULES}")
-            }
+            Self::Incomplete => f.write_str("its base entry lacks the contextCSN that another server shows"),
             Self::BindsFail(code) => write!(f, "binds are answered with result {code}"),
             Self::BindsUnanswered => f.write_str("binds get no answer"),
             Self::Disconnects => f.write_str("it closes the connection instead of answering"),
@@ -256,7 +266,9 @@ impl fmt::Display for Sickness {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::BaseAnswer::{Dropped, Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown};
+    use super::BaseAnswer::{
+        Dropped, Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown, Unsynchronized,
+    };
     use super::Sickness::{BaseFails, BaseUnanswered, Empty, Incomplete};
     use super::*;
 
@@ -270,7 +282,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_server_is_judged_beside_another() {
-        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 18] = [
+        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 19] = [
             (&[Dropped], &[Entry], Some(Sickness::Disconnects)),
             (&[Dropped], &[Dropped], None),
             (&[Errs(1)], &[Entry], Some(BaseFails(1))),
@@ -279,7 +291,8 @@ pub(super) mod tests {
             (&[Missing], &[Forbidden], Some(Empty)),
             (&[Missing], &[Missing], None),
             (&[Missing], &[Unknown], None),
-            (&[Entry], &[Synchronized], Some(Incomplete)),
+            (&[Unsynchronized], &[Synchronized], Some(Incomplete)),
+            (&[Entry], &[Synchronized], None),
             (&[Forbidden], &[Synchronized], None),
             (&[Unknown], &[Synchronized], None),
             (&[Fails(10)], &[], Some(BaseFails(10))),
@@ -309,8 +322,8 @@ pub(super) mod tests {
         let reading = |answer| View { reader: ReaderView::LoggedIn(bases(&[answer])), ..view(&[Missing]) };
         let lacking = View { reader: ReaderView::Missing, ..view(&[Entry]) };
         assert_eq!(view(&[Missing]).sickness(&[&reading(Entry)]), None);
-        assert_eq!(reading(Entry).sickness(&[&view(&[Synchronized])]), None);
-        assert_eq!(reading(Entry).sickness(&[&reading(Synchronized)]), Some(Incomplete));
+        assert_eq!(reading(Unsynchronized).sickness(&[&view(&[Synchronized])]), None);
+        assert_eq!(reading(Unsynchronized).sickness(&[&reading(Synchronized)]), Some(Incomplete));
         assert_eq!(lacking.sickness(&[&reading(Missing)]), Some(Empty));
         assert_eq!(lacking.sickness(&[&lacking]), None);
         assert!(reading(Missing).has_more_than(&lacking));
