@@ -8,7 +8,11 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::Session;
+use super::state::Login;
+use crate::codec::bind::Bind;
 use crate::codec::{code, op};
+use crate::upstream::attachment::Attachment;
+use crate::upstream::server::Target;
 use crate::worker::sessions::Phase;
 
 /// A client that follows the referral fails the write if its first connection ends meanwhile.
@@ -24,7 +28,11 @@ impl Session {
             request,
             op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST
         );
-        if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.has_better_server() {
+        let invites = |(name, standby)| self.worker.pool.invite_writer(name, standby);
+        if is_write
+            && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM)
+            && (self.has_better_server() || self.writer().is_some_and(invites))
+        {
             self.handle.start_failing_back(self.worker.now());
         }
     }
@@ -32,13 +40,38 @@ impl Session {
     /// Returns true if the client should be disconnected now, so that its next connection goes to the better server.
     pub(super) fn is_due_to_fail_back(&self, now: ProcessTick) -> bool {
         let Some(since) = self.handle.failing_back_since() else { return false };
-        if !self.has_better_server() {
+        let is_invited = |(name, standby)| self.worker.pool.has_invited(name, standby);
+        if !self.has_better_server() && !self.writer().is_some_and(is_invited) {
             self.handle.stop_failing_back();
             return false;
         }
         let is_idle = matches!(self.phase(), Phase::Idle | Phase::IdleAttached | Phase::Continuing);
         let has_paused = self.handle.quiet_for(now).min(now.since(since)) >= IDLE_BEFORE_CLOSE;
         is_idle && !self.paging.is_open() && (has_paused || now.since(since) >= MAX_WAIT_FOR_IDLE)
+    }
+
+    /// Attaches a connection to a primary that looks empty, if this bind is to find out whether it is.
+    pub(super) async fn attach_for_retrial(&mut self, bind: &Bind) -> bool {
+        if !self.may_be_retrial() {
+            return false;
+        }
+        let Some(own) = self.worker.pool.checkout_for_retrial(bind).await else { return false };
+        self.account_for_requests();
+        self.login = Login::Anonymous;
+        self.detach();
+        self.attached = Some(Attachment::Own(own, None));
+        true
+    }
+
+    /// A client with one connection for its whole life cannot change servers at a bind.
+    fn may_be_retrial(&self) -> bool {
+        self.dedicated.is_none()
+    }
+
+    /// Returns the name and the server of a client whose next login could be a retrial.
+    fn writer(&self) -> Option<(&[u8], &Target)> {
+        let Login::Bound(name) = &self.login else { return None };
+        Some((name, self.attached.as_ref().filter(|_| self.may_be_retrial())?.target()))
     }
 
     /// Returns true if a new connection would go to a better server than that of the session's connection.

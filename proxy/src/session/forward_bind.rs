@@ -51,7 +51,11 @@ impl Session {
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, ErrorAnswer> {
         let worker = self.worker.clone();
         let serial = worker.groups.next_serial();
-        self.attach_for_bind(bind, Need::SimpleBind).await?;
+        // Boxed, because these rare steps would enlarge the state of every login.
+        let is_retrial = worker.pool.has_suspect() && Box::pin(self.attach_for_retrial(bind)).await;
+        if !is_retrial {
+            self.attach_for_bind(bind, Need::SimpleBind).await?;
+        }
         if let Some(dedicated) = &mut self.dedicated {
             dedicated.note_sent_bind();
         }
@@ -80,6 +84,12 @@ impl Session {
                     (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
                 let upstream = attached.target().name.clone();
+                // If the server is empty after all, its refusal says nothing about the password.
+                if is_retrial && (code != Some(code::SUCCESS) || !Box::pin(worker.pool.finish_retrial(attached)).await)
+                {
+                    self.attached = None;
+                    return Err(Refusal::RetrialFailed.into());
+                }
                 Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
             }
             Err(error) => {

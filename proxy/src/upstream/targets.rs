@@ -229,6 +229,18 @@ impl Targets {
         self.list.len() > 1 && !self.takes_new_clients(target) && self.list.iter().any(is_better)
     }
 
+    /// Returns the best server that has a better priority than `standby`, and is passed over although it may be healthy.
+    #[must_use]
+    pub fn suspect_before(&self, standby: &Target) -> Option<&Arc<Target>> {
+        let priority = |target: &Target| {
+            let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
+            Some(upstream.configured.priority)
+        };
+        let has_priorities = matches!(self.policy.strategy, Strategy::Priority | Strategy::Affinity);
+        let suspects = self.list.iter().filter(|target| has_priorities && target.state.may_hide_entries());
+        suspects.filter(|target| priority(target) < priority(standby)).min_by_key(|target| priority(target))
+    }
+
     /// Returns what a session should do about its connection to `address`.
     #[must_use]
     pub fn advice(&self, address: &Address, opened: ProcessTick, now: ProcessTick) -> Advice {

@@ -1,11 +1,14 @@
 //! Writers that have landed at a read-only standby come back to the primary.
 
 use bindproxy_tests::crowd;
+use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 
+use crate::harmless::{during_checks, two};
 use crate::line::State;
-use crate::server::{Server, slapd};
+use crate::server::{RIGHT, Server, slapd};
 use crate::site::{BRISK, Site};
 
 #[test]
@@ -35,4 +38,58 @@ fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays(
         assert_eq!(log_in().ask(&write).code(), 0, "{sharing}");
         assert_eq!(reader.who_am_i(), format!("dn:{ADMIN}"), "{sharing}");
     }
+}
+
+fn write_once(proxy: &Proxy) -> Result<u32, u32> {
+    let mut writer = proxy.endpoint().connect();
+    match writer.bind(ADMIN, ADMIN_PASSWORD) {
+        0 => Ok(writer.ask(&request::modify(&Slapd::dn("service"), &[(Change::Replace, "sn", &[b"written"])])).code()),
+        refusal => Err(refusal),
+    }
+}
+
+fn standby() -> Option<Slapd> {
+    slapd(Settings { global: "restrict write", ..Settings::default() })
+}
+
+#[test]
+fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() {
+    let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
+    let (Some(primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let proxy = two(&primary.endpoint(), &standby).start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
+    assert_eq!(write_once(&proxy), Ok(53));
+    during_checks(&primary, || assert_eq!(write_once(&proxy), Ok(0)));
+    assert_eq!(proxy.metric("bindproxy_upstream_sick", &[]), 0.0);
+}
+
+#[test]
+fn an_empty_primary_gets_one_login_of_a_refused_writer_and_its_refusal_is_not_passed_on() {
+    let (Some(primary), Some(standby)) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby()) else {
+        return;
+    };
+    let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
+    let write = request::modify(&writer, &[(Change::Replace, "sn", &[b"written"])]);
+    let mut pool = crowd::log_in(&proxy.endpoint(), &writer, RIGHT);
+    assert_eq!(pool.ask(&write).code(), 53);
+    assert_eq!(pool.frames_to_end().iter().map(|frame| frame.code()).collect::<Vec<_>>(), [52]);
+
+    assert_eq!([&other, &writer, &writer].map(|dn| login(&proxy.endpoint(), dn, RIGHT)), [0, 52, 0]);
+    assert_eq!(crowd::log_in(&proxy.endpoint(), &writer, RIGHT).ask(&write).code(), 53);
+    assert_eq!(login(&proxy.endpoint(), &writer, RIGHT), 0);
+    assert_eq!([&writer, &other].map(|dn| primary.binds(dn)), [1, 0]);
+}
+
+#[test]
+fn the_administrator_who_logs_in_at_an_empty_primary_does_not_make_it_well() {
+    let (Some(primary), Some(standby)) = (slapd(Settings { is_empty: true, ..Settings::default() }), standby()) else {
+        return;
+    };
+    let proxy = two(&primary.endpoint(), &standby).start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
+    let before = primary.binds(ADMIN);
+    assert_eq!((write_once(&proxy), login(&proxy.endpoint(), ADMIN, ADMIN_PASSWORD)), (Ok(53), 0));
+    during_checks(&primary, || assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), 0));
+    assert_eq!(primary.binds(ADMIN), before + 1);
 }

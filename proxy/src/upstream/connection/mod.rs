@@ -241,6 +241,13 @@ impl UpstreamConnection {
         self.search(&build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0), OWN_MESSAGE_ID, limit, |_| {}).await
     }
 
+    /// Returns whether the identity of the connection can find this entry. No attribute is read.
+    pub(super) async fn shows_entry(&mut self, dn: &str, limit: Duration) -> Result<bool, ExchangeError> {
+        let (request, mut is_found) = (build::base_search(OWN_MESSAGE_ID, dn, &["1.1"], 0), false);
+        self.search(&request, OWN_MESSAGE_ID, limit, |_| is_found = true).await?;
+        Ok(is_found)
+    }
+
     /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer
     /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
     ///

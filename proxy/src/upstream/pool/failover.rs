@@ -86,7 +86,7 @@ impl Pool {
         }
     }
 
-    async fn lend_with_slot(
+    pub(super) async fn lend_with_slot(
         &self,
         target: &Arc<Target>,
         need: Need,

@@ -5,6 +5,7 @@ mod failover;
 mod idle;
 mod lend;
 mod readers;
+mod retrial;
 mod slots;
 
 use std::cell::{Cell, RefCell};

@@ -87,7 +87,8 @@ enum Logins {
     #[default]
     None,
     One(NameHash),
-    Several,
+    /// Two names have logged in, or one has read the entry.
+    Enough,
 }
 
 impl AddressHealth {
@@ -163,7 +164,7 @@ impl AddressHealth {
     #[must_use]
     pub fn awaits_binds(&self) -> bool {
         let misses_base = self.seen.as_ref().is_some_and(|seen| seen.latest.misses_base());
-        self.bind_timeouts > 0 || (misses_base && self.logins_without_base != Logins::Several)
+        self.bind_timeouts > 0 || (misses_base && self.logins_without_base != Logins::Enough)
     }
 
     pub fn worked(&mut self) {
@@ -179,8 +180,10 @@ impl AddressHealth {
         let failing = self.failing.unwrap_or(first);
         let count = failing.count.saturating_add(1);
         self.failing = Some(Failing { count, last, is_down: count >= policy.failure_threshold, ..failing });
-        // It may come back with another database.
-        self.logins_without_base = Logins::None;
+        // It may come back with another database, unless it has only paused.
+        if last != Failure::Timeout || now.since(failing.since) >= MAX_PAUSE {
+            self.logins_without_base = Logins::None;
+        }
     }
 
     /// Takes the result of a check that began at `began`.
@@ -193,7 +196,7 @@ impl AddressHealth {
             self.withdraw_failures();
         }
         let has_lost = before.as_ref().is_some_and(|before| before.latest.has_more_than(&view));
-        let may_lack_accounts = view.may_get_more() && self.logins_without_base != Logins::Several;
+        let may_lack_accounts = view.may_get_more() && self.logins_without_base != Logins::Enough;
         let [recent, earlier] = &mut self.doubtful;
         if has_lost || !may_lack_accounts {
             *earlier = DoubtfulFailures::default();
@@ -211,7 +214,7 @@ impl AddressHealth {
         let is_confirmed = policy.failure_threshold == 1
             || self.diagnosed.is_some()
             || previous.as_ref().is_some_and(|it| it.sickness(others).is_some());
-        let is_only_hidden = self.logins_without_base == Logins::Several && latest.reader != ReaderView::Missing;
+        let is_only_hidden = self.logins_without_base == Logins::Enough && latest.reader != ReaderView::Missing;
         let found = latest.sickness(others).filter(|it| is_confirmed && !(*it == Sickness::Empty && is_only_hidden));
         if found.is_some_and(Sickness::lacks_entries) && found != self.diagnosed {
             self.withdraw_failures();
@@ -226,10 +229,23 @@ impl AddressHealth {
         self.passed_over.take_if(|(sickness, _)| *sickness == Sickness::BindsUnanswered);
         let Some(name) = login.filter(|_| self.awaits_binds()) else { return };
         self.logins_without_base = match self.logins_without_base {
-            Logins::One(first) if first != name => Logins::Several,
+            Logins::One(first) if first != name => Logins::Enough,
             Logins::None | Logins::One(_) => Logins::One(name),
-            Logins::Several => Logins::Several,
+            Logins::Enough => Logins::Enough,
         };
+    }
+
+    /// Returns the base entries that the server denies, if that is why it is sick and a client might be able to read them.
+    #[must_use]
+    pub fn denied_bases(&self) -> Vec<String> {
+        let is_suspect = |view: &&View| self.diagnosed == Some(Sickness::Empty) && view.reader != ReaderView::Missing;
+        self.view().filter(is_suspect).into_iter().flat_map(View::missing_bases).cloned().collect()
+    }
+
+    /// Notes that a logged-in client can read one of [`Self::denied_bases`].
+    pub fn showed_base(&mut self) {
+        self.logins_without_base = Logins::Enough;
+        self.diagnosed.take_if(|sickness| *sickness == Sickness::Empty);
     }
 
     /// Such a server does not count as down: people who do not answer their phone for a second factor look the same.
@@ -380,6 +396,21 @@ mod tests {
             health.failed(Failure::Other, &HealthCheck::default(), ProcessTick(20_000));
             check(&mut health, Missing, 25_000);
             assert!(!health.is_well(), "after a restart");
+        }
+    }
+
+    #[test]
+    fn a_server_that_has_shown_its_base_entry_to_a_client_stays_well_through_a_pause() {
+        let mut health = checked(&[Missing, Missing]);
+        assert_eq!(health.denied_bases(), ["dc=0"]);
+        health.showed_base();
+        assert!(health.is_well() && health.denied_bases().is_empty());
+        for (failures, is_well) in [([20_000, 44_999], true), ([60_000, 85_000], false)] {
+            for at in failures {
+                health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(at));
+            }
+            check(&mut health, Missing, failures[1] + 5_000);
+            assert_eq!(health.is_well(), is_well);
         }
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod idle_limit;
 pub mod mark;
 pub(crate) mod own_identity;
 pub(crate) mod permits;
+pub(crate) mod retrial;
 pub(crate) mod session_slots;
 pub(crate) mod sickness;
 pub(crate) mod suffixes;
@@ -35,6 +36,7 @@ use self::health::{Finding, Health, Transition};
 use self::idle_limit::IdleLimit;
 use self::own_identity::OwnIdentityProofs;
 use self::permits::Permits;
+use self::retrial::Retrial;
 use self::session_slots::{HeldByClients, SessionSlots};
 use self::sickness::Sickness;
 use self::suffixes::Suffixes;
@@ -138,6 +140,7 @@ pub struct TargetState {
     pub(super) suffixes: Mutex<Option<Suffixes>>,
     sickness: Mutex<Option<Sickness>>,
     is_sick: AtomicBool,
+    pub(super) retrial: Mutex<Retrial>,
     /// Limits the connection attempts while the server does not answer.
     pub(super) attempts_in_doubt: Semaphore,
     /// Sessions that wait for a connection.
@@ -179,6 +182,7 @@ impl TargetState {
             suffixes: Mutex::new(None),
             sickness: Mutex::new(None),
             is_sick: AtomicBool::new(false),
+            retrial: Mutex::default(),
             attempts_in_doubt: Semaphore::new(MAX_ATTEMPTS_IN_DOUBT),
             waiting: AtomicU32::new(0),
             health: Mutex::new(Health::default()),
@@ -309,6 +313,14 @@ impl TargetState {
             |fault: &Fault| matches!(fault.reason, UpstreamReason::PointsAtItself | UpstreamReason::OwnIdentity);
         let is_harmful = self.last_fault.lock().as_ref().is_some_and(is_harmful);
         is_harmful || self.addresses.are_long_silent(now)
+    }
+
+    /// Returns true if the server is passed over only because it denies a base entry, which it may merely hide.
+    #[must_use]
+    pub fn may_hide_entries(&self) -> bool {
+        self.is_sick.load(Ordering::Relaxed)
+            && self.is_up()
+            && self.addresses.listed().iter().all(|address| !address.health().denied_bases().is_empty())
     }
 
     /// Returns true if the server was sick when it last answered, whether it is up or not.

@@ -186,7 +186,12 @@ impl View {
 
     #[must_use]
     pub fn misses_base(&self) -> bool {
-        self.as_reader().unwrap_or(&self.anonymous).iter().any(|(_, answer)| *answer == BaseAnswer::Missing)
+        self.missing_bases().next().is_some()
+    }
+
+    pub fn missing_bases(&self) -> impl Iterator<Item = &String> {
+        let answers = self.as_reader().unwrap_or(&self.anonymous).iter();
+        answers.filter(|(_, answer)| *answer == BaseAnswer::Missing).map(|(base, _)| base)
     }
 
     fn as_reader(&self) -> Option<&Bases> {
