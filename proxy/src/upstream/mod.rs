@@ -1,7 +1,7 @@
 //! The directory servers: choosing one, connecting, and lending connections to sessions.
 //!
 //! [`targets`] has the servers of one configuration, in the order of [`select`]; [`discover`] finds those that DNS lists.
-//! What all workers know about a server is in [`target`], and [`check`] watches it. A [`connection`] belongs to one
+//! What all workers know about a server is in [`server`], and [`check`] watches it. A [`connection`] belongs to one
 //! worker, whose [`pool`] lends it. A session uses an exclusive or a [`shared`] one as its [`attachment`]. [`reader`] reads
 //! the state of accounts.
 
