@@ -100,7 +100,8 @@ fn choice(output: &str) -> Vec<&str> {
 
 #[test]
 fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_nobody() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    // A failure that expired while the commands run would look as if it had been flushed.
+    let Some((directory, reading)) = start(&[("cache", "firstTTLSeconds: 600")]) else { return };
     let proxy = &reading.proxy;
     let [odile, piet] = [("omarchand", "Odile Marchand"), ("pvroom", "Piet Vroom")].map(|(user, name)| {
         let (dn, mail) = (directory.add_user(user, "right"), format!("{user}@mail.example"));

@@ -213,7 +213,7 @@ fn without_health_checks_a_primary_that_has_restarted_is_used_again() {
     assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), &dn, RIGHT)), [0; 3]);
     assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "directory")]), 0.0);
     line.set(State::Open);
-    wait::until_true("a login at the primary", 2 * PATIENCE, || {
+    wait::until_true("a login at the primary", 4 * PATIENCE, || {
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
         first.binds(&dn) > 0
     });

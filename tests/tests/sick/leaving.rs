@@ -73,8 +73,8 @@ fn idle_logins_stay_at_a_server_that_takes_no_new_connections_although_another_d
     let mut pool = [(); 8].map(|()| crowd::log_in(&proxy.endpoint(), &dn, RIGHT));
     let Server::Slapd(first) = &site.servers[0] else { return };
     site.lines[0].set(State::Full);
-    // The third test comes 5 s after the clients would have been sent away.
-    wait::until_true("three tests of an open connection", PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
+    // The third test comes after about 20 s, and 5 s after the clients would have been sent away.
+    wait::until_true("three tests of an open connection", 3 * PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
     assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]), 0.0);
     assert!(pool.iter_mut().all(|client| client.who_am_i() == format!("dn:{dn}")));
 }
