@@ -10,9 +10,9 @@ use crate::metrics::{ConnectFailure, RelayResult, RelayTargetMetrics};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
 use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::health::availability::{Availability, Finding, Transition};
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::UpstreamHash;
-use crate::upstream::server::health::{Finding, Health, Transition};
 use crate::upstream::server::{TargetAddress, TargetTls};
 
 pub(super) struct Target {
@@ -32,7 +32,7 @@ pub(super) struct Target {
 
 #[derive(Default)]
 pub(super) struct State {
-    pub(super) health: Health,
+    pub(super) health: Availability,
     /// The error that took the target down.
     last_error: Option<String>,
 }

@@ -139,9 +139,7 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
         for target in targets.iter() {
             let is_distrusted = gate.cache.distrusts(&target.name);
             for address in target.state.addresses.all() {
-                if let Some(failures) =
-                    target.update(&address, |health| health.sweep(is_distrusted, is_any_well, shared.clock.now()))
-                {
+                if let Some(failures) = target.sweep(&address, is_distrusted, is_any_well, shared.clock.now()) {
                     gate.learned(gate.cache.withdraw_failures(&target.name, failures, gate.time.now()));
                     shared.searches.flush_all();
                 }

@@ -13,11 +13,12 @@ use crate::codec::bind::Bind;
 use crate::refusal::ErrorAnswer;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
+use crate::upstream::health::sickness::Sickness;
+use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::addresses::Address;
-use crate::upstream::server::sickness::{BindAnswer, Sickness};
 
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);

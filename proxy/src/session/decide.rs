@@ -21,6 +21,7 @@ use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equ
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, ErrorAnswer, Refusal};
+use crate::upstream::health::address::Observation;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
@@ -152,10 +153,10 @@ impl Session {
     ) {
         let cache = &self.worker.shared.gate.cache;
         if let Some(failure) = doubtful {
-            target.update(address, |health| health.add_doubtful(failure));
+            target.observe(address, Observation::DoubtfulFailure(failure));
         }
         if cache.distrusts(&target.name) && cache.was_right(credential) {
-            target.update(address, |health| health.refused_good_password(self.worker.now()));
+            target.observe(address, Observation::RefusedGoodPassword { now: self.worker.now() });
         }
     }
 

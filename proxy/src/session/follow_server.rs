@@ -4,7 +4,7 @@ use super::state::Login;
 use super::{Flow, Session};
 use crate::refusal::Closing;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::server::address_health::Advice;
+use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::Phase;
 
 impl Session {

@@ -14,13 +14,13 @@ use crate::net::stream::Liveness;
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
+use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::HeldByClients;
-use crate::upstream::server::sickness::BindAnswer;
 use crate::upstream::shared::membership::Membership;
 use crate::upstream::shared::queue::Serial;
 

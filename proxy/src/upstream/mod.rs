@@ -1,15 +1,16 @@
 //! The directory servers: choosing one, connecting, and lending connections to sessions.
 //!
 //! [`targets`] has the servers of one configuration, in the order of [`select`]; [`discover`] finds those that DNS lists.
-//! What all workers know about a server is in [`server`], and [`check`] watches it. A [`connection`] belongs to one
-//! worker, whose [`pool`] lends it. A session uses an exclusive or a [`shared`] one as its [`attachment`]. [`reader`] reads
-//! the state of accounts.
+//! What all workers know about a server is in [`server`]. [`check`] watches it, and [`health`] judges what checks and clients
+//! find there. A [`connection`] belongs to one worker, whose [`pool`] lends it. A session uses an exclusive or a [`shared`]
+//! one as its [`attachment`]. [`reader`] reads the state of accounts.
 
 pub(crate) mod attachment;
 pub(crate) mod check;
 pub(crate) mod connection;
 pub(crate) mod discover;
 pub(crate) mod groups;
+pub(crate) mod health;
 pub(crate) mod pool;
 pub(crate) mod reader;
 pub mod select;

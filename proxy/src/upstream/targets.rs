@@ -7,10 +7,10 @@ use bindproxy_core::account::{Kind, Lockout};
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
+use super::health::advice::{Advice, Situation};
 use super::reader::Reader;
 use super::select;
 use super::select::affinity::NameHash;
-use super::server::address_health::{Advice, Situation};
 use super::server::addresses::Address;
 use super::server::mark::{CheckMark, Origin};
 use super::server::session_slots::HeldByClients;
@@ -258,7 +258,7 @@ impl Targets {
         // A test that times out costs its client the connection.
         address.health().is_in_doubt()
             && self.has_serving_server()
-            && target.update(address, |health| health.begin_test(&self.policy.health_check, now))
+            && target.begin_test(address, &self.policy.health_check, now)
     }
 
     /// Returns true if a new connection would work at this moment. When all servers pause together, one of them always

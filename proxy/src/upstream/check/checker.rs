@@ -16,10 +16,10 @@ use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
+use crate::upstream::health::address::Observation;
+use crate::upstream::health::view::{ReaderView, View};
 use crate::upstream::server::Target;
-use crate::upstream::server::address_health::AddressHealth;
 use crate::upstream::server::addresses::Address;
-use crate::upstream::server::sickness::{ReaderView, View};
 use crate::upstream::targets::Targets;
 
 /// With health checks off, the rootDSE is still read now and then. `requestPasswordPolicy: Auto` and
@@ -116,7 +116,7 @@ impl Round {
         if !self.policy.enabled {
             check::say_goodbye(&mut read?.0).await;
             if address.health().is_down() {
-                target.update(&address, AddressHealth::worked);
+                target.observe(&address, Observation::Answered);
             }
             return Ok(());
         }
@@ -137,10 +137,7 @@ impl Round {
         };
         let view = inspection.view(connection, &mut kept).await;
         self.kept.lock().extend(kept);
-        target.update(&address, |health| {
-            health.saw(view, began);
-            health.worked();
-        });
+        target.observe(&address, Observation::Checked { view, began });
         self.compare(target);
         Ok(())
     }
@@ -180,7 +177,7 @@ impl Round {
             for address in target.state.addresses.all() {
                 let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
                 let others: Vec<&View> = others.map(|(_, view)| view).collect();
-                target.update(&address, |health| health.diagnose(&others, policy));
+                target.observe(&address, Observation::Others { views: &others, policy });
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::tls::TlsFault;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::implicit_login::OwnIdentityError;
-use crate::upstream::server::fault::Fault;
+use crate::upstream::health::server::Fault;
 use crate::upstream::server::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.

@@ -17,8 +17,9 @@ use thiserror::Error;
 use super::connection::connect::{ConnectError, Dialer, Handshake};
 use super::connection::implicit_login::{self, OwnIdentityError};
 use super::connection::{ExchangeError, UpstreamConnection, race};
+use super::health::address::{AddressHealth, Observation};
+use super::health::outage::Failure;
 use super::server::Target;
-use super::server::address_health::{AddressHealth, Failure};
 use super::server::addresses::Address;
 use super::server::mark::CheckMark;
 use super::server::suffixes::Suffixes;
@@ -82,11 +83,10 @@ impl CheckError {
     /// Counts the error against its address, and logs it if only that address is lost by it.
     fn note(&self, target: &Target, address: &Address, policy: &HealthCheck, now: ProcessTick) {
         let Some(failure) = self.failure() else { return };
-        let has_gone = target.update(address, |health| {
-            let was_in_use = health.has_worked() && !health.is_down();
-            health.failed(failure, policy, now);
-            was_in_use && health.is_down()
-        });
+        let is_in_use = |health: &AddressHealth| health.has_worked() && !health.is_down();
+        let was_in_use = is_in_use(&address.health());
+        target.observe(address, Observation::Failed { failure, policy, now });
+        let has_gone = was_in_use && !is_in_use(&address.health());
         if has_gone && target.state.addresses.may_be_well() {
             let (upstream, address) = (&*target.upstream, address.socket.map(tracing::field::display));
             tracing::warn!(upstream, address, error = self.to_string(), "one address of the upstream is down");
@@ -175,7 +175,7 @@ pub async fn connect_for_client(
         }
         implicit_login::shed(&mut connection, left()).await?;
         if needs_proof {
-            target.update(address, AddressHealth::worked);
+            target.observe(address, Observation::Answered);
             target.record_health(Ok(()), policy);
         }
         Ok(connection)

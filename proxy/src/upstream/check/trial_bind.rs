@@ -11,8 +11,8 @@ use crate::codec::bind::Bind;
 use crate::codec::dn::Dn;
 use crate::codec::{code, result};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
+use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, View};
 use crate::upstream::server::addresses::{Address, Suspicion};
-use crate::upstream::server::sickness::{BaseAnswer, Bases, BindAnswer, View};
 
 pub(super) struct TrialBind {
     /// The client's, which says below which base to bind.

@@ -14,8 +14,9 @@ use super::{Failure, Need, Pool, RETURN_GRACE};
 use crate::upstream::check::CheckError;
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::health::address::Observation;
+use crate::upstream::health::outage::Failure as AddressFailure;
 use crate::upstream::server::Target;
-use crate::upstream::server::address_health::Failure as AddressFailure;
 use crate::upstream::targets::Tier;
 
 /// With less time left than this, the request has used its time up, and no further server is tried.
@@ -103,9 +104,10 @@ impl Pool {
     fn record_overdue(&self, target: &Target, patience: Patience) {
         self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(patience.head_start)));
         let (targets, now) = (self.targets(), self.now());
+        let (failure, policy) = (AddressFailure::Timeout, &targets.policy.health_check);
         // The attempt has left out the sick addresses.
         for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
-            target.update(address, |health| health.failed(AddressFailure::Timeout, &targets.policy.health_check, now));
+            target.observe(address, Observation::Failed { failure, policy, now });
         }
     }
 }

@@ -10,8 +10,8 @@ use super::exclusive::ExclusiveConnection;
 use super::{Need, Pool};
 use crate::net::stream::Liveness;
 use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::upstream::health::address::Observation;
 use crate::upstream::server::Target;
-use crate::upstream::server::address_health::AddressHealth;
 use crate::upstream::server::permits::{Grant, Handover};
 
 /// How long a connection that sharing has made unnecessary waits for the next login.
@@ -60,7 +60,7 @@ impl Pool {
         // An answer on an old connection says little about new ones, so it counts only where no check or server is better.
         let counts = || !targets.policy.health_check.enabled || !targets.has_well_server();
         if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE && counts() {
-            connection.target.update(&connection.address, AddressHealth::worked);
+            connection.target.observe(&connection.address, Observation::Answered);
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
         // Dropped last, so that the session that gets the slot also finds the connection.

@@ -23,10 +23,12 @@ use self::lend::Patience;
 use super::check::diagnosis::silence;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
+use super::health::address::Observation;
+use super::health::advice::Advice;
+use super::health::outage::Failure as AddressFailure;
+use super::health::view::is_server_fault;
 use super::select::affinity::NameHash;
-use super::server::address_health::{Advice, Failure as AddressFailure};
 use super::server::session_slots::{HeldByClients, SlotKind};
-use super::server::sickness::is_server_fault;
 use super::server::{Target, TargetState};
 use super::targets::{Targets, Tier};
 use crate::codec::bind::Bind;
@@ -202,7 +204,7 @@ impl Pool {
         }
         let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
         if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
-            own.target().update(own.address(), |health| health.passed_test(self.now()));
+            own.target().observe(own.address(), Observation::PassedTest { now: self.now() });
         }
         result.is_ok()
     }
@@ -298,9 +300,9 @@ impl Pool {
         let policy = &targets.policy.health_check;
         if target.state.answers() == answers {
             target.record_health(Err(Some(silence(limit))), policy);
-            target.update(own.address(), |health| health.failed(AddressFailure::Timeout, policy, now));
+            target.observe(own.address(), Observation::Failed { failure: AddressFailure::Timeout, policy, now });
         }
-        target.update(own.address(), |health| health.bind_timed_out(policy, now));
+        target.observe(own.address(), Observation::BindTimedOut { policy, now });
     }
 }
 

@@ -4,23 +4,25 @@ use super::exclusive::ExclusiveConnection;
 use super::lend::Patience;
 use super::{Need, Pool, RETURN_GRACE};
 use crate::codec::bind::{Bind, Method};
+use crate::upstream::health::address::Observation;
+use crate::upstream::health::retrial::Retrial;
 use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
-use crate::upstream::server::address_health::AddressHealth;
-use crate::upstream::server::retrial::Retrial;
 
 impl Pool {
     /// Notes that `standby` has refused a write of `name`. Returns true if its next login will try a better server.
     #[must_use]
     pub fn invite_writer(&self, name: &[u8], standby: &Target) -> bool {
         let targets = self.targets.borrow();
-        targets.suspect_before(standby).is_some_and(|it| it.state.retrial.lock().invite(NameHash::of(name), self.now()))
+        targets
+            .suspect_before(standby)
+            .is_some_and(|it| it.state.change_health(|health| health.retrial.invite(NameHash::of(name), self.now())))
     }
 
     #[must_use]
     pub fn has_invited(&self, name: &[u8], standby: &Target) -> bool {
         let targets = self.targets.borrow();
-        targets.suspect_before(standby).is_some_and(|it| it.state.retrial.lock().has_invited(NameHash::of(name)))
+        targets.suspect_before(standby).is_some_and(|it| it.state.health().retrial.has_invited(NameHash::of(name)))
     }
 
     #[must_use]
@@ -32,7 +34,7 @@ impl Pool {
     pub async fn checkout_for_retrial(&self, bind: &Bind) -> Option<Box<ExclusiveConnection>> {
         let (targets, name, now) = (self.targets(), NameHash::of(bind.name()), self.now());
         let mut suspects = targets.iter().filter(|it| bind.method() == Method::Password && it.state.may_hide_entries());
-        let target = suspects.find(|target| target.state.retrial.lock().begin(name, now))?;
+        let target = suspects.find(|target| target.state.change_health(|health| health.retrial.begin(name, now)))?;
         let patience = Patience::of(targets.policy.connect_timeout_seconds.duration(), now);
         let lent = self.lend_with_slot(target, Need::SimpleBind(None), RETURN_GRACE, patience).await;
         lent.ok().map(ExclusiveConnection::new)
@@ -46,8 +48,8 @@ impl Pool {
         for base in bases {
             match own.connection.shows_entry(&base, limit).await {
                 Ok(true) => {
-                    own.target().update(own.address(), AddressHealth::showed_base);
-                    *own.target().state.retrial.lock() = Retrial::default();
+                    own.target().observe(own.address(), Observation::ShowedEntry);
+                    own.target().state.change_health(|health| health.retrial = Retrial::default());
                     break;
                 }
                 Ok(false) => {}

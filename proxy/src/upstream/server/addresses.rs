@@ -7,10 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::{Mutex, MutexGuard};
 
-use super::address_health::AddressHealth;
 use super::distance::{Distance, SafeRest};
-use super::sickness::{BindAnswer, Sickness};
 use crate::codec::bind::{Bind, Method};
+use crate::upstream::health::address::AddressHealth;
+use crate::upstream::health::sickness::Sickness;
+use crate::upstream::health::view::BindAnswer;
 
 /// All workers note what they hear, so they write only when the time has moved by this much.
 const HEARD_STEP_MILLISECONDS: u64 = 100;
@@ -80,7 +81,7 @@ impl Address {
         self.health.lock()
     }
 
-    /// See [`super::Target::update`], which also keeps the state of the server current.
+    /// See [`super::Target::observe`], which also keeps the state of the server current.
     pub(super) fn update<R>(&self, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
         let mut health: MutexGuard<'_, AddressHealth> = self.health.lock();
         let result = change(&mut health);
@@ -218,26 +219,14 @@ impl Addresses {
         listed.iter().all(|address| address.health().is_in_doubt())
             && (listed.is_empty() || listed.iter().any(is_long_silent))
     }
-
-    /// Returns a sickness if one address has it, and none is known to be well.
-    pub(super) fn sickness(&self) -> Option<Sickness> {
-        let mut found = None;
-        for address in &self.0.lock().listed {
-            let health = address.health();
-            if health.is_well() && health.has_worked() {
-                return None;
-            }
-            found = found.or(health.sickness().filter(|_| !health.is_down()));
-        }
-        found
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::address_health::Failure;
     use super::*;
     use crate::config::HealthCheck;
+    use crate::upstream::health::address::Observation;
+    use crate::upstream::health::outage::Failure;
 
     fn order(addresses: &Addresses, ports: &[u16]) -> Vec<u16> {
         let found: Vec<_> = ports.iter().map(|port| Some(SocketAddr::from(([127, 0, 0, 1], *port)))).collect();
@@ -249,11 +238,12 @@ mod tests {
         let addresses = Addresses::default();
         assert_eq!(order(&addresses, &[1, 2, 3, 2]), [1, 2, 3]);
         let listed = addresses.listed();
-        listed[2].update(AddressHealth::worked);
+        listed[2].update(|health| health.observe(Observation::Answered));
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
         addresses.prefer(&listed[1]);
         assert_eq!(order(&addresses, &[3, 1, 2]), [2, 3, 1]);
-        listed[1].update(|health| health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(0)));
+        let (failure, policy) = (Failure::Timeout, &HealthCheck::default());
+        listed[1].update(|health| health.observe(Observation::Failed { failure, policy, now: ProcessTick(0) }));
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
     }
 

@@ -1,4 +1,4 @@
-//! Decides whether an upstream is up. Pure; [`crate::upstream::check::checker`] runs the checks.
+//! Decides whether a server is up, by the thresholds of `healthCheck`. The targets of a relay use the same rule.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::config::HealthCheck;
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Health {
+pub struct Availability {
     up: bool,
     successes: u32,
     failures: u32,
@@ -40,14 +40,14 @@ pub enum Transition {
     Down,
 }
 
-impl Default for Health {
+impl Default for Availability {
     /// Up until shown otherwise, so that the first clients after a start are not refused.
     fn default() -> Self {
         Self { up: true, successes: 0, failures: 0, last_probe: None, leads_back: false }
     }
 }
 
-impl Health {
+impl Availability {
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.up
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn thresholds_count_in_a_row() {
         let policy = HealthCheck::default();
-        let mut health = Health::default();
+        let mut health = Availability::default();
         for finding in [Finding::Fails, Finding::Fails, Finding::Serves, Finding::Fails, Finding::Fails] {
             assert_eq!(health.record(finding, &policy), None);
         }
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn what_leads_back_is_out_of_use_at_once_and_until_a_directory_answers() {
         let policy = HealthCheck::default();
-        let mut health = Health::default();
+        let mut health = Availability::default();
         assert_eq!(health.record(Finding::LeadsBack, &policy), Some(Transition::Down));
         assert!(!health.may_probe(ProcessTick(5_000)));
         assert_eq!(health.record(Finding::LeadsBack, &policy), None);
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn a_harmful_server_needs_no_confirmation() {
         let policy = HealthCheck::default();
-        let mut health = Health::default();
+        let mut health = Availability::default();
         assert_eq!(health.record(Finding::Harmful, &policy), Some(Transition::Down));
         assert_eq!(health.record(Finding::Harmful, &policy), None);
         assert_eq!(health.record(Finding::Serves, &policy), None, "one success is no recovery");
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn one_client_a_second_probes_a_dead_upstream() {
-        let mut health = Health::default();
+        let mut health = Availability::default();
         assert!(health.may_probe(ProcessTick(5_000)));
         assert!(!health.may_probe(ProcessTick(5_999)));
         assert!(health.may_probe(ProcessTick(6_000)));

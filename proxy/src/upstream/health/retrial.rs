@@ -1,4 +1,4 @@
-//! Decides when a writer is sent to a primary that looks empty. Pure.
+//! Decides when a writer is sent to a primary that looks empty.
 //!
 //! An empty slapd and one that hides its entries from strangers give a health check the same answer. Only a login can tell
 //! them apart, and at an empty server that login fails. So it is risked only for a client that cannot work anyway, because

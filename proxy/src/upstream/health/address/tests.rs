@@ -1,0 +1,134 @@
+
+use super::super::advice::Advice::{self, CutOff, Leave, Stay};
+use super::super::advice::Situation;
+use super::super::comparison::tests::view;
+use super::super::view::BaseAnswer::{self, Entry, Fails, Missing, Unanswered};
+use super::*;
+
+/// Checks every 5 s, beside a server that shows its entry.
+fn checked(answers: &[BaseAnswer]) -> AddressHealth {
+    let mut health = AddressHealth::default();
+    answers.iter().zip(1..).for_each(|(answer, number)| check(&mut health, *answer, number * 5_000));
+    health
+}
+
+fn check(health: &mut AddressHealth, answer: BaseAnswer, at: u64) {
+    health.worked();
+    health.saw(view(&[answer]), ProcessTick(at));
+    health.diagnose(&[&view(&[Entry])], &HealthCheck::default());
+}
+
+fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_well: bool, now: u64) -> Advice {
+    let situation = Situation {
+        opened: ProcessTick(opened),
+        last_heard: ProcessTick(last_heard),
+        is_another_well,
+        now: ProcessTick(now),
+    };
+    health.advice(situation, &HealthCheck::default())
+}
+
+#[test]
+fn two_checks_make_a_server_sick_and_one_makes_it_well() {
+    assert!(checked(&[Entry, Fails(51)]).is_well());
+    assert_eq!(checked(&[Unanswered, Fails(52)]).sickness(), Some(Sickness::BaseFails(52)));
+    assert!(checked(&[Missing, Missing, Entry]).is_well());
+}
+
+#[test]
+fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
+    for (names, is_well) in [(["cn=admin", "cn=admin"], false), (["cn=admin", "uid=ann"], true)] {
+        let mut health = checked(&[Entry, Missing]);
+        names.iter().for_each(|name| health.bind_answered(Some(NameHash::of(name.as_bytes()))));
+        check(&mut health, Missing, 15_000);
+        assert_eq!(health.is_well(), is_well);
+        health.failed(Failure::Other, &HealthCheck::default(), ProcessTick(20_000));
+        check(&mut health, Missing, 25_000);
+        assert!(!health.is_well(), "after a restart");
+    }
+}
+
+#[test]
+fn a_server_that_has_shown_its_base_entry_to_a_client_stays_well_through_a_pause() {
+    let mut health = checked(&[Missing, Missing]);
+    assert_eq!(health.denied_bases(), ["dc=0"]);
+    health.showed_base();
+    assert!(health.is_well() && health.denied_bases().is_empty());
+    for (failures, is_well) in [([20_000, 44_999], true), ([60_000, 85_000], false)] {
+        for at in failures {
+            health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(at));
+        }
+        check(&mut health, Missing, failures[1] + 5_000);
+        assert_eq!(health.is_well(), is_well);
+    }
+}
+
+#[test]
+fn the_failures_of_an_empty_server_are_withdrawn_when_another_takes_its_binds() {
+    let mut health = checked(&[Missing, Missing]);
+    let withdrawn =
+        [false, true, true].map(|is_any_well| health.sweep(false, is_any_well, ProcessTick(11_000)).is_some());
+    assert_eq!(withdrawn, [false, true, false]);
+}
+
+#[test]
+fn timeouts_in_a_row_pass_a_server_over_until_its_next_chance() {
+    let (mut health, policy) = (AddressHealth::default(), HealthCheck::default());
+    let mut time_out = |at| {
+        health.bind_timed_out(&policy, ProcessTick(at));
+        health.is_well()
+    };
+    assert_eq!([3, 4, 5].map(&mut time_out), [true, true, false]);
+    let mut sweep = |at| health.sweep(false, true, ProcessTick(at)).is_none() && health.is_well();
+    assert_eq!([60_004, 60_005].map(&mut sweep), [false, true]);
+    health.bind_timed_out(&policy, ProcessTick(70_000));
+    assert!(!health.is_well());
+    health.bind_answered(None);
+    assert!(health.is_well());
+}
+
+fn down(failure: Failure) -> AddressHealth {
+    let mut health = AddressHealth::default();
+    (0..3).for_each(|_| health.failed(failure, &HealthCheck::default(), ProcessTick(20_000)));
+    health
+}
+
+#[test]
+fn requests_are_cut_off_only_at_a_silent_server_beside_a_healthy_one() {
+    let (frozen, full) = (down(Failure::Timeout), down(Failure::Other));
+    assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, true, now)), [Stay, CutOff]);
+    assert_eq!(advice(&frozen, 0, 0, false, 600_000), Stay);
+    assert_eq!([false, true].map(|other| advice(&frozen, 0, 25_000, other, 30_000)), [Stay, Leave]);
+    assert_eq!([false, true].map(|other| advice(&full, 0, 0, other, 30_000)), [Stay, CutOff]);
+}
+
+#[test]
+fn clients_stay_at_a_server_that_is_down_while_its_open_connections_pass_their_tests() {
+    let (mut full, policy) = (down(Failure::Timeout), HealthCheck::default());
+    let begun = [24_999, 25_000, 25_001, 30_000].map(|now| full.begin_test(&policy, ProcessTick(now)));
+    assert_eq!(begun, [false, true, false, true]);
+    full.observe(Observation::PassedTest { now: ProcessTick(30_000) });
+    full.failed(Failure::Timeout, &policy, ProcessTick(31_000));
+    assert_eq!([40_000, 40_001].map(|now| advice(&full, 0, 30_000, true, now)), [Stay, CutOff]);
+    assert!(!down(Failure::Tls).begin_test(&policy, ProcessTick(25_000)), "its certificate is not trusted");
+}
+
+#[test]
+fn a_pause_ends_25_seconds_after_the_last_answer_to_a_check_or_a_client() {
+    let is_over = |failure, last_heard, now| {
+        let mut health = checked(&[Entry]);
+        health.failed(failure, &HealthCheck::default(), ProcessTick(13_000));
+        health.is_long_silent(ProcessTick(last_heard), ProcessTick(now))
+    };
+    assert_eq!([29_999, 30_000].map(|now| is_over(Failure::Timeout, 0, now)), [false, true]);
+    assert_eq!([32_999, 33_000].map(|now| is_over(Failure::Timeout, 8_000, now)), [false, true]);
+    assert!(!is_over(Failure::Other, 0, 600_000), "a server that refuses connections keeps nobody waiting");
+}
+
+#[test]
+fn a_connection_from_before_the_base_entry_went_stays_until_a_request_fails() {
+    let mut health = checked(&[Entry, Missing, Missing]);
+    assert_eq!([4_999, 5_000].map(|opened| advice(&health, opened, 0, true, 16_000)), [Stay, Leave]);
+    health.observe(Observation::RequestFailed);
+    assert_eq!([false, true].map(|other| advice(&health, 0, 0, other, 16_000)), [Stay, Leave]);
+}

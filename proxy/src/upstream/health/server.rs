@@ -1,0 +1,119 @@
+//! The health of a server, which sums up that of its addresses.
+
+use std::ops::Deref;
+
+use bindproxy_core::time::ProcessTick;
+use bindproxy_status::UpstreamReason;
+
+use super::address::AddressHealth;
+use super::availability::{Availability, Finding, Transition};
+use super::retrial::Retrial;
+use super::sickness::Sickness;
+use crate::config::HealthCheck;
+
+/// A failed check or connection attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    pub reason: UpstreamReason,
+    /// The full text, for the log and the API with a token. It may quote the directory.
+    pub detail: String,
+    /// The text for readers without a token. It never quotes the directory, whose messages may contain user names.
+    pub open_text: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum State {
+    Healthy,
+    /// It answers, but is used only while no other server is healthy.
+    Sick(Sickness),
+    Down(Fault),
+}
+
+#[derive(Debug, Default)]
+pub struct ServerHealth {
+    availability: Availability,
+    /// Kept until the server comes up after it was down.
+    last_fault: Option<Fault>,
+    sickness: Option<Sickness>,
+    pub retrial: Retrial,
+}
+
+impl ServerHealth {
+    /// Takes the result of a check or a connection attempt, which has failed only if it did at every address.
+    pub fn record(&mut self, outcome: Result<(), Fault>, policy: &HealthCheck) -> Option<Transition> {
+        let finding = match &outcome {
+            Ok(()) => Finding::Serves,
+            Err(fault) if fault.reason == UpstreamReason::PointsAtItself => Finding::LeadsBack,
+            Err(fault) if fault.reason == UpstreamReason::OwnIdentity => Finding::Harmful,
+            Err(_) => Finding::Fails,
+        };
+        let transition = self.availability.record(finding, policy);
+        match outcome {
+            Err(fault) => self.last_fault = Some(fault),
+            Ok(()) if transition == Some(Transition::Up) => self.last_fault = None,
+            Ok(()) => {}
+        }
+        transition
+    }
+
+    /// Takes the health of the addresses. The server is sick if one of them is, and none is known to be healthy.
+    pub fn follow(&mut self, addresses: impl Iterator<Item = impl Deref<Target = AddressHealth>>) {
+        self.sickness = None;
+        for address in addresses {
+            if address.is_well() && address.has_worked() {
+                self.sickness = None;
+                return;
+            }
+            self.sickness = self.sickness.or(address.sickness().filter(|_| !address.is_down()));
+        }
+    }
+
+    #[must_use]
+    pub fn state(&self) -> State {
+        match (self.last_fault.as_ref().filter(|_| !self.is_up()), self.sickness) {
+            (Some(fault), _) => State::Down(fault.clone()),
+            (None, Some(sickness)) => State::Sick(sickness),
+            (None, None) => State::Healthy,
+        }
+    }
+
+    #[must_use]
+    pub fn is_up(&self) -> bool {
+        self.availability.is_up()
+    }
+
+    /// Returns true if its addresses make it sick, whether it counts as up or not.
+    #[must_use]
+    pub fn is_sick(&self) -> bool {
+        self.sickness.is_some()
+    }
+
+    /// Returns true if it is down, or has failed since it last answered a check.
+    #[must_use]
+    pub fn is_in_doubt(&self) -> bool {
+        self.availability.is_in_doubt()
+    }
+
+    /// Returns true if the last check came back to this proxy.
+    #[must_use]
+    pub fn leads_back(&self) -> bool {
+        self.availability.leads_back()
+    }
+
+    /// Returns true if no client may be sent there, even when every other server is down.
+    #[must_use]
+    pub fn is_harmful(&self) -> bool {
+        let reason = self.last_fault.as_ref().map(|fault| fault.reason);
+        matches!(reason, Some(UpstreamReason::PointsAtItself | UpstreamReason::OwnIdentity))
+    }
+
+    #[must_use]
+    pub fn last_fault(&self) -> Option<&Fault> {
+        self.last_fault.as_ref()
+    }
+
+    /// Returns true if a client may try this server although it is down.
+    pub fn may_probe(&mut self, now: ProcessTick) -> bool {
+        self.availability.may_probe(now)
+    }
+}

@@ -1,0 +1,165 @@
+//! What a health check has seen at one address.
+
+use super::sickness::Sickness;
+use crate::codec::code;
+
+/// A server's answer to the read of a base entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BaseAnswer {
+    /// The entry with a `contextCSN`, which an OpenLDAP replica gets when its first copy is complete.
+    Synchronized,
+    /// The entry, which is known to have no `contextCSN`.
+    Unsynchronized,
+    /// The entry, which may have a `contextCSN` that is hidden or that nobody has looked for.
+    Entry,
+    /// The server has the entry, and may not show it.
+    Forbidden,
+    Missing,
+    /// See [`is_server_fault`].
+    Fails(u32),
+    /// An internal error. Some servers always answer a stranger so.
+    Errs(u32),
+    Dropped,
+    Unanswered,
+    /// A refusal that says nothing about the entry.
+    Unknown,
+}
+
+/// What the answer to a bind says about its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BindAnswer {
+    /// It is about the name or the password.
+    Checked,
+    /// No working server answers so.
+    Fails(Sickness),
+    /// Some working servers answer every unknown name so.
+    Errs(Sickness),
+}
+
+/// The answers of one server to one identity, by base in lower case.
+pub type Bases = Vec<(String, BaseAnswer)>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum ReaderView {
+    /// There is no reading account, or its login has shown nothing about this server.
+    #[default]
+    Unknown,
+    /// The server refuses it, and may not have it.
+    Missing,
+    LoggedIn(Bases),
+}
+
+/// What one health check has seen.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct View {
+    /// True if a domain controller says so.
+    pub is_unsynchronized: bool,
+    pub anonymous: Bases,
+    pub reader: ReaderView,
+    /// What a bind of the proxy's own has shown, if there was one.
+    pub of_binds: Option<BindAnswer>,
+}
+
+/// Returns true for the results with which a server says that it cannot look an entry up.
+#[must_use]
+pub fn is_server_fault(code: u32) -> bool {
+    matches!(code, code::REFERRAL | code::BUSY | code::UNAVAILABLE)
+}
+
+impl BindAnswer {
+    pub const UNANSWERED: Self = Self::Fails(Sickness::BindsUnanswered);
+    pub const DROPPED: Self = Self::Errs(Sickness::Disconnects);
+
+    #[must_use]
+    pub fn of(result: u32) -> Self {
+        match result {
+            code::SUCCESS | code::INVALID_CREDENTIALS | code::NO_SUCH_OBJECT | code::CONSTRAINT_VIOLATION => {
+                Self::Checked
+            }
+            _ if is_server_fault(result) => Self::Fails(Sickness::BindsFail(result)),
+            _ => Self::Errs(Sickness::BindsFail(result)),
+        }
+    }
+}
+
+impl BaseAnswer {
+    /// Returns how much of the directory the server has, if the answer tells.
+    fn fill(self) -> Option<u8> {
+        match self {
+            Self::Missing => Some(0),
+            Self::Unsynchronized | Self::Entry | Self::Forbidden => Some(1),
+            Self::Synchronized => Some(2),
+            Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered | Self::Unknown => None,
+        }
+    }
+
+    pub(super) fn proves_entry(self) -> bool {
+        self.fill() > Some(0)
+    }
+}
+
+impl View {
+    #[must_use]
+    pub fn errs_at_binds(&self) -> bool {
+        matches!(self.of_binds, Some(BindAnswer::Errs(_)))
+    }
+
+    #[must_use]
+    pub fn has_same_entries(&self, Self { is_unsynchronized, anonymous, reader, of_binds: _ }: &Self) -> bool {
+        (&self.is_unsynchronized, &self.anonymous, &self.reader) == (is_unsynchronized, anonymous, reader)
+    }
+
+    /// Returns true if the server shows entries that it did not show `before`.
+    #[must_use]
+    pub fn has_more_than(&self, before: &Self) -> bool {
+        match (&self.reader, &before.reader) {
+            (_, _) if before.is_unsynchronized => !self.is_unsynchronized,
+            (ReaderView::LoggedIn(_), ReaderView::Missing) => true,
+            (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => has_more(now, before),
+            (_, _) => has_more(&self.anonymous, &before.anonymous),
+        }
+    }
+
+    /// Returns true if the server may be waiting for entries.
+    #[must_use]
+    pub fn may_get_more(&self) -> bool {
+        let mut answers = self.as_reader().unwrap_or(&self.anonymous).iter();
+        self.is_unsynchronized
+            || self.reader == ReaderView::Missing
+            || answers.any(|(_, it)| matches!(it, BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry))
+    }
+
+    /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
+    #[must_use]
+    pub fn shows_replication(&self) -> bool {
+        let mut answers = self.as_reader().into_iter().flatten().chain(&self.anonymous);
+        answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
+    }
+
+    #[must_use]
+    pub fn misses_base(&self) -> bool {
+        self.missing_bases().next().is_some()
+    }
+
+    pub fn missing_bases(&self) -> impl Iterator<Item = &String> {
+        let answers = self.as_reader().unwrap_or(&self.anonymous).iter();
+        answers.filter(|(_, answer)| *answer == BaseAnswer::Missing).map(|(base, _)| base)
+    }
+
+    pub(super) fn as_reader(&self) -> Option<&Bases> {
+        match &self.reader {
+            ReaderView::LoggedIn(bases) => Some(bases),
+            ReaderView::Unknown | ReaderView::Missing => None,
+        }
+    }
+}
+
+fn has_more(now: &Bases, before: &Bases) -> bool {
+    now.iter().any(|(base, answer)| {
+        answer_for(before, base).and_then(BaseAnswer::fill).is_some_and(|it| answer.fill() > Some(it))
+    })
+}
+
+pub(super) fn answer_for(bases: &Bases, base: &str) -> Option<BaseAnswer> {
+    bases.iter().find_map(|(other, answer)| (other == base).then_some(*answer))
+}

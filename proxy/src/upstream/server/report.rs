@@ -1,0 +1,102 @@
+//! Passes what checks and clients find at a server on to its health, and logs what changes.
+
+use bindproxy_core::store::DoubtfulFailures;
+use bindproxy_core::time::ProcessTick;
+use bindproxy_status::UpstreamReason;
+
+use super::Target;
+use super::addresses::Address;
+use crate::codec::bind::{Bind, Method};
+use crate::codec::code;
+use crate::config::HealthCheck;
+use crate::upstream::health::address::{AddressHealth, Observation};
+use crate::upstream::health::availability::Transition;
+use crate::upstream::health::server::Fault;
+use crate::upstream::health::view::{BindAnswer, is_server_fault};
+
+impl Target {
+    pub fn observe(&self, address: &Address, observation: Observation<'_>) {
+        self.update(address, |health| health.observe(observation));
+    }
+
+    /// See `AddressHealth::begin_test`.
+    pub fn begin_test(&self, address: &Address, policy: &HealthCheck, now: ProcessTick) -> bool {
+        self.update(address, |health| health.begin_test(policy, now))
+    }
+
+    /// See `AddressHealth::sweep`.
+    pub fn sweep(
+        &self,
+        address: &Address,
+        is_distrusted: bool,
+        is_any_well: bool,
+        now: ProcessTick,
+    ) -> Option<DoubtfulFailures> {
+        self.update(address, |health| health.sweep(is_distrusted, is_any_well, now))
+    }
+
+    fn update<R>(&self, address: &Address, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
+        let (before, result, after) = address.update(|health| (health.sickness(), change(health), health.sickness()));
+        // The addresses are read under the server's lock, so that the last of two changes is the one that stays.
+        self.state.change_health(|health| health.follow(self.state.addresses.listed().iter().map(|it| it.health())));
+        let (upstream, address) = (&*self.upstream, address.socket.map(tracing::field::display));
+        match after {
+            _ if after == before => {}
+            Some(sickness) => tracing::warn!(upstream, address, "other servers are preferred: {sickness}"),
+            None => tracing::info!(upstream, address, "upstream is well again"),
+        }
+        result
+    }
+
+    /// Notes the result of a client's bind.
+    pub fn bind_answered(&self, address: &Address, bind: &Bind, result: Option<u32>) {
+        if let Some(result) = result {
+            address.suspect(bind, BindAnswer::of(result));
+        }
+        if address.awaits_binds() {
+            let has_logged_in = result == Some(code::SUCCESS) && bind.method() == Method::Password;
+            self.observe(address, Observation::BindAnswered { login: has_logged_in.then(|| bind.name()) });
+        }
+    }
+
+    /// Notes the result of another request.
+    pub fn request_answered(&self, address: &Address, result: u32) {
+        let has_failed =
+            matches!(result, code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR | code::UNWILLING_TO_PERFORM | code::OTHER);
+        if (has_failed || is_server_fault(result)) && !address.is_well() {
+            self.observe(address, Observation::RequestFailed);
+        }
+    }
+
+    /// Records the result of a connection made for a client. Ignored while the upstream leads back, because a
+    /// connection opened before that says nothing about new ones.
+    pub fn record_health(&self, outcome: Result<(), Option<Fault>>, policy: &HealthCheck) {
+        if !self.state.leads_back() {
+            self.record_check(outcome, policy);
+        }
+    }
+
+    /// Records the result of a check, and logs a change between up and down. `Err(None)` is a failure of the proxy
+    /// itself and changes nothing.
+    pub fn record_check(&self, outcome: Result<(), Option<Fault>>, policy: &HealthCheck) {
+        let outcome = match outcome {
+            Ok(()) => Ok(()),
+            Err(Some(fault)) => Err(fault),
+            Err(None) => return,
+        };
+        if outcome.as_ref().is_err_and(|fault| fault.reason == UpstreamReason::PointsAtItself) {
+            self.state.note_loop();
+        }
+        let error = outcome.as_ref().err().map(|fault| fault.detail.clone()).unwrap_or_default();
+        match self.state.change_health(|health| health.record(outcome, policy)) {
+            Some(Transition::Up) => {
+                tracing::info!(upstream = %self.upstream, endpoint = %self.endpoint, "upstream is up again");
+            }
+            Some(Transition::Down) => {
+                self.own_identity.forget();
+                tracing::warn!(upstream = %self.upstream, endpoint = %self.endpoint, error, "upstream is down");
+            }
+            None => {}
+        }
+    }
+}
