@@ -12,7 +12,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick ordinary sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
+.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
   packages publish rehearse verify-release clean
 
 help: ## this list
@@ -109,11 +109,17 @@ ordinary: ## real servers pause and restart, and what succeeds directly must suc
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
 	  cargo test --locked --package bindproxy-tests --test sick -- --nocapture ordinary::
 
-sick-table: ## the seconds until clients are served again, for each way to fail, beside haproxy
+outage: ## 1,000 clients log in while all servers are silent for two minutes: sockets, memory and the time to recover
+	@.ci/need cargo cc
+	@.ci/packages $(ALL_PACKAGES)
+	@cargo build --locked --package bindproxy --bins
+	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --ignored outage::
+
+sick-table: ## what clients suffer from each way to fail, and on ordinary days, beside haproxy
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES) tests/bench/packages.txt
 	@cargo build --locked --package bindproxy --bins
-	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --ignored beside_haproxy
+	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --test-threads 1 --ignored beside_haproxy
 
 # By way of target/, so that a fault leaves the committed files as they are.
 generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md

@@ -70,7 +70,25 @@ pub struct Settings {
     pub listens_everywhere: bool,
     /// Further names and addresses in the server's certificate, besides `localhost` and 127.0.0.1.
     pub names: Vec<String>,
+    /// `updatedn`: takes writes only from [`ADMIN`], and answers those of others with 53.
+    pub is_replica: bool,
+    pub second_suffix: SecondSuffix,
+    /// The overlay retcode: a search for [`SLOW_ENTRY`] keeps one of the server's 16 threads busy for 6 s.
+    pub has_slow_entry: bool,
 }
+
+/// A second database, `o=guests`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SecondSuffix {
+    #[default]
+    None,
+    Empty,
+    /// It has [`GUEST`], whose password is `right`.
+    Filled,
+}
+
+pub const GUEST: &str = "cn=guest,o=guests";
+pub const SLOW_ENTRY: &str = "cn=slow,ou=reports,dc=example,dc=org";
 
 #[derive(Debug)]
 pub struct Slapd {
@@ -107,6 +125,14 @@ impl Slapd {
             std::fs::create_dir(scratch.join(SASL)).expect("make the directory for SASL");
             let options = format!("pwcheck_method: saslauthd\nsaslauthd_path: {}\n", socket.display());
             scratch.write(&format!("{SASL}/slapd.conf"), options);
+        }
+        if settings.second_suffix != SecondSuffix::None {
+            std::fs::create_dir(scratch.join("guests")).expect("make the second database's directory");
+        }
+        if settings.second_suffix == SecondSuffix::Filled {
+            let guests = scratch.write("guests.ldif", GUESTS);
+            let mut add = Command::new("/usr/sbin/slapadd");
+            process::run(add.args(["-q", "-b", "o=guests", "-f"]).arg(&configuration).arg("-l").arg(guests));
         }
         let seed = scratch.write("seed.ldif", format!("{SEED}\n{}", settings.entries));
         if !settings.is_empty {
@@ -383,6 +409,19 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
     let global = settings.global;
+    let replica = if settings.is_replica { format!("updatedn {ADMIN}") } else { String::new() };
+    let slow_module = if settings.has_slow_entry { "moduleload retcode" } else { "" };
+    let slow_entry = if settings.has_slow_entry {
+        format!("overlay retcode\nretcode-parent ou=reports,{SUFFIX}\nretcode-item cn=slow 0 op=search sleeptime=6")
+    } else {
+        String::new()
+    };
+    let second_database = match settings.second_suffix {
+        SecondSuffix::None => String::new(),
+        SecondSuffix::Empty | SecondSuffix::Filled => {
+            format!("database mdb\nsuffix o=guests\ndirectory {directory}/guests")
+        }
+    };
     let disabled =
         settings.disabled.map_or(String::new(), |it| format!("access to filter={it} attrs=userPassword by * none"));
     let version_2 = if settings.allows_version_2 { "allow bind_v2" } else { "" };
@@ -393,6 +432,7 @@ moduleload ppolicy
 {sync_module}
 {sort_module}
 {code_module}
+{slow_module}
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -416,6 +456,7 @@ directory {directory}/db
 maxsize 268435456
 dbnosync
 {sync_subentry}
+{replica}
 index objectClass,uid eq
 {disabled}
 access to attrs=userPassword by self write by anonymous auth by * none
@@ -429,9 +470,20 @@ ppolicy_default cn=default,ou=policies,{SUFFIX}
 {codes}
 {provider}
 {forwarding}
+{slow_entry}
+{second_database}
 "
     )
 }
+
+const GUESTS: &str = "dn: o=guests
+objectClass: organization
+
+dn: cn=guest,o=guests
+objectClass: person
+sn: guest
+userPassword: right
+";
 
 const SEED: &str = "dn: dc=example,dc=org
 objectClass: dcObject

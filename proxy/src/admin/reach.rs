@@ -111,6 +111,28 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
     CheckReport { findings }
 }
 
+/// Returns a warning for each address that the health checks have found sick, or would if clients used a suffix.
+#[must_use]
+pub fn sick_servers(targets: &Targets) -> Vec<Finding> {
+    const SKIPPED: &str = "the proxy skips it while another server is healthy";
+    let mut findings = Vec::new();
+    for target in targets.iter() {
+        let listed = target.state.addresses.listed();
+        for address in &listed {
+            let health = address.health();
+            let message = match (health.diagnosis(), health.failing_suffix()) {
+                (Some(diagnosis), _) => format!("{SKIPPED}, because {diagnosis}"),
+                (None, Some(suffix)) => format!("if clients use the suffix, {SKIPPED}, because {suffix}"),
+                (None, None) => continue,
+            };
+            let place = address.socket.filter(|_| listed.len() > 1).map(|socket| format!(" at {socket}"));
+            findings
+                .push(Finding::warning(format!("health of {}{}", target.name, place.unwrap_or_default()), &message));
+        }
+    }
+    findings
+}
+
 fn expiring_pin(Pin { field, validity }: &Pin) -> Finding {
     let message = format!(
         "the pinned certificate of {} expires at {}, and a renewal will break the pin, because no other certificate is \

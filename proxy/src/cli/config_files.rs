@@ -32,8 +32,7 @@ impl ConfigFiles {
         if !self.config.is_empty() {
             return named(&self.config);
         }
-        let found = in_standard_places();
-        if found.is_empty() { vec![HERE.into()] } else { found }
+        or_here(in_standard_places())
     }
 
     /// Returns a warning if the file of the working directory is used without being named, and somebody else may have
@@ -93,13 +92,17 @@ fn files_in(value: &Path, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
 fn in_standard_places() -> Vec<PathBuf> {
     let home = environment::value("HOME").map(PathBuf::from);
     // A file that this user may not look for counts as existing: without it, the result would be another one.
-    standard_places(home.as_deref()).filter(|file| file.try_exists().unwrap_or(true)).collect()
+    standard_places(home.as_deref(), |file| file.try_exists().unwrap_or(true))
 }
 
-fn standard_places(home: Option<&Path>) -> impl Iterator<Item = PathBuf> {
+fn standard_places(home: Option<&Path>, exists: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
     let of_system = Some(PathBuf::from("/etc/bindproxy/bindproxy.yaml"));
     let of_user = home.map(|home| home.join(".config/bindproxy/bindproxy.yaml"));
-    [of_system, of_user, Some(HERE.into())].into_iter().flatten()
+    [of_system, of_user, Some(HERE.into())].into_iter().flatten().filter(|file| exists(file)).collect()
+}
+
+fn or_here(found: Vec<PathBuf>) -> Vec<PathBuf> {
+    if found.is_empty() { vec![HERE.into()] } else { found }
 }
 
 #[cfg(test)]
@@ -116,8 +119,16 @@ mod tests {
     #[test]
     fn the_standard_places_go_from_the_system_to_the_working_directory() {
         let [system, user] = ["/etc/bindproxy/bindproxy.yaml", "/home/a/.config/bindproxy/bindproxy.yaml"];
-        let places = |home| standard_places(home).collect::<Vec<_>>();
-        assert_eq!(places(Some(Path::new("/home/a"))), [system, user, HERE].map(PathBuf::from));
-        assert_eq!(places(None), [system, HERE].map(PathBuf::from));
+        for (present, expected) in [
+            (vec![system, user, HERE], vec![system, user, HERE]),
+            (vec![HERE, system], vec![system, HERE]),
+            (vec![user], vec![user]),
+            (vec![], vec![HERE]),
+        ] {
+            let found =
+                standard_places(Some(Path::new("/home/a")), |file| present.iter().any(|it| file == Path::new(it)));
+            assert_eq!(or_here(found), expected.into_iter().map(PathBuf::from).collect::<Vec<_>>());
+        }
+        assert_eq!(standard_places(None, |_| true), [system, HERE].map(PathBuf::from));
     }
 }

@@ -47,6 +47,7 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         tls: encryption,
         has_own_identity: false,
         own_identity: OwnIdentityProofs::default(),
+        has_answered: false.into(),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),
     });

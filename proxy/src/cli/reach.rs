@@ -12,6 +12,7 @@ use crate::clock::Clock;
 use crate::config::Loaded;
 use crate::metrics::Metrics;
 use crate::relay::Relays;
+use crate::upstream::check::checker;
 use crate::upstream::connection::connect::Dialer;
 use crate::worker::settings::Settings;
 
@@ -24,7 +25,9 @@ pub fn check(loaded: &Loaded, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("starting")?;
     let dialer = Arc::new(Dialer::new(Clock::start()));
     let settings = runtime.block_on(settings.discovered(&dialer));
-    let report = runtime.block_on(reach::reach(&dialer, &settings, &relays, Duration::MAX));
+    let mut report = runtime.block_on(reach::reach(&dialer, &settings, &relays, Duration::MAX));
+    runtime.block_on(checker::judge_at_once(&dialer, &settings.targets));
+    report.findings.extend(reach::sick_servers(&settings.targets));
     out.write_all(text::check(&report).as_bytes())?;
     Ok(if report.is_good() { Outcome::Done } else { Outcome::Fault })
 }

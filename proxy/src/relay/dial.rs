@@ -97,5 +97,5 @@ pub(super) async fn connect(
         }
     };
     let begun = tokio::time::timeout(dialer.clock.now().until(deadline), beginning).await;
-    begun.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent)))
+    begun.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent(limit))))
 }

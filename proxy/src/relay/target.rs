@@ -78,7 +78,7 @@ impl Target {
             // Every other client would wait as long.
             Err(
                 ConnectError::Timeout(_)
-                | ConnectError::Tls(TlsFault::Silent)
+                | ConnectError::Tls(TlsFault::Silent(_))
                 | ConnectError::Resolve(ResolveError::Timeout { .. }),
             ) => Finding::Harmful,
             Err(_) => Finding::Fails,

@@ -83,7 +83,7 @@ impl Session {
                         self.measure_clock(sample);
                     }
                     if let Some((target, address)) = answer.as_ref().and_then(|answer| answer.refused_at.as_ref()) {
-                        self.note_refusal(target, address, credential, doubtful);
+                        self.note_refusal(target, address, bind, credential, doubtful);
                     }
                     return match answer {
                         Some(answer) => self.pass_answer(bind, answer).await,
@@ -148,6 +148,7 @@ impl Session {
         &self,
         target: &Target,
         address: &Address,
+        bind: &Bind,
         credential: &Credential,
         doubtful: Option<DoubtfulFailure>,
     ) {
@@ -155,8 +156,8 @@ impl Session {
         if let Some(failure) = doubtful {
             target.observe(address, Observation::DoubtfulFailure(failure));
         }
-        if cache.distrusts(&target.name) && cache.was_right(credential) {
-            target.observe(address, Observation::RefusedGoodPassword { now: self.worker.now() });
+        if cache.was_right(credential) {
+            self.worker.pool.report_good_password_refused(target, address, bind, cache.distrusts(&target.name));
         }
     }
 

@@ -34,6 +34,10 @@ enum Place {
 }
 
 impl Dedicated {
+    pub(super) fn is_opened(&self) -> bool {
+        !matches!(self.connection, Place::NotOpened)
+    }
+
     pub(super) fn park(&mut self, connection: Box<ExclusiveConnection>) {
         self.connection = Place::Parked(connection);
     }
@@ -57,7 +61,7 @@ impl Session {
     pub(super) async fn take_dedicated(&mut self, need: Need) -> Result<Option<Attachment>, CheckoutError> {
         let Some(dedicated) = self.dedicated.as_deref_mut() else { return Ok(None) };
         let worker = self.worker.clone();
-        if matches!(dedicated.connection, Place::NotOpened) {
+        if !dedicated.is_opened() {
             dedicated.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);
         }
         let Place::Parked(mut own) = std::mem::replace(&mut dedicated.connection, Place::Attached) else {

@@ -28,11 +28,9 @@ impl Session {
             request,
             op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST
         );
-        let invites = |(name, standby)| self.worker.pool.invite_writer(name, standby);
-        if is_write
-            && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM)
-            && (self.has_better_server() || self.writer().is_some_and(invites))
-        {
+        let is_refused = is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM);
+        if let Some(attached) = self.attached.as_ref().filter(|_| is_refused && self.may_get_better_server()) {
+            self.worker.pool.report_refused_write(self.writer().map(|(name, _)| name), attached.target());
             self.handle.start_failing_back(self.worker.now());
         }
     }
@@ -43,6 +41,10 @@ impl Session {
         let is_invited = |(name, standby)| self.worker.pool.has_invited(name, standby);
         if !self.has_better_server() && !self.writer().is_some_and(is_invited) {
             self.handle.stop_failing_back();
+            // The primary is still away. The client leaves when it is back, and need not lose a second write to learn that.
+            if self.may_get_better_server() {
+                self.handle.start_failing_back(now);
+            }
             return false;
         }
         let is_idle = matches!(self.phase(), Phase::Idle | Phase::IdleAttached | Phase::Continuing);
@@ -56,7 +58,6 @@ impl Session {
             return false;
         }
         let Some(own) = self.worker.pool.checkout_for_retrial(bind).await else { return false };
-        self.account_for_requests();
         self.login = Login::Anonymous;
         self.detach();
         self.attached = Some(Attachment::Own(own, None));
@@ -72,6 +73,12 @@ impl Session {
     fn writer(&self) -> Option<(&[u8], &Target)> {
         let Login::Bound(name) = &self.login else { return None };
         Some((name, self.attached.as_ref().filter(|_| self.may_be_retrial())?.target()))
+    }
+
+    fn may_get_better_server(&self) -> bool {
+        let is_standby =
+            |it: &Attachment| self.worker.with_settings(|settings| settings.targets.is_standby(it.target()));
+        self.attached.as_ref().is_some_and(is_standby) || self.has_better_server()
     }
 
     /// Returns true if a new connection would go to a better server than that of the session's connection.

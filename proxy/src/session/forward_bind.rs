@@ -33,6 +33,8 @@ pub(super) struct Answer {
     pub(super) verdict: Option<Verdict>,
     /// The configured name of the server that answered.
     pub(super) upstream: Arc<str>,
+    /// Another server with whose outage this refusal belongs. It is remembered as briefly as one of that server.
+    distrusted: Option<Arc<str>>,
     /// `None` for a success.
     pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
     /// Taken before the bind was sent.
@@ -41,7 +43,7 @@ pub(super) struct Answer {
 
 impl Answer {
     pub(super) fn take_outcome(&mut self) -> Outcome {
-        let upstream = self.upstream.clone();
+        let upstream = self.distrusted.as_ref().unwrap_or(&self.upstream).clone();
         self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
     }
 }
@@ -51,6 +53,7 @@ impl Session {
     pub(super) async fn send_bind(&mut self, bind: &Bind) -> Result<Answer, ErrorAnswer> {
         let worker = self.worker.clone();
         let serial = worker.groups.next_serial();
+        worker.with_settings(|settings| settings.targets.note_request(|| Some(bind.name()), || worker.now()));
         // Boxed, because these rare steps would enlarge the state of every login.
         let is_retrial = worker.pool.has_suspect() && Box::pin(self.attach_for_retrial(bind)).await;
         if !is_retrial {
@@ -80,23 +83,28 @@ impl Session {
                 metrics.request(Operation::Bind, upstream_result(verdict.as_ref()));
                 let code = verdict.as_ref().map(Verdict::code);
                 attached.target().bind_answered(attached.address(), bind, code);
+                let is_news = worker.pool.watches_logins() && code.map(BindAnswer::of) == Some(BindAnswer::Checked);
+                let distrusted = is_news
+                    .then(|| worker.pool.report_login(attached.address(), bind, code == Some(code::SUCCESS)))
+                    .flatten();
                 let refused_at =
                     (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
                 let upstream = attached.target().name.clone();
                 // If the server is empty after all, its refusal says nothing about the password.
-                if is_retrial && (code != Some(code::SUCCESS) || !Box::pin(worker.pool.finish_retrial(attached)).await)
+                if is_retrial
+                    && (code != Some(code::SUCCESS) || !Box::pin(worker.pool.finish_retrial(attached, bind)).await)
                 {
                     self.attached = None;
                     return Err(Refusal::RetrialFailed.into());
                 }
-                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, refused_at, serial })
+                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, distrusted, refused_at, serial })
             }
             Err(error) => {
                 let (result, refusal) = match error {
                     ExchangeError::Timeout(limit) => {
-                        attached.address().suspect(bind, BindAnswer::UNANSWERED);
-                        worker.pool.record_timeout(attached, answers, limit);
+                        attached.address().suspect(bind, BindAnswer::none_within(limit));
+                        worker.pool.report_timeout(attached, bind, answers, limit);
                         (UpstreamResult::Timeout, Refusal::TimedOut)
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
@@ -133,18 +141,41 @@ impl Session {
                 Need::SimpleBind(name) => simple(name),
                 other => other,
             };
-            self.attached = Some(match self.take_dedicated(need).await? {
-                Some(dedicated) => dedicated,
-                None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
-            });
+            if let Some(avoided) = worker.pool.address_to_avoid(bind) {
+                Box::pin(self.attach_avoiding(&avoided, need)).await;
+            }
+            if self.attached.is_none() {
+                self.attached = Some(match self.take_dedicated(need).await? {
+                    Some(dedicated) => dedicated,
+                    None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
+                });
+            }
         }
         self.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
+    }
+
+    /// Takes a connection to another address, if there is one and the session is free to choose.
+    async fn attach_avoiding(&mut self, avoided: &Arc<Address>, need: Need) {
+        let pool = &self.worker.pool;
+        match &mut self.dedicated {
+            None => self.attached = pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None)),
+            Some(dedicated) if dedicated.is_opened() => {}
+            Some(dedicated) => {
+                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name())).await {
+                    dedicated.park(own);
+                }
+            }
+        }
     }
 
     /// Returns true if the bind would be sent on the connection that the session has.
     pub(super) fn has_connection_for(&self, bind: &Bind) -> bool {
         let Some(Attachment::Own(own, _)) = &self.attached else { return false };
-        own.is_in_step() && self.worker.pool.is_right_server(own, self.need_of(bind))
+        own.is_in_step()
+            && match self.worker.pool.address_to_avoid(bind) {
+                Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().is_well(),
+                None => self.worker.pool.is_right_server(own, self.need_of(bind)),
+            }
     }
 
     fn need_of(&self, bind: &Bind) -> Need {

@@ -68,8 +68,8 @@ pub enum TlsFault {
     NotTls,
     #[error("it closes the connection when TLS begins")]
     Closed,
-    #[error("it does not answer when TLS begins")]
-    Silent,
+    #[error("it does not answer when TLS begins, within {:.1} s", .0.as_secs_f32())]
+    Silent(std::time::Duration),
     #[error("{0}")]
     Other(String),
 }
@@ -115,7 +115,7 @@ impl TlsFault {
             // Windows resets the connection where other servers send an alert.
             Self::Closed => return format!("give the server a certificate if it has none, or else {OFFER}"),
             Self::NotTls => "give the server a certificate and a key, and check its log",
-            Self::Silent => {
+            Self::Silent(_) => {
                 "give the server a certificate and a key, and check its log; behind a firewall, try tls.keyExchange: Classical"
             }
             Self::Other(_) => "check the server's log, and what `openssl s_client` says about it",

@@ -7,6 +7,7 @@ use bindproxy_core::account::{Kind, Lockout};
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
+use super::health::address::Observation;
 use super::health::advice::{Advice, Situation};
 use super::reader::Reader;
 use super::select;
@@ -203,6 +204,17 @@ impl Targets {
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
         let has_first_choice = self.list.iter().any(|target| target.state.is_first_choice());
         let is_usable = if has_first_choice { TargetState::is_first_choice } else { TargetState::is_up };
+        self.is_best(target, is_usable)
+    }
+
+    /// Returns true if `target` gets clients only while a better server is down or sick.
+    #[must_use]
+    pub fn is_standby(&self, target: &Arc<Target>) -> bool {
+        !self.is_best(target, |_| true)
+    }
+
+    /// Returns true if `target` is usable, and no usable server has a better priority.
+    fn is_best(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
         let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target, is_usable)) else {
             return false;
         };
@@ -239,6 +251,18 @@ impl Targets {
         let has_priorities = matches!(self.policy.strategy, Strategy::Priority | Strategy::Affinity);
         let suspects = self.list.iter().filter(|target| has_priorities && target.state.may_hide_entries());
         suspects.filter(|target| priority(target) < priority(standby)).min_by_key(|target| priority(target))
+    }
+
+    /// Tells the servers at which a suffix fails that a client binds with this name, or searches below it. Usually there is
+    /// none, and then neither argument is called.
+    #[inline]
+    pub fn note_request<'a>(&self, name: impl Fn() -> Option<&'a [u8]>, now: impl Fn() -> ProcessTick) {
+        for target in self.list.iter().filter(|target| target.state.watches_suffixes()) {
+            let Some(name) = name() else { return };
+            for address in target.state.addresses.listed() {
+                target.observe(&address, Observation::Requested { name, now: now() });
+            }
+        }
     }
 
     /// Returns what a session should do about its connection to `address`.

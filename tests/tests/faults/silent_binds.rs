@@ -26,3 +26,13 @@ fn a_server_that_answers_no_binds_stays_in_use_if_there_is_no_other() {
     assert_eq!([(); 2].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52, 52]);
     assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
 }
+
+#[test]
+fn people_who_ignore_their_second_factor_move_nobody_else() {
+    let (first, second, proxy) = two(POLICY);
+    let _holds = [&first, &second].map(|server| server.hold(Match::bind().with_password(ALICE_PASSWORD)));
+    assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), ALICE, ALICE_PASSWORD)), [52; 3]);
+    assert_eq!(login(&proxy.endpoint(), BOB, BOB_PASSWORD), 0);
+    assert_eq!([&first, &second].map(|server| (server.binds(ALICE), server.binds(BOB))), [(2, 1), (1, 0)]);
+    assert!(!proxy.log().contains("binds get no answer"), "{}", proxy.log());
+}

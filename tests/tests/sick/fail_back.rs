@@ -3,13 +3,14 @@
 use bindproxy_tests::crowd;
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 
 use crate::harmless::{during_checks, two};
 use crate::line::State;
 use crate::server::{RIGHT, Server, slapd};
-use crate::site::{BRISK, Site};
+use crate::site::{BRISK, Site, with_reader};
 
 #[test]
 fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays() {
@@ -25,19 +26,36 @@ fn a_writer_at_the_standby_is_disconnected_after_its_refusal_and_a_reader_stays(
         site.lines[0].set(State::Refused);
         let proxy = site.by_upstreams().section("upstreamPolicy", &policy).start();
         let log_in = || crowd::log_in(&proxy.endpoint(), ADMIN, ADMIN_PASSWORD);
-        let [mut writer, mut reader] = [(); 2].map(|()| log_in());
+        let [mut early_writer, mut writer, mut reader] = [(); 3].map(|()| log_in());
         let write = request::modify(&Slapd::dn("service"), &[(Change::Replace, "sn", &[b"written"])]);
         proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "ldap0")], 0.0);
-        assert_eq!(reader.ask(&write).code(), refusal, "no better server is there yet");
+        assert_eq!([(); 2].map(|()| early_writer.ask(&write).code()), [refusal; 2], "no better server is there yet");
 
         site.lines[0].set(State::Open);
         proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "ldap0")], 1.0);
         assert_eq!(writer.ask(&write).code(), refusal);
-        let rest: Vec<_> = writer.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
-        assert_eq!(rest, [(0, 52)], "{sharing}");
+        for writer in [&mut early_writer, &mut writer] {
+            let rest: Vec<_> = writer.frames_to_end().iter().map(|frame| (frame.message_id(), frame.code())).collect();
+            assert_eq!(rest, [(0, 52)], "{sharing}");
+        }
         assert_eq!(log_in().ask(&write).code(), 0, "{sharing}");
         assert_eq!(reader.who_am_i(), format!("dn:{ADMIN}"), "{sharing}");
     }
+}
+
+#[test]
+fn a_refused_write_has_the_primary_checked_before_its_turn() {
+    let (Some(primary), Some(standby)) = (slapd(Settings::default()), standby()) else { return };
+    let mut servers = [primary, standby].map(Server::Slapd);
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    site.lines[0].set(State::Refused);
+    let policy = "connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 300, failureThreshold: 1}";
+    let proxy = site.by_upstreams().section("upstreamPolicy", policy).start();
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "ldap0")], 0.0);
+    site.lines[0].set(State::Open);
+    assert_eq!(write_once(&proxy), Ok(53));
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "ldap0")], 1.0);
+    assert_eq!(write_once(&proxy), Ok(0));
 }
 
 fn write_once(proxy: &Proxy) -> Result<u32, u32> {
@@ -55,12 +73,31 @@ fn standby() -> Option<Slapd> {
 #[test]
 fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
-    let (Some(primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let (Some(mut primary), Some(standby)) = (slapd(strict), standby()) else { return };
     let proxy = two(&primary.endpoint(), &standby).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
     assert_eq!(write_once(&proxy), Ok(53));
     during_checks(&primary, || assert_eq!(write_once(&proxy), Ok(0)));
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &[]), 0.0);
+
+    primary.stop();
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "first")], 0.0);
+    primary.start_again();
+    during_checks(&primary, || {});
+    assert_eq!(write_once(&proxy), Ok(0), "after a restart");
+}
+
+#[test]
+fn a_primary_that_lacks_only_the_reading_account_is_used_after_one_refused_write() {
+    let writable = Settings { access: vec!["to * by self write by * read".to_owned()], ..Settings::default() };
+    let (Some(primary), Some(standby), scratch) = (slapd(writable), standby(), Scratch::new("reader")) else { return };
+    assert_eq!(primary.admin().ask(&request::delete(&Slapd::dn("reader"))).code(), 0);
+    let (proxy, writer) = (with_reader(two(&primary.endpoint(), &standby), &scratch).start(), Slapd::dn("service"));
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
+    let write = request::modify(&writer, &[(Change::Replace, "sn", &[b"written"])]);
+    let write_once = || crowd::log_in(&proxy.endpoint(), &writer, RIGHT).ask(&write).code();
+    assert_eq!(write_once(), 53);
+    during_checks(&primary, || assert_eq!(write_once(), 0));
 }
 
 #[test]

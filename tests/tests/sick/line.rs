@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 /// Longer than a check may take, and shorter than a bind may.
 const DELAY: Duration = Duration::from_secs(4);
+const FAR_ROUND_TRIP: Duration = Duration::from_millis(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
@@ -35,17 +36,24 @@ pub(crate) struct Line {
     pub(crate) address: SocketAddr,
     state: watch::Sender<State>,
     applied: watch::Receiver<Option<State>>,
-    connections: Arc<AtomicUsize>,
+    traffic: Arc<Traffic>,
+}
+
+#[derive(Default)]
+struct Traffic {
+    connections: AtomicUsize,
+    open: AtomicUsize,
+    is_far: AtomicBool,
 }
 
 impl Line {
     pub(crate) fn start(address: SocketAddr, server: SocketAddr) -> Self {
         let ((state, watched), (apply, applied)) = (watch::channel(State::Open), watch::channel(None));
-        let line = Self { address, state, applied, connections: Arc::default() };
-        let connections = line.connections.clone();
+        let line = Self { address, state, applied, traffic: Arc::default() };
+        let traffic = line.traffic.clone();
         thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            runtime.block_on(serve(address, server, watched, &apply, &connections));
+            runtime.block_on(serve(address, server, watched, &apply, &traffic));
         });
         line.set(State::Open);
         line
@@ -54,6 +62,14 @@ impl Line {
     pub(crate) fn set(&self, state: State) {
         self.state.send_replace(state);
         wait::until_true("the line to change", PATIENCE, || *self.applied.borrow() == Some(state));
+        if state == State::Refused {
+            wait::until_true("the connections to end", PATIENCE, || self.traffic.open.load(Ordering::Relaxed) == 0);
+        }
+    }
+
+    /// Delays every request on new connections, as a VPN does.
+    pub(crate) fn lengthen(&self) {
+        self.traffic.is_far.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn endpoint(&self) -> Endpoint {
@@ -61,7 +77,7 @@ impl Line {
     }
 
     pub(crate) fn connections(&self) -> usize {
-        self.connections.load(Ordering::Relaxed)
+        self.traffic.connections.load(Ordering::Relaxed)
     }
 }
 
@@ -70,7 +86,7 @@ async fn serve(
     server: SocketAddr,
     mut watched: watch::Receiver<State>,
     apply: &watch::Sender<Option<State>>,
-    connections: &AtomicUsize,
+    traffic: &Arc<Traffic>,
 ) {
     let mut listener = None;
     loop {
@@ -84,9 +100,14 @@ async fn serve(
         let accepted = async { Some(listener.as_ref()?.accept().await.ok()?.0) };
         tokio::select! {
             Some(client) = accepted => {
-                connections.fetch_add(1, Ordering::Relaxed);
+                traffic.connections.fetch_add(1, Ordering::Relaxed);
+                traffic.open.fetch_add(1, Ordering::Relaxed);
                 let server = if let State::Diverted(other) = state { other } else { server };
-                tokio::spawn(carry(client, server, state, watched.clone()));
+                let (watched, traffic) = (watched.clone(), traffic.clone());
+                tokio::spawn(async move {
+                    carry(client, server, state, watched, traffic.is_far.load(Ordering::Relaxed)).await.ok();
+                    traffic.open.fetch_sub(1, Ordering::Relaxed);
+                });
             }
             changed = watched.changed() => if changed.is_err() { return },
         }
@@ -98,6 +119,7 @@ async fn carry(
     server: SocketAddr,
     first: State,
     state: watch::Receiver<State>,
+    is_far: bool,
 ) -> io::Result<()> {
     let mut server = TcpStream::connect(server).await?;
     [&client, &server].iter().try_for_each(|stream| stream.set_nodelay(true))?;
@@ -109,8 +131,8 @@ async fn carry(
         (_, _) => false,
     };
     let passed = tokio::select! {
-        passed = pass(from_client, to_server, &state, Duration::ZERO) => passed,
-        passed = pass(from_server, to_client, &state, DELAY) => passed,
+        passed = pass(from_client, to_server, &state, Duration::ZERO, is_far) => passed,
+        passed = pass(from_server, to_client, &state, DELAY, false) => passed,
         _ = watched.wait_for(is_ended) => Ok(()),
     };
     passed.or_else(|_| client.set_zero_linger())
@@ -121,6 +143,7 @@ async fn pass(
     mut to: impl AsyncWrite + Unpin,
     state: &watch::Receiver<State>,
     delay: Duration,
+    is_far: bool,
 ) -> io::Result<()> {
     let mut octets = vec![0; 64 << 10];
     while let length @ 1.. = from.read(&mut octets).await? {
@@ -130,6 +153,9 @@ async fn pass(
             State::Reset => return Err(io::ErrorKind::ConnectionReset.into()),
             State::Slow => tokio::time::sleep(delay).await,
             State::Open | State::Refused | State::Full | State::Diverted(_) => {}
+        }
+        if is_far {
+            tokio::time::sleep(FAR_ROUND_TRIP).await;
         }
         to.write_all(&octets[..length]).await?;
     }

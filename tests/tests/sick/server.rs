@@ -135,12 +135,25 @@ impl Server {
         }
     }
 
-    /// Returns the number of binds in the server's log, for each of [`accounts`].
-    pub(crate) fn binds(&self) -> Vec<usize> {
-        let log = match self {
+    pub(crate) fn log(&self) -> String {
+        match self {
             Self::Slapd(server) => server.log(),
             Self::Server389(server) => server.log(),
+        }
+    }
+
+    /// Sets a password as the administrator does, without the proxy.
+    pub(crate) fn set_password(&self, dn: &str, password: &str) {
+        let mut admin = match self {
+            Self::Slapd(server) => server.admin(),
+            Self::Server389(server) => server.admin(),
         };
+        front::replace(&mut admin, dn, &[("userPassword", password)]);
+    }
+
+    /// Returns the number of binds in the server's log, for each of [`accounts`].
+    pub(crate) fn binds(&self) -> Vec<usize> {
+        let log = self.log();
         accounts().iter().map(|dn| log.matches(&format!(" BIND dn=\"{dn}\" method=128")).count()).collect()
     }
 

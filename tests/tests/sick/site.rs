@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
+use bindproxy_tests::lab::names::Names;
 use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Configuration;
@@ -89,14 +90,33 @@ impl<'a> Site<'a> {
     /// Returns a configuration with one upstream, whose name has the addresses of all servers.
     pub(crate) fn by_name(&self) -> Configuration {
         let hosts: String = self.lines.iter().map(|line| format!("{} corp.test\n", line.address.ip())).collect();
+        let hosts = self.scratch.write("hosts", hosts);
+        Configuration::default().hosts(&hosts).written_upstream(&self.upstream("corp", "corp.test"))
+    }
+
+    /// Like [`Self::by_upstreams`], with host names that only the returned name server knows.
+    pub(crate) fn by_dns(&self) -> (Configuration, Names) {
+        let address = ports::free_loopback(&[53]);
+        let (names, file) =
+            (Names::start(address), self.scratch.write("resolv.conf", format!("nameserver {address}\n")));
+        let mut configuration = Configuration::default().resolv_conf(&file);
+        for (number, line) in self.lines.iter().enumerate() {
+            let (name, host) = (format!("ldap{number}"), format!("ldap{number}.corp.test"));
+            names.set_addresses(&host, vec![line.address.ip()]);
+            configuration =
+                configuration.written_upstream(&format!("{}, priority: {number}", self.upstream(&name, &host)));
+        }
+        (configuration, names)
+    }
+
+    fn upstream(&self, name: &str, host: &str) -> String {
         let security = match &self.ca_file {
             Some(file) => {
                 format!("tls: {{mode: LDAPS, serverName: {}, caFile: {}}}", self.server_name(), file.display())
             }
             None => "insecureAllowCleartext: true".to_owned(),
         };
-        let fields = format!("name: corp, host: corp.test, port: {}, {security}", self.lines[0].address.port());
-        Configuration::default().hosts(&self.scratch.write("hosts", hosts)).written_upstream(&fields)
+        format!("name: {name}, host: {host}, port: {}, {security}", self.lines[0].address.port())
     }
 
     pub(crate) fn infect(&mut self, number: usize, illness: Illness) {

@@ -1,26 +1,17 @@
 //! Each way to fail once, at the first of two servers and with default settings. `make sick-table` adds haproxy.
 
-use std::process::Command;
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::ports;
-use bindproxy_tests::process::Process;
-use bindproxy_tests::wait::{PATIENCE, Stopwatch};
+use bindproxy_tests::wait::Stopwatch;
 
 use crate::clients::Clients;
+use crate::haproxy::{self, Front};
 use crate::server::Server;
 use crate::site::{ILLNESSES, Illness, Site};
 
 /// Just after the second check, which is the worst moment for both.
 const ONSET: Duration = Duration::from_millis(5_500);
-
-#[derive(Clone, Copy, Debug)]
-enum Front {
-    Bindproxy,
-    Haproxy,
-}
 
 type Start = fn() -> Option<Server>;
 
@@ -31,7 +22,7 @@ fn served_again(front: Front, start: Start, illness: Illness) -> Option<Result<D
     let (mut proxy, mut haproxy) = (None, None);
     let endpoint = match front {
         Front::Bindproxy => proxy.insert(site.by_upstreams().start()).endpoint(),
-        Front::Haproxy => haproxy.insert(start_haproxy(&site)).1.clone(),
+        Front::Haproxy => haproxy.insert(haproxy::start(&site)).1.clone(),
     };
     let (watch, clients) = (Stopwatch::start(), Clients::start(endpoint));
     sleep(ONSET.saturating_sub(watch.elapsed()));
@@ -39,26 +30,6 @@ fn served_again(front: Front, start: Start, illness: Illness) -> Option<Result<D
     let log = proxy.map(|proxy| proxy.log()).or(haproxy.map(|(process, _)| process.log())).unwrap_or_default();
     assert!(!log.contains("ldap/second is DOWN"), "the comparison is unfair: {log}");
     Some(served.map_err(|report| format!("{report}\n{log}")))
-}
-
-/// It has the proxy's default times and thresholds, and ends the sessions of a server that is down.
-fn start_haproxy(site: &Site<'_>) -> (Process, Endpoint) {
-    let (address, name) = (ports::free_address(), site.server_name());
-    let [first, second] = [0, 1].map(|number| {
-        format!("{} ca-file {}", site.lines[number].address, site.servers[number].ldaps().ca_file.unwrap().display())
-    });
-    let text = format!(
-        "listen ldap\n bind {address}\n mode tcp\n option ldap-check\n option redispatch 1\n retries 3\n timeout connect 3s\n \
-         timeout check 3s\n timeout client 1h\n timeout server 1h\n balance first\n default-server check inter 5s fall 3 rise 2 \
-         on-marked-down shutdown-sessions ssl verify required verifyhost {name}\n \
-         server first {first}\n server second {second}\n"
-    );
-    let mut command = Command::new("haproxy");
-    command.args(["-db", "-f"]).arg(site.scratch.write("haproxy.cfg", text));
-    let (mut process, endpoint) =
-        (Process::start("haproxy", &mut command, &site.scratch.join("log")), Endpoint::tcp(address));
-    process.wait_until("accepting connections", PATIENCE, || endpoint.try_connect().is_ok());
-    (process, endpoint)
 }
 
 fn side_by_side<T: Send>(cases: &[(Start, Illness)], play: impl Fn(Start, Illness) -> T + Sync) -> Vec<T> {

@@ -15,7 +15,7 @@ use crate::admin::api::{
     AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
     Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
-use crate::admin::reach::{CheckReport, reach};
+use crate::admin::reach::{CheckReport, reach, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::config::SearchRule;
 use crate::relay::Relays;
@@ -313,7 +313,9 @@ impl AdminApi for Api {
     fn check(&self) -> Awaited<'_, CheckReport> {
         Box::pin(async {
             let settings = self.settings.load_full();
-            reach(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await
+            let mut report = reach(&self.shared.dialer, &settings, &self.relays, LOOK_LIMIT).await;
+            report.findings.extend(sick_servers(&settings.targets));
+            report
         })
     }
 

@@ -32,7 +32,8 @@ impl Inspection<'_> {
     pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
-        let mut view = View { is_unsynchronized, ..View::default() };
+        let has_configured_bases = self.reader.is_some_and(|reader| !reader.configured_bases().is_empty());
+        let mut view = View { is_unsynchronized, has_configured_bases, ..View::default() };
         // A domain controller tells in its rootDSE, and shows a stranger nothing else.
         let has_bases = !self.root.is_some_and(super::is_domain_controller);
         if has_bases {
@@ -135,7 +136,7 @@ impl Inspection<'_> {
             (None, Ok(Some(code::INSUFFICIENT_ACCESS_RIGHTS))) => BaseAnswer::Forbidden,
             (None, Ok(Some(code))) if is_server_fault(code) => BaseAnswer::Fails(code),
             (None, Ok(Some(code @ (code::OPERATIONS_ERROR | code::OTHER)))) => BaseAnswer::Errs(code),
-            (None, Err(ExchangeError::Timeout(_))) => BaseAnswer::Unanswered,
+            (None, Err(ExchangeError::Timeout(limit))) => BaseAnswer::Unanswered(limit),
             (None, Err(_)) => BaseAnswer::Dropped,
             (None, Ok(_)) => BaseAnswer::Unknown,
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 
@@ -26,6 +27,9 @@ use crate::upstream::targets::Targets;
 /// `tellClientAddress: Auto` depend on the controls that the server supports, and a server that is down gets no client
 /// that could notice its return.
 const SUPPORT_INTERVAL: Duration = Duration::from_secs(30);
+/// The interval at a primary that is down while its standby refuses writes. At the usual pace, those would go on failing
+/// for 10 s after its return.
+const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 /// The name of a domain may have dozens of addresses. Beyond these, only those with connections are checked.
 const MAX_ADDRESSES: usize = 4;
 const CERTIFICATE_WARNING_SECONDS: i64 = 7 * 86_400;
@@ -67,7 +71,25 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         for target in targets.iter().filter(|target| wanted || !target.state.is_up() || is_partly_down(target)) {
             tokio::spawn(round.clone().check(target.clone()));
         }
-        tokio::time::sleep(interval).await;
+        let next_round = dialer.clock.now().after(interval);
+        while dialer.clock.now().until(next_round) > URGENT_INTERVAL {
+            tokio::time::sleep(URGENT_INTERVAL).await;
+            for target in targets.iter().filter(|target| target.state.health().is_awaited(dialer.clock.now())) {
+                tokio::spawn(round.clone().check(target.clone()));
+            }
+        }
+        tokio::time::sleep(dialer.clock.now().until(next_round)).await;
+    }
+}
+
+/// Gives the servers that have answered the health that a running proxy would find, without its pauses.
+pub async fn judge_at_once(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
+    let policy = HealthCheck { failure_threshold: 1, ..targets.policy.health_check.clone() };
+    let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: Arc::default() };
+    // Only the second check looks for a `contextCSN`, after the first has found one at some server.
+    for _ in 0..2 {
+        let checked = targets.iter().filter(|target| round.policy.enabled && target.has_answered());
+        join_all(checked.map(|target| round.clone().check(target.clone()))).await;
     }
 }
 
@@ -177,7 +199,7 @@ impl Round {
             for address in target.state.addresses.all() {
                 let others = views.iter().filter(|(other, _)| !Arc::ptr_eq(other, &address));
                 let others: Vec<&View> = others.map(|(_, view)| view).collect();
-                target.observe(&address, Observation::Others { views: &others, policy });
+                target.observe(&address, Observation::Others { views: &others, policy, now });
             }
         }
     }

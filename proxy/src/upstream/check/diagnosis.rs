@@ -12,6 +12,7 @@ use crate::tls::TlsFault;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::connect::ConnectError;
 use crate::upstream::connection::implicit_login::OwnIdentityError;
+use crate::upstream::health::outage::Failure;
 use crate::upstream::health::server::Fault;
 use crate::upstream::server::{Target, TargetAddress};
 
@@ -34,7 +35,8 @@ pub fn diagnose(target: &Target, error: &CheckError) -> Option<Fault> {
         CheckError::Unavailable(_) => (UpstreamReason::Unavailable, error.to_string()),
         CheckError::LeadsBack => (UpstreamReason::PointsAtItself, error.to_string()),
     };
-    let remedy = remedy_of(target, error).map(|remedy| format!("; {remedy}")).unwrap_or_default();
+    let remedy = of_outage(target, error).or_else(|| remedy_of(target, error));
+    let remedy = remedy.map(|remedy| format!("; {remedy}")).unwrap_or_default();
     let open_text = match error {
         CheckError::Connect(ConnectError::StartTlsRefused { code, diagnostic: _ }) => {
             format!("StartTLS was refused with result {code}{remedy}")
@@ -57,7 +59,7 @@ fn reason_of_connection(error: &ConnectError) -> Option<UpstreamReason> {
         ConnectError::NoDescriptor { .. } => return None,
         ConnectError::Resolve(_) => UpstreamReason::DNSFailed,
         ConnectError::Refused { .. } | ConnectError::Tls(TlsFault::Closed) => UpstreamReason::ConnectFailed,
-        ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent) => UpstreamReason::ConnectTimeout,
+        ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent(_)) => UpstreamReason::ConnectTimeout,
         ConnectError::Tls(_) | ConnectError::StartTlsRefused { .. } => UpstreamReason::TLSVerifyFailed,
         ConnectError::StartTls(error) => reason_of_exchange(error).0,
     };
@@ -78,6 +80,20 @@ fn reason_of_exchange(error: &ExchangeError) -> (UpstreamReason, String) {
         }
     };
     (reason, error.to_string())
+}
+
+/// A server that has answered with these settings and now pauses or restarts needs no other host, port or certificate.
+fn of_outage(target: &Target, error: &CheckError) -> Option<String> {
+    let likely = match error {
+        _ if !target.has_answered() => return None,
+        _ if error.failure() == Some(Failure::Timeout) => "paused or overloaded, or the network may have failed",
+        CheckError::Connect(ConnectError::Refused { .. }) => "stopped or restarting",
+        CheckError::Exchange(ExchangeError::Lost(cause)) if TlsFault::of(cause).is_some() => return None,
+        CheckError::Connect(ConnectError::Tls(TlsFault::Closed) | ConnectError::StartTls(ExchangeError::Lost(_)))
+        | CheckError::Exchange(ExchangeError::Lost(_)) => "restarting, or at its limit of connections",
+        _ => return None,
+    };
+    Some(format!("it has answered before with these settings, so it may be {likely}"))
 }
 
 /// Returns the field to change and its new value, or `None` if the configuration is not to blame.
@@ -139,11 +155,11 @@ fn of_tls(target: &Target, fault: &TlsFault) -> Option<String> {
     let unusual_port = target.endpoint.port().filter(|port| target.is_ldaps() && !TLS_PORTS.contains(port));
     let clear_text = |port| format!("write port: 636, or keep port {port} and write tls.mode: StartTLS");
     match (fault, unusual_port) {
-        (TlsFault::Silent, _) if !target.is_ldaps() => perhaps_ldaps(target),
+        (TlsFault::Silent(_), _) if !target.is_ldaps() => perhaps_ldaps(target),
         (TlsFault::Closed, Some(port)) if !CLEAR_TEXT_PORTS.contains(&port) => {
             Some(format!("{}; if this port is for TLS, {}", clear_text(port), fault.remedy()))
         }
-        (TlsFault::NotTls | TlsFault::Closed | TlsFault::Silent, Some(port)) => Some(clear_text(port)),
+        (TlsFault::NotTls | TlsFault::Closed | TlsFault::Silent(_), Some(port)) => Some(clear_text(port)),
         _ => Some(fault.remedy()),
     }
 }
@@ -169,6 +185,7 @@ mod tests {
             upstream: "dc1".into(),
             has_own_identity: false,
             own_identity: OwnIdentityProofs::default(),
+            has_answered: false.into(),
             metrics: Metrics::new(&[], &["dc1".to_owned()]).upstream("dc1"),
             state: TargetState::new(&UpstreamPolicy::default()),
         };

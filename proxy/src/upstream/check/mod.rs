@@ -8,6 +8,7 @@ pub(crate) mod refresh;
 mod trial_bind;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::account::survey;
@@ -70,7 +71,7 @@ impl CheckError {
     fn failure(&self) -> Option<Failure> {
         Some(match self {
             Self::Connect(ConnectError::NoDescriptor { .. }) => return None,
-            Self::Connect(ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent))
+            Self::Connect(ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent(_)))
             | Self::Exchange(ExchangeError::Timeout(_)) => Failure::Timeout,
             Self::Connect(ConnectError::Tls(TlsFault::Closed)) => Failure::Other,
             Self::Connect(ConnectError::Tls(_)) => Failure::Tls,
@@ -163,6 +164,22 @@ pub async fn connect_for_client(
     limit: Duration,
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
+    let addresses = dialer.addresses_for_client(target, limit).await?;
+    connect_to_one_of(addresses, dialer, target, targets, has_doubt, head_start, dialer.clock.now().until(deadline))
+        .await
+}
+
+/// Like [`connect_for_client`], with these addresses of the server.
+pub async fn connect_to_one_of(
+    addresses: Vec<Arc<Address>>,
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    targets: &Targets,
+    has_doubt: bool,
+    head_start: Duration,
+    limit: Duration,
+) -> Result<UpstreamConnection, CheckError> {
+    let deadline = dialer.clock.now().after(limit);
     let left = || dialer.clock.now().until(deadline);
     let policy = &targets.policy.health_check;
     let open = async |address: &Arc<Address>| {
@@ -183,7 +200,6 @@ pub async fn connect_for_client(
     let attempt = async |address: Arc<Address>| {
         open(&address).await.inspect_err(|error: &CheckError| error.note(target, &address, policy, dialer.clock.now()))
     };
-    let addresses = dialer.addresses_for_client(target, limit).await?;
     let opened = race::first_success(addresses, head_start.min(left()), &attempt).await;
     opened.map_err(|errors| CheckError::most_telling(errors, limit))
 }
@@ -210,6 +226,7 @@ async fn ask(
     // the password policy control, a user who must change the password would get cached answers.
     let shown = root.as_ref().filter(|root| !root.values("supportedControl").is_empty());
     let may_support = |control: &[u8]| shown.is_none_or(|root| root.has_value("supportedControl", control));
+    connection.target.has_answered.store(true, Ordering::Relaxed);
     let state = &connection.target.state;
     state.set_supports_password_policy(may_support(oid::PASSWORD_POLICY));
     state.set_may_be_active_directory(may_support(oid::SD_FLAGS));

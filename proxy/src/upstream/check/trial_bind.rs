@@ -67,7 +67,7 @@ async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Dura
     let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-check,{base}"), password.as_bytes());
     match connection.bind(&bind, limit).await {
         Ok((answer, peek)) => result::code_of(&answer, &peek).map(BindAnswer::of),
-        Err(ExchangeError::Timeout(_)) => Some(BindAnswer::UNANSWERED),
+        Err(ExchangeError::Timeout(_)) => Some(BindAnswer::none_within(limit)),
         Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {
             Some(BindAnswer::DROPPED)
         }

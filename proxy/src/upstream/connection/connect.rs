@@ -75,7 +75,7 @@ impl ConnectError {
         match self {
             Self::Resolve(_) => ConnectFailure::Dns,
             Self::Refused { .. } => ConnectFailure::Refused,
-            Self::Timeout(_) | Self::Tls(TlsFault::Silent) => ConnectFailure::Timeout,
+            Self::Timeout(_) | Self::Tls(TlsFault::Silent(_)) => ConnectFailure::Timeout,
             Self::NoDescriptor { .. } => ConnectFailure::Other,
             Self::Tls(_) | Self::StartTlsRefused { .. } | Self::StartTls(_) => ConnectFailure::Tls,
         }
@@ -181,7 +181,7 @@ impl Dialer {
         let full = (!may_resume).then(|| TargetTls { config: tls::without_resumption(&tls.config), ..tls.clone() });
         let started =
             tokio::time::timeout(left(), start_tls(&mut connection, full.as_ref().unwrap_or(tls), limit)).await;
-        started.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent)))?;
+        started.unwrap_or(Err(ConnectError::Tls(TlsFault::Silent(limit))))?;
         if let Transport::ClientTls(stream) = &connection.transport
             && let Some(chain) = tls::verified_chain(stream.get_ref().1)
         {
@@ -288,7 +288,7 @@ async fn start_tls(connection: &mut UpstreamConnection, tls: &TargetTls, limit: 
         let request = build::extended_request(START_TLS_MESSAGE_ID, oid::START_TLS, None);
         let answered = connection.exchange(&request, START_TLS_MESSAGE_ID, limit).await;
         let (answer, peek) = answered.map_err(|error| match error {
-            ExchangeError::Timeout(_) => ConnectError::Tls(TlsFault::Silent),
+            ExchangeError::Timeout(limit) => ConnectError::Tls(TlsFault::Silent(limit)),
             other => other.into(),
         })?;
         let refused = match result::parse(&answer, &peek) {

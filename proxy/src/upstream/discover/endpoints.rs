@@ -115,6 +115,7 @@ impl Endpoints {
             hash: UpstreamHash::of(name),
             has_own_identity: self.configured.has_own_identity(),
             own_identity: OwnIdentityProofs::default(),
+            has_answered: false.into(),
             endpoint,
             tls: self.tls_to(host)?,
             metrics: self.metrics.clone(),

@@ -5,57 +5,43 @@ use std::time::Duration;
 use bindproxy_core::store::{DoubtfulFailure, DoubtfulFailures};
 use bindproxy_core::time::ProcessTick;
 
+use super::comparison::Symptom;
+use super::failed_logins::{FailedLogins, LoginHash};
 use super::outage::{Failure, Outage};
-use super::sickness::Sickness;
+use super::proof::Proof;
+use super::sickness::{Diagnosis, Sickness};
+use super::suffix_use::FailingSuffixes;
 use super::view::{ReaderView, View};
 use super::withdrawal::Withdrawal;
 use crate::config::HealthCheck;
-use crate::upstream::select::affinity::NameHash;
-
-/// No check can tell when a sickness ends that only clients' binds have shown, so it is tried again after this time.
-const PASSED_OVER: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub enum Observation<'a> {
     /// A new connection has answered a read of the rootDSE.
     Answered,
     /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
-    Failed {
-        failure: Failure,
-        policy: &'a HealthCheck,
-        now: ProcessTick,
-    },
+    Failed { failure: Failure, policy: &'a HealthCheck, now: ProcessTick },
     /// The test of an open connection has succeeded, see [`AddressHealth::begin_test`].
-    PassedTest {
-        now: ProcessTick,
-    },
+    PassedTest { now: ProcessTick },
     /// A health check has succeeded.
-    Checked {
-        view: View,
-        began: ProcessTick,
-    },
+    Checked { view: View, began: ProcessTick },
     /// What the other addresses of all servers show now.
-    Others {
-        views: &'a [&'a View],
-        policy: &'a HealthCheck,
-    },
+    Others { views: &'a [&'a View], policy: &'a HealthCheck, now: ProcessTick },
+    /// A client binds with this name or searches below it, at any server.
+    Requested { name: &'a [u8], now: ProcessTick },
     /// `login` is the client's name if its bind has succeeded with a password.
-    BindAnswered {
-        login: Option<&'a [u8]>,
-    },
-    BindTimedOut {
-        policy: &'a HealthCheck,
-        now: ProcessTick,
-    },
-    /// A password that was right before is refused, as are those of many others.
-    RefusedGoodPassword {
-        now: ProcessTick,
-    },
+    BindAnswered { login: Option<&'a [u8]> },
+    /// A client's bind has got no answer within `limit`.
+    BindTimedOut { login: LoginHash, limit: Duration, policy: &'a HealthCheck, now: ProcessTick },
+    /// A password that was right before is refused. `is_distrusted` is true if those of many others are too.
+    RefusedGoodPassword { login: LoginHash, is_distrusted: bool, now: ProcessTick },
+    /// Another address has accepted this login, or has not.
+    LoginElsewhere { login: LoginHash, is_accepted: bool, now: ProcessTick },
     /// A password is refused that may be right if the server lacks its entries.
     DoubtfulFailure(DoubtfulFailure),
     /// Another request than a bind has failed.
     RequestFailed,
-    /// A logged-in client can read one of [`AddressHealth::denied_bases`].
+    /// A logged-in client can read one of [`AddressHealth::entries_to_prove`].
     ShowedEntry,
 }
 
@@ -65,11 +51,12 @@ pub struct AddressHealth {
     pub(super) outage: Option<Outage>,
     pub(super) seen: Option<Seen>,
     /// What the checks show.
-    pub(super) diagnosed: Option<Sickness>,
-    /// What clients' binds have shown, and when.
-    passed_over: Option<(Sickness, ProcessTick)>,
-    bind_timeouts: u32,
-    logins_without_base: Logins,
+    pub(super) diagnosed: Option<Diagnosis>,
+    /// True from the first check that makes it look empty, before a second one has confirmed that.
+    looks_empty: bool,
+    failing_suffixes: FailingSuffixes,
+    proof: Proof,
+    failed_logins: FailedLogins,
     /// True once a request has failed for the sickness that the checks show.
     pub(super) has_failed_request: bool,
     withdrawal: Withdrawal,
@@ -84,16 +71,6 @@ pub(super) struct Seen {
     pub(super) changed_after: ProcessTick,
 }
 
-/// The names that have logged in at a server that denies its base entry. One may be its administrator, who needs no entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Logins {
-    #[default]
-    None,
-    One(NameHash),
-    /// Two names have logged in, or one has read the entry.
-    Enough,
-}
-
 impl AddressHealth {
     pub fn observe(&mut self, observation: Observation<'_>) {
         match observation {
@@ -104,13 +81,22 @@ impl AddressHealth {
                 self.saw(view, began);
                 self.worked();
             }
-            Observation::Others { views, policy } => self.diagnose(views, policy),
-            Observation::BindAnswered { login } => self.bind_answered(login.map(NameHash::of)),
-            Observation::BindTimedOut { policy, now } => self.bind_timed_out(policy, now),
-            Observation::RefusedGoodPassword { now } => self.passed_over = Some((Sickness::Distrusted, now)),
+            Observation::Others { views, policy, now } => self.diagnose(views, policy, now),
+            Observation::Requested { name, now } => self.failing_suffixes.note_request(name, now),
+            Observation::BindAnswered { login } => self.bind_answered(login),
+            Observation::BindTimedOut { login, limit, policy, now } => {
+                self.failed_logins.timed_out(login, limit, policy, now);
+            }
+            Observation::RefusedGoodPassword { login, is_distrusted, now } => {
+                self.failed_logins.refused_good_password(login, is_distrusted, now);
+            }
+            Observation::LoginElsewhere { login, is_accepted: true, now } => self.accepted_elsewhere(login, now),
+            Observation::LoginElsewhere { login, is_accepted: false, now } => {
+                self.failed_logins.failed_elsewhere(login, now);
+            }
             Observation::DoubtfulFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.diagnosed.is_some(),
-            Observation::ShowedEntry => self.showed_base(),
+            Observation::ShowedEntry => self.showed_entry(),
         }
     }
 
@@ -156,7 +142,40 @@ impl AddressHealth {
 
     #[must_use]
     pub fn sickness(&self) -> Option<Sickness> {
-        self.diagnosed.or(self.passed_over.map(|(sickness, _)| sickness))
+        self.sickness_by_checks().or(self.failed_logins.sickness())
+    }
+
+    pub(super) fn sickness_by_checks(&self) -> Option<Sickness> {
+        self.diagnosed.as_ref().map(|diagnosis| diagnosis.sickness)
+    }
+
+    #[must_use]
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
+        self.diagnosed.clone().or_else(|| self.failed_logins.sickness().map(Diagnosis::from))
+    }
+
+    /// Returns a suffix that makes the server sick while clients use it, which [`Observation::Requested`] tells.
+    #[must_use]
+    pub fn failing_suffix(&self) -> Option<&Diagnosis> {
+        self.failing_suffixes.first()
+    }
+
+    /// Returns true if so many logins fail here that [`Observation::LoginElsewhere`] matters.
+    #[must_use]
+    pub fn has_many_failed_logins(&self) -> bool {
+        self.failed_logins.has_many()
+    }
+
+    /// Returns true if this login has failed here, and should show at another server whose fault that was.
+    #[must_use]
+    pub fn needs_detour(&self, login: LoginHash) -> bool {
+        self.failed_logins.needs_detour(login)
+    }
+
+    /// Returns true if this login is one of so many refused ones that no server's refusal of it should be believed.
+    #[must_use]
+    pub fn is_part_of_outage(&self, login: LoginHash) -> bool {
+        self.failed_logins.is_part_of_outage(login)
     }
 
     /// Returns what the server shows at this moment.
@@ -185,36 +204,41 @@ impl AddressHealth {
     /// Returns true if [`Observation::BindAnswered`] would change something.
     #[must_use]
     pub fn awaits_binds(&self) -> bool {
-        let misses_base = self.seen.as_ref().is_some_and(|seen| seen.latest.misses_base());
-        self.bind_timeouts > 0 || (misses_base && self.logins_without_base != Logins::Enough)
+        self.failed_logins.has_timeouts() || self.awaits_proof()
+    }
+
+    fn awaits_proof(&self) -> bool {
+        let hides_all = |view: &View| view.denies_something() && view.shown_bases().next().is_none();
+        self.proof != Proof::Enough && (self.looks_empty || self.last_view().is_some_and(hides_all))
+    }
+
+    fn last_view(&self) -> Option<&View> {
+        self.seen.as_ref().map(|seen| &seen.latest)
     }
 
     fn worked(&mut self) {
         if self.is_down() {
-            self.bind_timeouts = 0;
-            self.passed_over = None;
+            self.failed_logins = FailedLogins::default();
         }
         (self.has_worked, self.outage) = (true, None);
     }
 
-    fn failed(&mut self, last: Failure, policy: &HealthCheck, now: ProcessTick) {
-        let outage = self.outage.insert(Outage::after(self.outage, last, policy, now));
+    fn failed(&mut self, failure: Failure, policy: &HealthCheck, now: ProcessTick) {
+        let outage = self.outage.insert(Outage::after(self.outage, failure, policy, now));
         if outage.may_be_restart(now) {
-            self.logins_without_base = Logins::None;
+            self.proof = self.proof.after_restart(self.last_view());
         }
     }
 
     /// Takes the result of a check that began at `began`.
     fn saw(&mut self, view: View, began: ProcessTick) {
+        self.proof = self.proof.after_check(self.last_view(), &view);
         let before = self.seen.take();
-        if !view.misses_base() {
-            self.logins_without_base = Logins::None;
-        }
         if before.as_ref().is_some_and(|before| view.has_more_than(&before.latest)) {
             self.withdrawal.withdraw_all();
         }
         let has_lost = before.as_ref().is_some_and(|before| before.latest.has_more_than(&view));
-        let may_lack_accounts = view.may_get_more() && self.logins_without_base != Logins::Enough;
+        let may_lack_accounts = view.may_get_more() && self.proof != Proof::Enough;
         self.withdrawal.checked(has_lost || !may_lack_accounts);
         let changed_after = before
             .as_ref()
@@ -223,60 +247,68 @@ impl AddressHealth {
     }
 
     /// Compares the last two views with those of the `others`. One odd answer makes no server sick.
-    fn diagnose(&mut self, others: &[&View], policy: &HealthCheck) {
+    fn diagnose(&mut self, others: &[&View], policy: &HealthCheck, now: ProcessTick) {
         let Some(Seen { latest, previous, .. }) = &self.seen else { return };
+        let hides_entries = self.proof == Proof::Enough;
+        let symptoms = latest.symptoms(others, hides_entries);
+        self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.sickness == Sickness::Empty);
+        let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
+        self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
+
+        let matters = |it: &Symptom| !it.is_partial || self.failing_suffixes.is_in_use(&it.diagnosis, now);
         let is_confirmed = policy.failure_threshold == 1
             || self.diagnosed.is_some()
-            || previous.as_ref().is_some_and(|it| it.sickness(others).is_some());
-        let is_only_hidden = self.logins_without_base == Logins::Enough && latest.reader != ReaderView::Missing;
-        let found = latest.sickness(others).filter(|it| is_confirmed && !(*it == Sickness::Empty && is_only_hidden));
-        if found.is_some_and(Sickness::lacks_entries) && found != self.diagnosed {
+            || previous.as_ref().is_some_and(|it| it.symptoms(others, hides_entries).iter().any(matters));
+        let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
+        if found.as_ref().is_some_and(|it| it.sickness.lacks_entries()) && found != self.diagnosed {
             self.withdrawal.withdraw_all();
         }
         self.has_failed_request &= found.is_some();
         self.diagnosed = found;
     }
 
-    /// `login` is the name if the bind has succeeded with a password.
-    fn bind_answered(&mut self, login: Option<NameHash>) {
-        self.bind_timeouts = 0;
-        self.passed_over.take_if(|(sickness, _)| *sickness == Sickness::BindsUnanswered);
-        let Some(name) = login.filter(|_| self.awaits_binds()) else { return };
-        self.logins_without_base = match self.logins_without_base {
-            Logins::One(first) if first != name => Logins::Enough,
-            Logins::None | Logins::One(_) => Logins::One(name),
-            Logins::Enough => Logins::Enough,
-        };
-    }
-
-    /// Returns the base entries that the server denies, if that is why it is sick and a client might be able to read them.
-    #[must_use]
-    pub fn denied_bases(&self) -> Vec<String> {
-        let is_suspect = |view: &&View| self.diagnosed == Some(Sickness::Empty) && view.reader != ReaderView::Missing;
-        self.view().filter(is_suspect).into_iter().flat_map(View::missing_bases).cloned().collect()
-    }
-
-    /// Notes that a logged-in client can read one of [`Self::denied_bases`].
-    fn showed_base(&mut self) {
-        self.logins_without_base = Logins::Enough;
-        self.diagnosed.take_if(|sickness| *sickness == Sickness::Empty);
-    }
-
-    /// Such a server does not count as down: people who do not answer their phone for a second factor look the same.
-    fn bind_timed_out(&mut self, policy: &HealthCheck, now: ProcessTick) {
-        self.bind_timeouts = self.bind_timeouts.saturating_add(1);
-        if self.bind_timeouts >= policy.failure_threshold {
-            self.passed_over = Some((Sickness::BindsUnanswered, now));
+    fn bind_answered(&mut self, login: Option<&[u8]>) {
+        self.failed_logins.answered();
+        if let Some((name, view)) = login.zip(self.last_view()).filter(|_| self.awaits_proof()) {
+            self.proof = self.proof.after_login(name, view);
         }
+    }
+
+    fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
+        self.failed_logins.accepted_elsewhere(login, now);
+        // A server that used to hide its entries looks no different when it comes back without them. Only this shows it.
+        if self.failed_logins.sickness() == Some(Sickness::Distrusted) {
+            self.proof = Proof::None;
+        }
+    }
+
+    /// Returns true if it is sick only because it denies entries, which it may merely hide from the checks.
+    #[must_use]
+    pub fn may_hide_entries(&self) -> bool {
+        self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
+    }
+
+    /// Returns the entries of which a client that has logged in as `name` must be able to read one, to show that the server
+    /// is not empty. A new 389 DS shows its base entry to its administrator, but has no accounts yet.
+    #[must_use]
+    pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
+        match self.view().filter(|_| self.may_hide_entries()) {
+            Some(view) if view.reader == ReaderView::Missing => vec![String::from_utf8_lossy(name).into_owned()],
+            Some(view) => view.missing_bases().cloned().collect(),
+            None => Vec::new(),
+        }
+    }
+
+    fn showed_entry(&mut self) {
+        self.proof = Proof::Enough;
+        self.diagnosed.take_if(|diagnosis| diagnosis.sickness == Sickness::Empty);
     }
 
     /// Gives the server its next chance when that is due. Returns its failures, once, if it has turned out to have answered
     /// without its entries.
     pub fn sweep(&mut self, is_distrusted: bool, is_any_well: bool, now: ProcessTick) -> Option<DoubtfulFailures> {
-        self.passed_over.take_if(|(sickness, at)| {
-            now.since(*at) >= PASSED_OVER || (*sickness == Sickness::Distrusted && !is_distrusted)
-        });
-        if !self.diagnosed.is_some_and(Sickness::lacks_entries) {
+        self.failed_logins.sweep(is_distrusted, now);
+        if !self.sickness_by_checks().is_some_and(Sickness::lacks_entries) {
             return self.withdrawal.take_due();
         }
         if self.withdrawal.has_doubts() {

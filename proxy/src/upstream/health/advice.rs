@@ -43,19 +43,19 @@ impl AddressHealth {
         if self.outage.is_some_and(|outage| outage.sends_clients_away(policy, now)) {
             return if is_silent { Advice::CutOff } else { Advice::Leave };
         }
-        let Some((sickness, seen)) = self.diagnosed.zip(self.seen.as_ref()) else {
+        let Some((sickness, seen)) = self.sickness_by_checks().zip(self.seen.as_ref()) else {
             return Advice::Stay;
         };
         match sickness {
-            Sickness::BaseUnanswered if is_silent => Advice::CutOff,
-            Sickness::BaseUnanswered | Sickness::BaseFails(_) | Sickness::NotSynchronized => Advice::Leave,
+            Sickness::BaseUnanswered(_) if is_silent => Advice::CutOff,
+            Sickness::BaseUnanswered(_) | Sickness::BaseFails(_) | Sickness::NotSynchronized => Advice::Leave,
             _ if self.has_failed_request => Advice::Leave,
             // No connection outlives a rebuild, so for an older one only the access rules have changed.
             Sickness::Empty | Sickness::Incomplete if opened >= seen.changed_after => Advice::Leave,
             Sickness::Empty
             | Sickness::Incomplete
             | Sickness::BindsFail(_)
-            | Sickness::BindsUnanswered
+            | Sickness::BindsUnanswered(_)
             | Sickness::Disconnects
             | Sickness::Distrusted => Advice::Stay,
         }

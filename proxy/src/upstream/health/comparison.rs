@@ -2,55 +2,85 @@
 //!
 //! A server that hides an entry answers like one that lacks it. So only a difference between servers counts.
 
-use super::sickness::Sickness;
+use super::sickness::{Diagnosis, Sickness};
 use super::view::{BaseAnswer, Bases, BindAnswer, ReaderView, View, answer_for};
 
+/// Something that is wrong with a server.
+#[derive(Debug)]
+pub(super) struct Symptom {
+    pub(super) diagnosis: Diagnosis,
+    /// True if another suffix of the server works, so that this one matters only to the clients that use it.
+    pub(super) is_partial: bool,
+}
+
+impl From<Sickness> for Symptom {
+    fn from(sickness: Sickness) -> Self {
+        Self { diagnosis: sickness.into(), is_partial: false }
+    }
+}
+
 impl View {
-    /// `others` are the views of the other servers at this moment.
-    #[must_use]
-    pub fn sickness(&self, others: &[&Self]) -> Option<Sickness> {
+    /// `others` are the views of the other servers at this moment. `hides_entries` is true if logins have shown that this
+    /// server has the entries that it denies.
+    pub(super) fn symptoms(&self, others: &[&Self], hides_entries: bool) -> Vec<Symptom> {
         if self.is_unsynchronized {
-            return Some(Sickness::NotSynchronized);
+            return vec![Sickness::NotSynchronized.into()];
         }
         let mut as_reader = others.iter().filter_map(|other| other.as_reader());
-        let of_entries = match &self.reader {
-            ReaderView::LoggedIn(own) => sickness_of_bases(own, as_reader),
-            ReaderView::Missing if as_reader.next().is_some() => Some(Sickness::Empty),
+        let mut symptoms = match &self.reader {
+            ReaderView::LoggedIn(own) => self.symptoms_of_bases(own, as_reader, hides_entries),
+            ReaderView::Missing if !hides_entries && as_reader.next().is_some() => vec![Sickness::Empty.into()],
             ReaderView::Missing | ReaderView::Unknown => {
-                sickness_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous))
+                self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), hides_entries)
             }
         };
-        of_entries.or_else(|| match self.of_binds? {
+        let of_binds = self.of_binds.and_then(|answer| match answer {
             BindAnswer::Checked => None,
             BindAnswer::Fails(sickness) => Some(sickness),
             BindAnswer::Errs(sickness) => others.iter().any(|other| other.checks_binds(self)).then_some(sickness),
-        })
+        });
+        symptoms.extend(of_binds.map(Symptom::from));
+        symptoms
     }
 
     /// An empty server refuses an unknown name as a good one does.
     fn checks_binds(&self, beside: &Self) -> bool {
         self.of_binds == Some(BindAnswer::Checked) && !beside.has_more_than(self)
     }
-}
 
-fn sickness_of_bases<'a>(own: &Bases, others: impl Iterator<Item = &'a Bases> + Clone) -> Option<Sickness> {
-    let has_working_base = own.iter().any(|(_, answer)| answer.proves_entry() || *answer == BaseAnswer::Unknown);
-    own.iter().find_map(|(base, answer)| {
-        let mut elsewhere = others.clone().filter_map(|other| answer_for(other, base));
-        // A server may list a base that nobody uses.
-        let is_needed = !has_working_base || elsewhere.clone().any(BaseAnswer::proves_entry);
-        match *answer {
-            BaseAnswer::Fails(code) => is_needed.then_some(Sickness::BaseFails(code)),
-            BaseAnswer::Errs(code) => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::BaseFails(code)),
-            BaseAnswer::Dropped => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Disconnects),
-            BaseAnswer::Unanswered => is_needed.then_some(Sickness::BaseUnanswered),
-            BaseAnswer::Missing => elsewhere.any(BaseAnswer::proves_entry).then_some(Sickness::Empty),
-            BaseAnswer::Unsynchronized => {
-                elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete)
-            }
-            BaseAnswer::Synchronized | BaseAnswer::Entry | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
+    fn symptoms_of_bases<'a>(
+        &self,
+        own: &Bases,
+        others: impl Iterator<Item = &'a Bases> + Clone,
+        hides_entries: bool,
+    ) -> Vec<Symptom> {
+        let works = |answer: BaseAnswer| {
+            answer.proves_entry() || answer == BaseAnswer::Unknown || (answer == BaseAnswer::Missing && hides_entries)
+        };
+        let is_any_working = own.iter().any(|(_, answer)| works(*answer));
+        let (mut found, mut has_healthy_base) = (Vec::new(), false);
+        for (base, answer) in own {
+            let mut elsewhere = others.clone().filter_map(|other| answer_for(other, base));
+            let works_elsewhere = elsewhere.clone().any(BaseAnswer::proves_entry);
+            let sickness = match *answer {
+                BaseAnswer::Fails(code) => (works_elsewhere || !is_any_working).then_some(Sickness::BaseFails(code)),
+                BaseAnswer::Unanswered(limit) => {
+                    (works_elsewhere || !is_any_working).then_some(Sickness::BaseUnanswered(limit))
+                }
+                BaseAnswer::Errs(code) => works_elsewhere.then_some(Sickness::BaseFails(code)),
+                BaseAnswer::Dropped => works_elsewhere.then_some(Sickness::Disconnects),
+                BaseAnswer::Missing => (works_elsewhere && !hides_entries).then_some(Sickness::Empty),
+                BaseAnswer::Unsynchronized => {
+                    elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete)
+                }
+                BaseAnswer::Synchronized | BaseAnswer::Entry | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
+            };
+            has_healthy_base |= sickness.is_none() && works(*answer);
+            found.extend(sickness.map(|sickness| Diagnosis { sickness, base: Some(base.clone()) }));
         }
-    })
+        let is_partial = has_healthy_base && !self.has_configured_bases;
+        found.into_iter().map(|diagnosis| Symptom { diagnosis, is_partial }).collect()
+    }
 }
 
 #[cfg(test)]
@@ -60,6 +90,14 @@ pub(super) mod tests {
     };
     use super::Sickness::{BaseFails, BaseUnanswered, Empty, Incomplete};
     use super::*;
+
+    const LIMIT: std::time::Duration = std::time::Duration::from_secs(3);
+
+    impl View {
+        fn sickness(&self, others: &[&Self]) -> Option<Sickness> {
+            self.symptoms(others, false).first().map(|symptom| symptom.diagnosis.sickness)
+        }
+    }
 
     fn bases(answers: &[BaseAnswer]) -> Bases {
         answers.iter().enumerate().map(|(number, answer)| (format!("dc={number}"), *answer)).collect()
@@ -85,7 +123,7 @@ pub(super) mod tests {
             (&[Forbidden], &[Synchronized], None),
             (&[Unknown], &[Synchronized], None),
             (&[Fails(10)], &[], Some(BaseFails(10))),
-            (&[Unanswered], &[Unknown], Some(BaseUnanswered)),
+            (&[Unanswered(LIMIT)], &[Unknown], Some(BaseUnanswered(LIMIT))),
             (&[Missing, Entry], &[Missing, Entry], None),
             (&[Missing, Missing], &[Missing, Entry], Some(Empty)),
             (&[Fails(52), Entry], &[Fails(52), Entry], None),
@@ -95,6 +133,18 @@ pub(super) mod tests {
         for (own, other, expected) in table {
             assert_eq!(view(own).sickness(&[&view(other)]), expected, "{own:?} beside {other:?}");
         }
+    }
+
+    #[test]
+    fn a_symptom_is_partial_beside_a_healthy_suffix_unless_the_bases_are_configured() {
+        let is_partial = |own: View, hides_entries| {
+            let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], hides_entries);
+            symptoms.iter().map(|symptom| symptom.is_partial).collect::<Vec<_>>()
+        };
+        assert_eq!(is_partial(view(&[Entry, Missing]), false), [true]);
+        assert_eq!(is_partial(View { has_configured_bases: true, ..view(&[Entry, Missing]) }, false), [false]);
+        assert_eq!(is_partial(view(&[Unsynchronized, Missing]), false), [false, false]);
+        assert_eq!(is_partial(view(&[Missing, Fails(52)]), true), [true]);
     }
 
     #[test]

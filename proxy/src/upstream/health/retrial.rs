@@ -23,16 +23,12 @@ pub struct Retrial {
 }
 
 impl Retrial {
-    /// Notes a writer that a standby has refused. Returns false while the last trial is too recent.
-    pub fn invite(&mut self, writer: NameHash, now: ProcessTick) -> bool {
-        if self.last.is_some_and(|(began, pause)| now.since(began) < pause) {
-            return false;
-        }
-        if !self.has_invited(writer) {
+    /// Notes a writer that a standby has refused, unless the last trial is too recent.
+    pub fn invite(&mut self, writer: NameHash, now: ProcessTick) {
+        if self.last.is_none_or(|(began, pause)| now.since(began) >= pause) && !self.has_invited(writer) {
             self.writers.truncate(MAX_WRITERS - 1);
             self.writers.insert(0, writer);
         }
-        true
     }
 
     #[must_use]
@@ -61,7 +57,8 @@ mod tests {
         let mut trials = Vec::new();
         for minute in 0..200 {
             let now = ProcessTick(minute * 60_000);
-            let is_invited = retrial.invite(writer, now);
+            retrial.invite(writer, now);
+            let is_invited = retrial.has_invited(writer);
             assert_eq!([reader, writer, writer].map(|name| retrial.begin(name, now)), [false, is_invited, false]);
             trials.extend(is_invited.then_some(minute));
         }

@@ -1,6 +1,7 @@
 //! The health of a server, which sums up that of its addresses.
 
 use std::ops::Deref;
+use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UpstreamReason;
@@ -8,8 +9,11 @@ use bindproxy_status::UpstreamReason;
 use super::address::AddressHealth;
 use super::availability::{Availability, Finding, Transition};
 use super::retrial::Retrial;
-use super::sickness::Sickness;
+use super::sickness::Diagnosis;
 use crate::config::HealthCheck;
+
+/// For so long after a standby has refused a write, the return of the primary is urgent.
+const AWAITED_FOR: Duration = Duration::from_secs(60);
 
 /// A failed check or connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,8 +29,15 @@ pub struct Fault {
 pub enum State {
     Healthy,
     /// It answers, but is used only while no other server is healthy.
-    Sick(Sickness),
+    Sick(Diagnosis),
     Down(Fault),
+}
+
+/// What one of the addresses needs to hear about the clients of all servers. Usually that is nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Watches {
+    pub logins: bool,
+    pub suffixes: bool,
 }
 
 #[derive(Debug, Default)]
@@ -34,7 +45,9 @@ pub struct ServerHealth {
     availability: Availability,
     /// Kept until the server comes up after it was down.
     last_fault: Option<Fault>,
-    sickness: Option<Sickness>,
+    sickness: Option<Diagnosis>,
+    watches: Watches,
+    last_write_refused_elsewhere: Option<ProcessTick>,
     pub retrial: Retrial,
 }
 
@@ -58,21 +71,37 @@ impl ServerHealth {
 
     /// Takes the health of the addresses. The server is sick if one of them is, and none is known to be healthy.
     pub fn follow(&mut self, addresses: impl Iterator<Item = impl Deref<Target = AddressHealth>>) {
-        self.sickness = None;
+        let (mut sickness, mut is_any_well, mut watches) = (None, false, Watches::default());
         for address in addresses {
-            if address.is_well() && address.has_worked() {
-                self.sickness = None;
-                return;
-            }
-            self.sickness = self.sickness.or(address.sickness().filter(|_| !address.is_down()));
+            is_any_well |= address.is_well() && address.has_worked();
+            sickness = sickness.or_else(|| address.diagnosis().filter(|_| !address.is_down()));
+            watches.logins |= address.has_many_failed_logins();
+            watches.suffixes |= address.failing_suffix().is_some();
         }
+        (self.sickness, self.watches) = (sickness.filter(|_| !is_any_well), watches);
+    }
+
+    #[must_use]
+    pub fn watches(&self) -> Watches {
+        self.watches
+    }
+
+    /// Notes that a standby has refused a write that this server would have got.
+    pub fn write_refused_elsewhere(&mut self, now: ProcessTick) {
+        self.last_write_refused_elsewhere = Some(now);
+    }
+
+    /// Returns true if it is down, and writers fail until its return is noticed.
+    #[must_use]
+    pub fn is_awaited(&self, now: ProcessTick) -> bool {
+        !self.is_up() && self.last_write_refused_elsewhere.is_some_and(|at| now.since(at) < AWAITED_FOR)
     }
 
     #[must_use]
     pub fn state(&self) -> State {
-        match (self.last_fault.as_ref().filter(|_| !self.is_up()), self.sickness) {
+        match (self.last_fault.as_ref().filter(|_| !self.is_up()), &self.sickness) {
             (Some(fault), _) => State::Down(fault.clone()),
-            (None, Some(sickness)) => State::Sick(sickness),
+            (None, Some(sickness)) => State::Sick(sickness.clone()),
             (None, None) => State::Healthy,
         }
     }

@@ -1,21 +1,25 @@
 //! The ways in which a server can answer and yet be unable to log people in.
 
 use std::fmt;
+use std::time::Duration;
 
 use bindproxy_status::UpstreamReason;
+use bindproxy_terminal::safe;
 
 /// The reason why a server that answers is used only while no other is well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sickness {
     /// It answers for its base entry with this result code.
     BaseFails(u32),
-    BaseUnanswered,
+    /// It does not answer for its base entry within this time.
+    BaseUnanswered(Duration),
     NotSynchronized,
+    /// It denies a base entry or the reading account.
     Empty,
     Incomplete,
     /// It answers binds below its base with this result code.
     BindsFail(u32),
-    BindsUnanswered,
+    BindsUnanswered(Duration),
     /// It closes the connection at a bind, or at the read of its base entry.
     Disconnects,
     Distrusted,
@@ -30,30 +34,56 @@ impl Sickness {
     #[must_use]
     pub fn reason(self) -> UpstreamReason {
         match self {
-            Self::BaseFails(_) | Self::BaseUnanswered | Self::BindsFail(_) | Self::Disconnects => {
+            Self::BaseFails(_) | Self::BaseUnanswered(_) | Self::BindsFail(_) | Self::Disconnects => {
                 UpstreamReason::DatabaseUnavailable
             }
             Self::NotSynchronized | Self::Empty | Self::Incomplete => UpstreamReason::EntriesMissing,
-            Self::BindsUnanswered | Self::Distrusted => UpstreamReason::LoginsFail,
+            Self::BindsUnanswered(_) | Self::Distrusted => UpstreamReason::LoginsFail,
         }
     }
 }
 
-impl fmt::Display for Sickness {
+/// A sickness, with the base entry at which it has shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Diagnosis {
+    pub sickness: Sickness,
+    /// `None` if it has shown in the rootDSE or at a bind.
+    pub base: Option<String>,
+}
+
+impl From<Sickness> for Diagnosis {
+    fn from(sickness: Sickness) -> Self {
+        Self { sickness, base: None }
+    }
+}
+
+impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const SAME_RULES: &str = "if it is no new replica, give it the access rules of the others";
-        match self {
-            Self::BaseFails(code) => write!(f, "the read of its base entry was answered with result {code}"),
-            Self::BaseUnanswered => f.write_str("the read of its base entry gets no answer"),
-            Self::NotSynchronized => f.write_str("it has not finished its first replication"),
-            Self::Empty => {
-                write!(f, "it denies the base entry or the reading account that another server has; {SAME_RULES}")
+        let base = self.base.as_deref().map_or_else(|| "its base entry".to_owned(), safe);
+        match (self.sickness, &self.base) {
+            (Sickness::BaseFails(code), _) => write!(f, "the read of {base} is answered with result {code}"),
+            (Sickness::BaseUnanswered(limit), _) => {
+                write!(f, "the read of {base} gets no answer within {} s", limit.as_secs_f32())
             }
-            Self::Incomplete => f.write_str("its base entry lacks the contextCSN that another server shows"),
-            Self::BindsFail(code) => write!(f, "binds are answered with result {code}"),
-            Self::BindsUnanswered => f.write_str("binds get no answer"),
-            Self::Disconnects => f.write_str("it closes the connection instead of answering"),
-            Self::Distrusted => f.write_str("it refuses passwords that were right, for many accounts at once"),
+            (Sickness::NotSynchronized, _) => f.write_str("it has not finished its first replication"),
+            (Sickness::Empty, Some(_)) => write!(
+                f,
+                "it does not show the entry {base}, which another server has; if it is no new replica, give it the access \
+                 rules of the others"
+            ),
+            (Sickness::Empty, None) => f.write_str(
+                "it refuses the account directory.bindDN, which logs in at another server; if it is no new replica, add \
+                 that account there",
+            ),
+            (Sickness::Incomplete, _) => write!(f, "{base} lacks the contextCSN that another server shows"),
+            (Sickness::BindsFail(code), _) => write!(f, "binds are answered with result {code}"),
+            (Sickness::BindsUnanswered(limit), _) => write!(f, "binds get no answer within {} s", limit.as_secs_f32()),
+            (Sickness::Disconnects, Some(_)) => write!(f, "it closes the connection at the read of {base}"),
+            (Sickness::Disconnects, None) => f.write_str("it closes the connection at a bind"),
+            (Sickness::Distrusted, _) => f.write_str(
+                "it refuses the passwords of many accounts, and another server has accepted one of them; check its password \
+                 backend",
+            ),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! What a health check has seen at one address.
 
+use std::time::Duration;
+
 use super::sickness::Sickness;
 use crate::codec::code;
 
@@ -20,7 +22,7 @@ pub enum BaseAnswer {
     /// An internal error. Some servers always answer a stranger so.
     Errs(u32),
     Dropped,
-    Unanswered,
+    Unanswered(Duration),
     /// A refusal that says nothing about the entry.
     Unknown,
 }
@@ -54,6 +56,8 @@ pub enum ReaderView {
 pub struct View {
     /// True if a domain controller says so.
     pub is_unsynchronized: bool,
+    /// True if `directory.baseDNs` names the bases, so that all of them are known to be in use.
+    pub has_configured_bases: bool,
     pub anonymous: Bases,
     pub reader: ReaderView,
     /// What a bind of the proxy's own has shown, if there was one.
@@ -67,8 +71,12 @@ pub fn is_server_fault(code: u32) -> bool {
 }
 
 impl BindAnswer {
-    pub const UNANSWERED: Self = Self::Fails(Sickness::BindsUnanswered);
     pub const DROPPED: Self = Self::Errs(Sickness::Disconnects);
+
+    #[must_use]
+    pub fn none_within(limit: Duration) -> Self {
+        Self::Fails(Sickness::BindsUnanswered(limit))
+    }
 
     #[must_use]
     pub fn of(result: u32) -> Self {
@@ -89,7 +97,7 @@ impl BaseAnswer {
             Self::Missing => Some(0),
             Self::Unsynchronized | Self::Entry | Self::Forbidden => Some(1),
             Self::Synchronized => Some(2),
-            Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered | Self::Unknown => None,
+            Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered(_) | Self::Unknown => None,
         }
     }
 
@@ -105,7 +113,10 @@ impl View {
     }
 
     #[must_use]
-    pub fn has_same_entries(&self, Self { is_unsynchronized, anonymous, reader, of_binds: _ }: &Self) -> bool {
+    pub fn has_same_entries(
+        &self,
+        Self { is_unsynchronized, anonymous, reader, of_binds: _, has_configured_bases: _ }: &Self,
+    ) -> bool {
         (&self.is_unsynchronized, &self.anonymous, &self.reader) == (is_unsynchronized, anonymous, reader)
     }
 
@@ -123,7 +134,7 @@ impl View {
     /// Returns true if the server may be waiting for entries.
     #[must_use]
     pub fn may_get_more(&self) -> bool {
-        let mut answers = self.as_reader().unwrap_or(&self.anonymous).iter();
+        let mut answers = self.bases();
         self.is_unsynchronized
             || self.reader == ReaderView::Missing
             || answers.any(|(_, it)| matches!(it, BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry))
@@ -136,14 +147,22 @@ impl View {
         answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }
 
+    /// Returns true if the server denies a base entry or the reading account, as an empty one would.
     #[must_use]
-    pub fn misses_base(&self) -> bool {
-        self.missing_bases().next().is_some()
+    pub fn denies_something(&self) -> bool {
+        self.reader == ReaderView::Missing || self.missing_bases().next().is_some()
     }
 
     pub fn missing_bases(&self) -> impl Iterator<Item = &String> {
-        let answers = self.as_reader().unwrap_or(&self.anonymous).iter();
-        answers.filter(|(_, answer)| *answer == BaseAnswer::Missing).map(|(base, _)| base)
+        self.bases().filter(|(_, answer)| *answer == BaseAnswer::Missing).map(|(base, _)| base)
+    }
+
+    pub fn shown_bases(&self) -> impl Iterator<Item = &String> {
+        self.bases().filter(|(_, answer)| answer.proves_entry()).map(|(base, _)| base)
+    }
+
+    fn bases(&self) -> impl Iterator<Item = &(String, BaseAnswer)> {
+        self.as_reader().unwrap_or(&self.anonymous).iter()
     }
 
     pub(super) fn as_reader(&self) -> Option<&Bases> {

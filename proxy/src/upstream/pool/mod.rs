@@ -1,5 +1,6 @@
 //! Lends upstream connections to the sessions of one worker.
 
+mod detour;
 pub(crate) mod exclusive;
 mod failover;
 mod idle;
@@ -20,12 +21,10 @@ use tokio::sync::Notify;
 
 use self::exclusive::ExclusiveConnection;
 use self::lend::Patience;
-use super::check::diagnosis::silence;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
 use super::health::address::Observation;
 use super::health::advice::Advice;
-use super::health::outage::Failure as AddressFailure;
 use super::health::view::is_server_fault;
 use super::select::affinity::NameHash;
 use super::server::session_slots::{HeldByClients, SlotKind};
@@ -290,19 +289,6 @@ impl Pool {
             }
             Failure::Unreachable => CheckoutError::Unavailable,
         })
-    }
-
-    /// Counts a bind that timed out against its server. It counts towards an outage only if the server has answered
-    /// nothing meanwhile: one slow login, such as one that waits for a second factor, is none. `answers` is
-    /// [`TargetState::answers`] before the bind.
-    pub fn record_timeout(&self, own: &ExclusiveConnection, answers: u64, limit: Duration) {
-        let (targets, target, now) = (self.targets(), own.target(), self.now());
-        let policy = &targets.policy.health_check;
-        if target.state.answers() == answers {
-            target.record_health(Err(Some(silence(limit))), policy);
-            target.observe(own.address(), Observation::Failed { failure: AddressFailure::Timeout, policy, now });
-        }
-        target.observe(own.address(), Observation::BindTimedOut { policy, now });
     }
 }
 

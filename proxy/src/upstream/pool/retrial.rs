@@ -1,4 +1,5 @@
-//! Lets a writer's login show whether a primary that looks empty only hides its entries.
+//! What a refused write means for the primary: its return is urgent, and if it looks empty, the writer's next login may show
+//! that it only hides its entries.
 
 use super::exclusive::ExclusiveConnection;
 use super::lend::Patience;
@@ -10,13 +11,15 @@ use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 
 impl Pool {
-    /// Notes that `standby` has refused a write of `name`. Returns true if its next login will try a better server.
-    #[must_use]
-    pub fn invite_writer(&self, name: &[u8], standby: &Target) -> bool {
-        let targets = self.targets.borrow();
-        targets
-            .suspect_before(standby)
-            .is_some_and(|it| it.state.change_health(|health| health.retrial.invite(NameHash::of(name), self.now())))
+    /// Notes that `standby` has refused a write. `name` is that of the writer, if its next login may go to another server.
+    pub fn report_refused_write(&self, name: Option<&[u8]>, standby: &Target) {
+        let (targets, now) = (self.targets(), self.now());
+        for primary in targets.iter().filter(|target| !targets.is_standby(target)) {
+            primary.state.change_health(|health| health.write_refused_elsewhere(now));
+        }
+        if let Some((name, suspect)) = name.zip(targets.suspect_before(standby)) {
+            suspect.state.change_health(|health| health.retrial.invite(NameHash::of(name), now));
+        }
     }
 
     #[must_use]
@@ -40,13 +43,13 @@ impl Pool {
         lent.ok().map(ExclusiveConnection::new)
     }
 
-    /// Reads the denied base entries with the rights of the writer that has just logged in. Returns false if the connection
+    /// Reads the denied entries with the rights of the writer that has just logged in. Returns false if the connection
     /// is lost.
-    pub async fn finish_retrial(&self, own: &mut ExclusiveConnection) -> bool {
+    pub async fn finish_retrial(&self, own: &mut ExclusiveConnection, bind: &Bind) -> bool {
         let limit = self.targets().policy.connect_timeout_seconds.duration();
-        let bases = own.address().health().denied_bases();
-        for base in bases {
-            match own.connection.shows_entry(&base, limit).await {
+        let entries = own.address().health().entries_to_prove(bind.name());
+        for entry in entries {
+            match own.connection.shows_entry(&entry, limit).await {
                 Ok(true) => {
                     own.target().observe(own.address(), Observation::ShowedEntry);
                     own.target().state.change_health(|health| health.retrial = Retrial::default());

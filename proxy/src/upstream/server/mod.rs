@@ -14,6 +14,7 @@ mod state;
 pub(crate) mod suffixes;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bindproxy_status::UpstreamReason;
 
@@ -39,6 +40,8 @@ pub struct Target {
     /// socket), which SASL EXTERNAL would lend to any client.
     pub has_own_identity: bool,
     pub own_identity: OwnIdentityProofs,
+    /// Set once the server has answered with these settings, so that they are not to blame for a later failure.
+    pub has_answered: AtomicBool,
     pub metrics: UpstreamMetrics,
     /// The part that survives a reload.
     pub state: Arc<TargetState>,
@@ -57,7 +60,7 @@ impl Target {
         let held = self.exhausted();
         let health = self.state.health();
         match (health.state(), held) {
-            (State::Sick(sickness), _) => Some(sickness.to_string()),
+            (State::Sick(diagnosis), _) => Some(diagnosis.to_string()),
             (State::Healthy, Some(held)) => Some(held.to_string()),
             (State::Healthy | State::Down(_), _) => health.last_fault().map(|fault| fault.detail.clone()),
         }
@@ -69,7 +72,7 @@ impl Target {
         let state = self.state.health().state();
         match (state, self.exhausted()) {
             (State::Down(fault), _) => (fault.reason, Some(fault.open_text)),
-            (State::Sick(sickness), _) => (sickness.reason(), Some(sickness.to_string())),
+            (State::Sick(diagnosis), _) => (diagnosis.sickness.reason(), Some(diagnosis.to_string())),
             (State::Healthy, Some(held)) => (UpstreamReason::HeldByClients, Some(held.to_string())),
             (State::Healthy, None) => (UpstreamReason::Healthy, None),
         }
@@ -77,6 +80,11 @@ impl Target {
 
     fn exhausted(&self) -> Option<HeldByClients> {
         self.state.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
+    }
+
+    #[must_use]
+    pub fn has_answered(&self) -> bool {
+        self.has_answered.load(Ordering::Relaxed)
     }
 
     #[must_use]

@@ -45,6 +45,8 @@ pub struct TargetState {
     /// Copies of the health, for the path of a login.
     is_up: AtomicBool,
     is_sick: AtomicBool,
+    watches_logins: AtomicBool,
+    watches_suffixes: AtomicBool,
     /// Limits the connection attempts while the server does not answer.
     pub(in crate::upstream) attempts_in_doubt: Semaphore,
     /// Sessions that wait for a connection.
@@ -84,6 +86,8 @@ impl TargetState {
             health: Mutex::default(),
             is_up: AtomicBool::new(true),
             is_sick: AtomicBool::new(false),
+            watches_logins: AtomicBool::new(false),
+            watches_suffixes: AtomicBool::new(false),
             attempts_in_doubt: Semaphore::new(MAX_ATTEMPTS_IN_DOUBT),
             waiting: AtomicU32::new(0),
             password_policy: AtomicBool::new(true),
@@ -155,7 +159,21 @@ impl TargetState {
         let result = change(&mut health);
         self.is_up.store(health.is_up(), Ordering::Relaxed);
         self.is_sick.store(health.is_sick(), Ordering::Relaxed);
+        self.watches_logins.store(health.watches().logins, Ordering::Relaxed);
+        self.watches_suffixes.store(health.watches().suffixes, Ordering::Relaxed);
         result
+    }
+
+    /// Returns true if so many logins fail here that it matters how they end at other servers.
+    #[must_use]
+    pub fn watches_logins(&self) -> bool {
+        self.watches_logins.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if a suffix fails here, so that it matters whether clients use it.
+    #[must_use]
+    pub fn watches_suffixes(&self) -> bool {
+        self.watches_suffixes.load(Ordering::Relaxed)
     }
 
     /// Returns the earliest end of the certificates that the server has shown, in seconds since 1970.
@@ -217,12 +235,12 @@ impl TargetState {
         is_harmful || self.addresses.are_long_silent(now)
     }
 
-    /// Returns true if the server is passed over only because it denies a base entry, which it may merely hide.
+    /// Returns true if the server is passed over only because it denies entries, which it may merely hide.
     #[must_use]
     pub fn may_hide_entries(&self) -> bool {
         self.is_sick.load(Ordering::Relaxed)
             && self.is_up()
-            && self.addresses.listed().iter().all(|address| !address.health().denied_bases().is_empty())
+            && self.addresses.listed().iter().all(|address| address.health().may_hide_entries())
     }
 
     /// Returns true if the server was sick when it last answered, whether it is up or not.

@@ -1,10 +1,12 @@
 //! Decides whether the proxy has done worse than the direct path, and which exception of the manual covers that.
 
 use std::ops::Range;
+use std::thread::sleep;
 use std::time::Duration;
 
 use super::twins::{Fault, Habit, Round};
 use crate::clients::SLOW;
+use crate::server::Server;
 
 /// A direct client that waits longer has failed too.
 const DIRECT_LIMIT: Duration = Duration::from_secs(8);
@@ -14,38 +16,93 @@ const LONG_SILENCE: Duration = Duration::from_secs(10);
 /// What has happened to the servers, by the clock of the day.
 #[derive(Debug, Default)]
 pub(super) struct Events {
-    /// The moments in which a server has stopped or started.
+    /// From the moment at which a server is told to stop, until its connections have ended.
     pub(super) stops: Vec<Range<Duration>>,
-    /// The pauses of one server beside a healthy one.
-    pub(super) lone_pauses: Vec<Range<Duration>>,
+    /// The moments in which a port has opened or closed.
+    pub(super) starts: Vec<Range<Duration>>,
+    /// The times in which one server answered nothing beside a healthy one.
+    pub(super) lone_silences: Vec<Range<Duration>>,
+    /// The times in which a new client may have been sent to the standby.
+    pub(super) primary_away: Vec<Range<Duration>>,
+    pub(super) has_hiding_primary: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     NoWorse,
+    /// The twins have connected on different sides of the moment at which a port opened or closed, so they cannot be compared.
+    TwinsApart,
     /// A request in progress is lost when its server stops.
     InProgressAtStop,
     /// The same, when its server is silent for 10 s beside a healthy one.
     InProgressInSilence,
-    /// A client that was sent to the standby has a write refused. The end of the day shows that it comes back.
-    WriteAtStandby,
+    /// A client that was sent to the standby has its first write there refused.
+    FirstWriteAtStandby,
+    /// The same after the proxy's start, beside a primary that hides more than the standby.
+    FirstWriteAfterStart,
     Harmed,
 }
 
-pub(super) fn judge(round: &Round, events: &Events, has_standby: bool) -> Verdict {
+/// A primary that is back gets clients again after two checks, or after 30 s without health checks.
+pub(super) fn time_to_return(has_checks: bool) -> Duration {
+    Duration::from_secs(if has_checks { 15 } else { 35 })
+}
+
+pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict {
     let Round { habit, began, direct, proxied } = *round;
     let has_lost_login = direct.new_login.is_none() && proxied.new_login.is_some_and(|login| login > SLOW);
     let has_failed = proxied.result.is_err() && direct.result.is_ok() && direct.ended - began <= DIRECT_LIMIT;
     let overlaps = |event: &Range<Duration>| event.start <= proxied.ended && began <= event.end;
+    let is_between_twins =
+        |event: &Range<Duration>| event.start <= direct.connected.max(proxied.connected) && began <= event.end;
+    let is_first_refusal = habit == Habit::Writer && proxied.result == Err(Fault::Code(53)) && proxied.failures == 1;
+    let is_cause = |away: &Range<Duration>| {
+        away.start <= proxied.logged_in && proxied.connected <= away.end + time_to_return(has_checks)
+    };
     if !has_failed && !has_lost_login {
         Verdict::NoWorse
+    } else if is_first_refusal && events.has_hiding_primary && proxied.connected < Duration::from_secs(2) {
+        Verdict::FirstWriteAfterStart
+    } else if is_first_refusal && events.primary_away.iter().any(is_cause) {
+        Verdict::FirstWriteAtStandby
     } else if events.stops.iter().any(overlaps) {
         Verdict::InProgressAtStop
-    } else if events.lone_pauses.iter().any(|pause| pause.end - pause.start >= LONG_SILENCE && overlaps(pause)) {
+    } else if events.lone_silences.iter().any(|it| it.end - it.start >= LONG_SILENCE && overlaps(it))
+        && !is_refusal(round)
+    {
         Verdict::InProgressInSilence
-    } else if has_standby && habit == Habit::Writer && proxied.result == Err(Fault::Code(53)) {
-        Verdict::WriteAtStandby
+    } else if events.starts.iter().any(|it| overlaps(it) || is_between_twins(it)) {
+        Verdict::TwinsApart
     } else {
         Verdict::Harmed
+    }
+}
+
+fn is_refusal(round: &Round) -> bool {
+    matches!(round.proxied.result, Err(Fault::Code(code)) if code != 52)
+}
+
+/// The requests in the logs of all servers while no client works.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct IdleTraffic {
+    binds: usize,
+    searches: usize,
+}
+
+impl IdleTraffic {
+    pub(super) fn during(servers: &[Server], time: Duration) -> Self {
+        let counts = || {
+            let log: String = servers.iter().map(Server::log).collect();
+            [" method=128", " SRCH base="].map(|request| log.matches(request).count())
+        };
+        let before = counts();
+        sleep(time);
+        let after = counts();
+        Self { binds: after[0] - before[0], searches: after[1] - before[1] }
+    }
+
+    /// One more check may fall into the time, and so may what the proxy does once a minute.
+    pub(super) fn exceeds(self, earlier: Self) -> bool {
+        self.binds > earlier.binds + 4 || self.searches > earlier.searches * 3 / 2 + 20
     }
 }

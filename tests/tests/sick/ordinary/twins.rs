@@ -1,11 +1,12 @@
 //! Pairs of clients that do the same work at the same moment: one directly, and one through the proxy.
 
+use std::ops::Range;
 use std::thread::{self, sleep};
 use std::time::Duration;
 
 use bindproxy_tests::ldap::{Connection, Endpoint, Frame};
 use bindproxy_tests::request::{self, Change, Scope};
-use bindproxy_tests::slapd::{PEOPLE, Slapd};
+use bindproxy_tests::slapd::{PEOPLE, SLOW_ENTRY, Slapd};
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::clients::PAGED_RESULTS;
@@ -19,6 +20,8 @@ pub(super) enum Habit {
     Pool,
     Writer,
     Pages,
+    /// A search that takes seconds.
+    Report,
 }
 
 /// Why a piece of work has failed.
@@ -35,6 +38,11 @@ pub(super) struct Outcome {
     pub(super) ended: Duration,
     /// How long the new login took, if the client had lost the one that it had.
     pub(super) new_login: Option<Duration>,
+    /// When the client's last login began and ended.
+    pub(super) connected: Duration,
+    pub(super) logged_in: Duration,
+    /// The requests that have failed since then.
+    pub(super) failures: u32,
 }
 
 /// One piece of work of a pair.
@@ -57,11 +65,19 @@ struct Client {
     servers: Vec<Endpoint>,
     dn: String,
     connection: Option<Connection>,
+    login: Range<Duration>,
+    failures: u32,
 }
 
 impl Twins {
     pub(super) fn new(habit: Habit, servers: &[Endpoint], proxy: &Endpoint) -> Self {
-        let client = |servers, uid| Client { servers, dn: Slapd::dn(uid), connection: None };
+        let client = |servers, uid| Client {
+            servers,
+            dn: Slapd::dn(uid),
+            connection: None,
+            login: Range::default(),
+            failures: 0,
+        };
         Self { habit, direct: client(servers.to_vec(), "person-0"), proxied: client(vec![proxy.clone()], "person-1") }
     }
 
@@ -75,8 +91,8 @@ impl Twins {
     }
 
     pub(super) fn pause(&self) {
-        // A writer that never rests for a second is brought back to the primary only after 30 s.
-        sleep(Duration::from_millis(if self.habit == Habit::Writer { 2_500 } else { 300 }));
+        // It takes up to 4 s to bring a writer back to the primary, and one that writes meanwhile is refused again.
+        sleep(Duration::from_millis(if self.habit == Habit::Writer { 5_000 } else { 300 }));
     }
 }
 
@@ -87,15 +103,18 @@ impl Client {
         let (mut result, mut new_login) =
             (if was_connected { self.request(habit) } else { Err(Fault::Disconnected) }, None);
         if result == Err(Fault::Disconnected) {
-            let login = Stopwatch::start();
+            let began = clock.elapsed();
             result = self.log_in();
-            new_login = was_connected.then(|| login.elapsed());
+            (self.login, self.failures) = (began..clock.elapsed(), 0);
+            new_login = was_connected.then(|| self.login.end - began);
             result = result.and_then(|()| self.request(habit));
         }
         if habit == Habit::Login || result == Err(Fault::Disconnected) {
             self.connection = None;
         }
-        Outcome { result, ended: clock.elapsed(), new_login }
+        self.failures += u32::from(result.is_err());
+        let Range { start: connected, end: logged_in } = self.login;
+        Outcome { result, ended: clock.elapsed(), new_login, connected, logged_in, failures: self.failures }
     }
 
     fn log_in(&mut self) -> Result<(), Fault> {
@@ -110,6 +129,10 @@ impl Client {
             Habit::Login => Ok(()),
             Habit::Pool => self.call(&people, &[]).map(drop),
             Habit::Writer => self.call(&request::modify(&self.dn, &[(Change::Replace, "sn", &[b"y"])]), &[]).map(drop),
+            Habit::Report => {
+                let report = request::search(SLOW_ENTRY, Scope::Base, &request::present("objectClass"), &["1.1"], 0);
+                self.call(&report, &[]).map(drop)
+            }
             Habit::Pages => {
                 let mut cookie = Vec::new();
                 loop {

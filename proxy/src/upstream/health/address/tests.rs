@@ -1,4 +1,3 @@
-
 use super::super::advice::Advice::{self, CutOff, Leave, Stay};
 use super::super::advice::Situation;
 use super::super::comparison::tests::view;
@@ -15,7 +14,7 @@ fn checked(answers: &[BaseAnswer]) -> AddressHealth {
 fn check(health: &mut AddressHealth, answer: BaseAnswer, at: u64) {
     health.worked();
     health.saw(view(&[answer]), ProcessTick(at));
-    health.diagnose(&[&view(&[Entry])], &HealthCheck::default());
+    health.diagnose(&[&view(&[Entry])], &HealthCheck::default(), ProcessTick(at));
 }
 
 fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_well: bool, now: u64) -> Advice {
@@ -31,7 +30,7 @@ fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_well:
 #[test]
 fn two_checks_make_a_server_sick_and_one_makes_it_well() {
     assert!(checked(&[Entry, Fails(51)]).is_well());
-    assert_eq!(checked(&[Unanswered, Fails(52)]).sickness(), Some(Sickness::BaseFails(52)));
+    assert_eq!(checked(&[Unanswered(Duration::from_secs(3)), Fails(52)]).sickness(), Some(Sickness::BaseFails(52)));
     assert!(checked(&[Missing, Missing, Entry]).is_well());
 }
 
@@ -39,28 +38,64 @@ fn two_checks_make_a_server_sick_and_one_makes_it_well() {
 fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
     for (names, is_well) in [(["cn=admin", "cn=admin"], false), (["cn=admin", "uid=ann"], true)] {
         let mut health = checked(&[Entry, Missing]);
-        names.iter().for_each(|name| health.bind_answered(Some(NameHash::of(name.as_bytes()))));
+        names.iter().for_each(|name| health.bind_answered(Some(name.as_bytes())));
         check(&mut health, Missing, 15_000);
         assert_eq!(health.is_well(), is_well);
         health.failed(Failure::Other, &HealthCheck::default(), ProcessTick(20_000));
         check(&mut health, Missing, 25_000);
-        assert!(!health.is_well(), "after a restart");
+        assert_eq!(health.is_well(), is_well, "after a restart");
     }
 }
 
 #[test]
-fn a_server_that_has_shown_its_base_entry_to_a_client_stays_well_through_a_pause() {
-    let mut health = checked(&[Missing, Missing]);
-    assert_eq!(health.denied_bases(), ["dc=0"]);
-    health.showed_base();
-    assert!(health.is_well() && health.denied_bases().is_empty());
+fn a_server_that_hides_its_entries_looks_empty_again_when_another_accepts_what_it_refuses() {
+    let (mut health, login, now) = (checked(&[Missing, Missing]), LoginHash([0; 16]), ProcessTick(11_000));
+    assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"]);
+    health.observe(Observation::ShowedEntry);
+    health.observe(Observation::RefusedGoodPassword { login, is_distrusted: true, now });
+    check(&mut health, Missing, 15_000);
+    assert!(health.is_well() && health.entries_to_prove(b"uid=ann,dc=0").is_empty());
+    health.observe(Observation::LoginElsewhere { login, is_accepted: true, now });
+    check(&mut health, Missing, 20_000);
+    assert_eq!(health.sickness(), Some(Sickness::Empty));
+}
+
+/// Returns whether the server is well after two checks that show `own` beside `other`.
+fn is_well_beside(health: &mut AddressHealth, own: &View, other: &View, at: u64) -> bool {
+    for _ in 0..2 {
+        health.observe(Observation::Checked { view: own.clone(), began: ProcessTick(at) });
+        health.diagnose(&[other], &HealthCheck::default(), ProcessTick(at));
+    }
+    health.is_well()
+}
+
+#[test]
+fn a_server_without_the_reading_account_stays_well_through_a_pause_but_not_through_a_restart() {
+    let own = View { reader: ReaderView::Missing, ..view(&[Entry]) };
+    let other = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Entry]) };
+    let mut health = AddressHealth::default();
+    assert!(!is_well_beside(&mut health, &own, &other, 5_000));
+    assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["uid=ann,dc=0"]);
+    health.observe(Observation::ShowedEntry);
     for (failures, is_well) in [([20_000, 44_999], true), ([60_000, 85_000], false)] {
         for at in failures {
             health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(at));
         }
-        check(&mut health, Missing, failures[1] + 5_000);
-        assert_eq!(health.is_well(), is_well);
+        assert_eq!(is_well_beside(&mut health, &own, &other, failures[1] + 5_000), is_well);
     }
+}
+
+#[test]
+fn an_empty_suffix_beside_a_filled_one_counts_for_ten_minutes_after_a_client_has_used_it() {
+    let (own, other, mut health) = (view(&[Entry, Missing]), view(&[Entry, Entry]), AddressHealth::default());
+    assert!(is_well_beside(&mut health, &own, &other, 0));
+    for name in [b"uid=ann,dc=0", b"uid=bob,dc=0"] {
+        health.observe(Observation::Requested { name, now: ProcessTick(0) });
+        health.bind_answered(Some(name));
+    }
+    assert!(is_well_beside(&mut health, &own, &other, 0));
+    health.observe(Observation::Requested { name: b"uid=eve, DC=1", now: ProcessTick(0) });
+    assert_eq!([0, 599_999, 600_000].map(|at| is_well_beside(&mut health, &own, &other, at)), [false, false, true]);
 }
 
 #[test]
@@ -69,22 +104,6 @@ fn the_failures_of_an_empty_server_are_withdrawn_when_another_takes_its_binds() 
     let withdrawn =
         [false, true, true].map(|is_any_well| health.sweep(false, is_any_well, ProcessTick(11_000)).is_some());
     assert_eq!(withdrawn, [false, true, false]);
-}
-
-#[test]
-fn timeouts_in_a_row_pass_a_server_over_until_its_next_chance() {
-    let (mut health, policy) = (AddressHealth::default(), HealthCheck::default());
-    let mut time_out = |at| {
-        health.bind_timed_out(&policy, ProcessTick(at));
-        health.is_well()
-    };
-    assert_eq!([3, 4, 5].map(&mut time_out), [true, true, false]);
-    let mut sweep = |at| health.sweep(false, true, ProcessTick(at)).is_none() && health.is_well();
-    assert_eq!([60_004, 60_005].map(&mut sweep), [false, true]);
-    health.bind_timed_out(&policy, ProcessTick(70_000));
-    assert!(!health.is_well());
-    health.bind_answered(None);
-    assert!(health.is_well());
 }
 
 fn down(failure: Failure) -> AddressHealth {

@@ -1,0 +1,239 @@
+//! Decides whether logins fail because of their server, or because of their passwords.
+//!
+//! A server whose password backend is down refuses passwords that were right a moment ago. But so does a healthy one, when
+//! three people have changed their passwords elsewhere and their phones send the old ones. Likewise, a backend that hangs
+//! looks like three people who ignore their second factor. Skipping a healthy primary for that would send everybody's writes
+//! to a read-only standby. So only the logins that have failed go to another server when their clients repeat them, and the
+//! first server is sick only if the other one accepts such a login.
+
+use std::collections::VecDeque;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use bindproxy_core::time::ProcessTick;
+
+use super::sickness::Sickness;
+use crate::config::HealthCheck;
+
+const MAX_LOGINS: usize = 64;
+/// Three names make a server distrusted. With as many again, old passwords are no longer the likely cause.
+const WIDESPREAD_LOGINS: usize = 6;
+/// A failure that is not one of many is forgotten after this time.
+const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
+/// One of many waits for so long for its client to try again, which a mail program does every few minutes.
+const DETOUR_LIFETIME: Duration = Duration::from_secs(600);
+/// No check can tell when such a sickness ends, so the server gets clients again after this time.
+const SKIPPED_FOR: Duration = Duration::from_secs(60);
+/// For so long afterwards, one failed login is enough. Otherwise a lasting outage would fail all logins, once a minute,
+/// until one of them was repeated.
+const PROBATION: Duration = Duration::from_secs(30);
+
+/// The keyed hash of a name with its password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LoginHash(pub [u8; 16]);
+
+#[derive(Debug, Default)]
+pub(super) struct FailedLogins {
+    logins: VecDeque<FailedLogin>,
+    timeouts_in_a_row: u32,
+    has_many_timeouts: bool,
+    /// True while the server refuses the good passwords of many names, as the negative cache counts them.
+    is_distrusted: bool,
+    conviction: Option<Conviction>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct FailedLogin {
+    login: LoginHash,
+    /// What the server has if this was its fault. `None` if the login fails at another server too.
+    symptom: Option<Sickness>,
+    at: ProcessTick,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Conviction {
+    sickness: Sickness,
+    at: ProcessTick,
+    is_on_probation: bool,
+}
+
+impl FailedLogins {
+    pub(super) fn sickness(&self) -> Option<Sickness> {
+        self.conviction.filter(|it| !it.is_on_probation).map(|it| it.sickness)
+    }
+
+    pub(super) fn has_timeouts(&self) -> bool {
+        self.timeouts_in_a_row > 0
+    }
+
+    /// Returns true if it matters how logins end at other servers.
+    pub(super) fn has_many(&self) -> bool {
+        self.is_distrusted || self.has_many_timeouts
+    }
+
+    /// Returns true if this login should go to another server.
+    pub(super) fn needs_detour(&self, login: LoginHash) -> bool {
+        self.suspected_by(login).is_some()
+    }
+
+    /// Returns true if another server's refusal of this login proves nothing either, because the two may share a backend that
+    /// is down. A few phones with old passwords are believed to be just that, so that they do not lock their accounts.
+    pub(super) fn is_part_of_outage(&self, login: LoginHash) -> bool {
+        self.logins.len() >= WIDESPREAD_LOGINS && self.suspected_by(login) == Some(Sickness::Distrusted)
+    }
+
+    pub(super) fn refused_good_password(&mut self, login: LoginHash, is_distrusted: bool, now: ProcessTick) {
+        self.is_distrusted = is_distrusted;
+        self.failed(login, Sickness::Distrusted, now);
+    }
+
+    pub(super) fn timed_out(&mut self, login: LoginHash, limit: Duration, policy: &HealthCheck, now: ProcessTick) {
+        self.timeouts_in_a_row = self.timeouts_in_a_row.saturating_add(1);
+        self.has_many_timeouts = self.timeouts_in_a_row >= policy.failure_threshold;
+        self.failed(login, Sickness::BindsUnanswered(limit), now);
+    }
+
+    /// Notes that the server has answered a bind, with any result.
+    pub(super) fn answered(&mut self) {
+        (self.timeouts_in_a_row, self.has_many_timeouts) = (0, false);
+        self.logins.retain(|it| !matches!(it.symptom, Some(Sickness::BindsUnanswered(_))));
+        self.conviction.take_if(|it| matches!(it.sickness, Sickness::BindsUnanswered(_)));
+    }
+
+    pub(super) fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
+        if let Some(sickness) = self.suspected_by(login) {
+            self.convict(sickness, now);
+        }
+    }
+
+    pub(super) fn failed_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
+        // A phone that has failed at the standby meanwhile must not end the primary's probation.
+        if self.needs_detour(login) || self.sickness().is_some() {
+            self.remember(FailedLogin { login, symptom: None, at: now });
+        }
+    }
+
+    pub(super) fn sweep(&mut self, is_distrusted: bool, now: ProcessTick) {
+        self.is_distrusted = is_distrusted;
+        let mut logins = std::mem::take(&mut self.logins);
+        logins.retain(|it| {
+            let is_one_of_many = it.symptom.is_some_and(|symptom| self.is_frequent(symptom));
+            now.since(it.at) < if is_one_of_many { DETOUR_LIFETIME } else { FAILURE_LIFETIME }
+        });
+        self.logins = logins;
+        self.conviction = self
+            .conviction
+            .filter(|it| self.is_frequent(it.sickness) && now.since(it.at) < SKIPPED_FOR + PROBATION)
+            .map(|it| Conviction { is_on_probation: now.since(it.at) >= SKIPPED_FOR, ..it });
+    }
+
+    fn failed(&mut self, login: LoginHash, symptom: Sickness, now: ProcessTick) {
+        if self.logins.iter().any(|it| it.login == login && it.symptom.is_none()) {
+            return;
+        }
+        let is_relapse = self.conviction.is_some_and(|it| discriminant(&it.sickness) == discriminant(&symptom));
+        if is_relapse && self.is_frequent(symptom) {
+            self.convict(symptom, now);
+        } else {
+            self.remember(FailedLogin { login, symptom: Some(symptom), at: now });
+        }
+    }
+
+    fn convict(&mut self, sickness: Sickness, now: ProcessTick) {
+        self.conviction = Some(Conviction { sickness, at: now, is_on_probation: false });
+        // At its next chance the server must get these logins, or they would convict it again without a test.
+        self.logins.retain(|it| it.symptom.is_none());
+    }
+
+    fn remember(&mut self, failed: FailedLogin) {
+        self.logins.retain(|it| it.login != failed.login);
+        self.logins.truncate(MAX_LOGINS - 1);
+        self.logins.push_front(failed);
+    }
+
+    fn suspected_by(&self, login: LoginHash) -> Option<Sickness> {
+        self.logins.iter().find(|it| it.login == login)?.symptom.filter(|symptom| self.is_frequent(*symptom))
+    }
+
+    fn is_frequent(&self, symptom: Sickness) -> bool {
+        if symptom == Sickness::Distrusted { self.is_distrusted } else { self.has_many_timeouts }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOGINS: [LoginHash; 4] = [LoginHash([0; 16]), LoginHash([1; 16]), LoginHash([2; 16]), LoginHash([3; 16])];
+
+    fn second(second: u64) -> ProcessTick {
+        ProcessTick(second * 1_000)
+    }
+
+    fn after_three_refusals() -> FailedLogins {
+        let mut failed = FailedLogins::default();
+        for (login, is_distrusted) in LOGINS.into_iter().zip([false, false, true]) {
+            assert!(!failed.needs_detour(LOGINS[0]));
+            failed.refused_good_password(login, is_distrusted, second(0));
+        }
+        failed
+    }
+
+    #[test]
+    fn old_passwords_take_one_detour_and_make_no_server_sick() {
+        let mut failed = after_three_refusals();
+        assert_eq!(LOGINS.map(|login| failed.needs_detour(login)), [true, true, true, false]);
+        failed.accepted_elsewhere(LOGINS[3], second(10));
+        failed.failed_elsewhere(LOGINS[0], second(10));
+        failed.refused_good_password(LOGINS[0], true, second(20));
+        assert_eq!((failed.needs_detour(LOGINS[0]), failed.sickness()), (false, None));
+    }
+
+    #[test]
+    fn a_refusal_from_before_the_last_minute_is_not_one_of_many() {
+        let mut failed = FailedLogins::default();
+        failed.refused_good_password(LOGINS[0], false, second(0));
+        failed.sweep(false, second(60));
+        failed.refused_good_password(LOGINS[1], true, second(61));
+        failed.sweep(true, second(660));
+        assert_eq!([0, 1].map(|number| failed.needs_detour(LOGINS[number])), [false, true]);
+    }
+
+    #[test]
+    fn a_login_that_another_server_accepts_makes_the_first_sick_for_a_minute() {
+        let mut failed = after_three_refusals();
+        failed.accepted_elsewhere(LOGINS[0], second(10));
+        let sickness = [69, 70].map(|now| {
+            failed.sweep(true, second(now));
+            failed.sickness()
+        });
+        assert_eq!(sickness, [Some(Sickness::Distrusted), None]);
+        assert!(!LOGINS.into_iter().any(|login| failed.needs_detour(login)));
+    }
+
+    #[test]
+    fn on_probation_one_failure_is_enough_unless_it_is_known_to_fail_everywhere() {
+        for (login, now, is_sick) in [(LOGINS[1], 99, true), (LOGINS[1], 100, false), (LOGINS[3], 99, false)] {
+            let mut failed = after_three_refusals();
+            failed.accepted_elsewhere(LOGINS[0], second(10));
+            failed.failed_elsewhere(LOGINS[3], second(65));
+            failed.sweep(true, second(now));
+            failed.refused_good_password(login, true, second(now));
+            assert_eq!(failed.sickness().is_some(), is_sick, "{login:?} at {now}");
+        }
+    }
+
+    #[test]
+    fn timeouts_in_a_row_take_a_detour_until_the_server_answers_a_bind() {
+        let (mut failed, policy, limit) = (FailedLogins::default(), HealthCheck::default(), Duration::from_secs(10));
+        let detours = [0, 1, 2].map(|number| {
+            failed.timed_out(LOGINS[number], limit, &policy, second(0));
+            failed.needs_detour(LOGINS[0])
+        });
+        assert_eq!((detours, failed.sickness()), ([false, false, true], None));
+        failed.accepted_elsewhere(LOGINS[0], second(1));
+        assert_eq!(failed.sickness(), Some(Sickness::BindsUnanswered(limit)));
+        failed.answered();
+        assert_eq!((failed.sickness(), failed.has_many()), (None, false));
+    }
+}

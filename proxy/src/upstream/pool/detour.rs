@@ -1,0 +1,134 @@
+//! Sends a login that has failed at one server to another, to find out whose fault that was. The rules are in
+//! [`crate::upstream::health::failed_logins`].
+
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use rand::RngExt as _;
+use zeroize::Zeroizing;
+
+use super::exclusive::ExclusiveConnection;
+use super::lend::Patience;
+use super::{Need, Pool, RETURN_GRACE};
+use crate::codec::bind::Bind;
+use crate::upstream::check;
+use crate::upstream::check::diagnosis::silence;
+use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::health::address::Observation;
+use crate::upstream::health::failed_logins::LoginHash;
+use crate::upstream::health::outage::Failure;
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::targets::Tier;
+
+impl Pool {
+    /// Returns true if so many logins fail at some server that the other functions here have something to do.
+    #[must_use]
+    pub fn watches_logins(&self) -> bool {
+        self.targets.borrow().iter().any(|target| target.state.watches_logins())
+    }
+
+    /// Returns the address at which this login has failed, if it should now go to another and there is a healthy one.
+    #[must_use]
+    pub fn address_to_avoid(&self, bind: &Bind) -> Option<Arc<Address>> {
+        if !self.watches_logins() {
+            return None;
+        }
+        let (targets, login) = (self.targets(), hash_of(bind));
+        let mut addresses = targets.iter().flat_map(|target| target.state.addresses.listed());
+        let avoided = addresses.find(|address| address.is_well() && address.health().needs_detour(login))?;
+        let has_other = |target: &Arc<Target>| {
+            let listed = target.state.addresses.listed();
+            target.state.is_first_choice() && (listed.is_empty() || listed.iter().any(|it| is_other(it, &avoided)))
+        };
+        targets.iter().any(has_other).then_some(avoided)
+    }
+
+    /// Lends a connection to the best healthy address other than `avoided`.
+    pub async fn checkout_avoiding(&self, avoided: &Arc<Address>, need: Need) -> Option<Box<ExclusiveConnection>> {
+        let (targets, now) = (self.targets(), self.now());
+        let patience = Patience::of(targets.policy.connect_timeout_seconds.duration(), now);
+        for (target, _) in targets.in_order(need.name(), now).iter().filter(|(_, tier)| *tier == Tier::Healthy) {
+            let listed = target.state.addresses.listed();
+            let lent = if listed.iter().any(|address| Arc::ptr_eq(address, avoided)) {
+                let others = listed.into_iter().filter(|address| is_other(address, avoided)).collect();
+                self.open_at(target, others, need, patience).await
+            } else {
+                self.lend_with_slot(target, need, RETURN_GRACE, patience).await.ok()
+            };
+            if let Some(connection) = lent {
+                return Some(ExclusiveConnection::new(connection));
+            }
+        }
+        None
+    }
+
+    /// The idle connections of a server are not kept by address, so this opens a new one.
+    async fn open_at(
+        &self,
+        target: &Arc<Target>,
+        addresses: Vec<Arc<Address>>,
+        need: Need,
+        patience: Patience,
+    ) -> Option<UpstreamConnection> {
+        if addresses.is_empty() {
+            return None;
+        }
+        let (slot, permit) = (self.slot_soon(target, need.slot_kind()).await?, target.state.permits.try_take()?);
+        let (targets, limit) = (self.targets(), patience.left(self.now()));
+        let opened = check::connect_to_one_of(addresses, &self.dialer, target, &targets, false, limit, limit).await;
+        let mut connection = opened.ok()?.admitted(permit);
+        (connection.slot, connection.is_dedicated) = (Some(slot), matches!(need, Need::Dedicated(_)));
+        Some(connection)
+    }
+
+    /// Tells the other addresses how a login has ended at `address`. Returns the name of a distrusted server if a refusal
+    /// is part of that one's outage.
+    pub fn report_login(&self, address: &Arc<Address>, bind: &Bind, is_accepted: bool) -> Option<Arc<str>> {
+        let (targets, login, now) = (self.targets(), hash_of(bind), self.now());
+        let mut distrusted = None;
+        for target in targets.iter().filter(|target| target.state.watches_logins()) {
+            for other in target.state.addresses.listed().iter().filter(|other| !Arc::ptr_eq(other, address)) {
+                if !is_accepted && other.health().is_part_of_outage(login) {
+                    distrusted = Some(target.name.clone());
+                }
+                target.observe(other, Observation::LoginElsewhere { login, is_accepted, now });
+            }
+        }
+        distrusted
+    }
+
+    /// Notes that a server has refused a password that was right before.
+    pub fn report_good_password_refused(&self, target: &Target, address: &Address, bind: &Bind, is_distrusted: bool) {
+        let (login, now) = (hash_of(bind), self.now());
+        target.observe(address, Observation::RefusedGoodPassword { login, is_distrusted, now });
+    }
+
+    /// Counts a bind that timed out against its server. It counts towards an outage only if the server has answered
+    /// nothing meanwhile: one slow login, such as one that waits for a second factor, is none. `answers` is
+    /// [`crate::upstream::server::TargetState::answers`] before the bind.
+    pub fn report_timeout(&self, own: &ExclusiveConnection, bind: &Bind, answers: u64, limit: Duration) {
+        let (targets, target, now) = (self.targets(), own.target(), self.now());
+        let policy = &targets.policy.health_check;
+        if target.state.answers() == answers {
+            target.record_health(Err(Some(silence(limit))), policy);
+            target.observe(own.address(), Observation::Failed { failure: Failure::Timeout, policy, now });
+        }
+        target.observe(own.address(), Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
+        self.report_login(own.address(), bind, false);
+    }
+}
+
+fn is_other(address: &Arc<Address>, avoided: &Arc<Address>) -> bool {
+    !Arc::ptr_eq(address, avoided) && address.is_well()
+}
+
+/// All SASL logins without a name count as one.
+fn hash_of(bind: &Bind) -> LoginHash {
+    static KEY: LazyLock<[u8; 32]> = LazyLock::new(|| rand::rng().random());
+    let mut hasher = Zeroizing::new(blake3::Hasher::new_keyed(&KEY));
+    hasher.update(&bind.name().len().to_le_bytes()).update(bind.name()).update(bind.password().unwrap_or_default());
+    let mut hash = [0; 16];
+    hasher.finalize_xof().fill(&mut hash);
+    LoginHash(hash)
+}

@@ -1,0 +1,109 @@
+//! Refused logins take a server out of use only if another one accepts the same password.
+
+use bindproxy_tests::crowd;
+use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::harmless::is_sick;
+use crate::server::{RIGHT, Server, slapd};
+use crate::site::{BRISK, Site};
+
+const PHONES: [&str; 3] = ["phone-0", "phone-1", "phone-2"];
+
+fn primary_and_standby(access: &str) -> Option<[Server; 2]> {
+    let primary = Settings { access: vec![access.to_owned()], ..Settings::default() };
+    Some([slapd(primary.clone())?, slapd(Settings { is_replica: true, ..primary })?].map(Server::Slapd))
+}
+
+/// Starts a proxy at which the three phones have logged in.
+fn start(configuration: Configuration, policy: &str) -> Proxy {
+    let policy = format!("{BRISK}, connectTimeoutSeconds: 60, {policy}");
+    let proxy = configuration.section("upstreamPolicy", &policy).section("cache", "firstTTLSeconds: 3").start();
+    assert_eq!(phones_log_in(&proxy), [0; 3]);
+    proxy
+}
+
+fn phones_log_in(proxy: &Proxy) -> [u32; 3] {
+    PHONES.map(|uid| login(&proxy.endpoint(), &Slapd::dn(uid), RIGHT))
+}
+
+fn binds(server: &Server, uid: &str) -> usize {
+    server.log().matches(&format!(" BIND dn=\"{}\" method=128", Slapd::dn(uid))).count()
+}
+
+#[test]
+fn three_phones_with_old_passwords_send_nobody_else_to_the_standby() {
+    let Some(mut servers) = primary_and_standby("to * by self write by * read") else { return };
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let (proxy, writer) = (start(site.by_upstreams(), ""), Slapd::dn("service"));
+    for server in site.servers.iter() {
+        PHONES.iter().for_each(|uid| server.set_password(&Slapd::dn(uid), "new"));
+    }
+    assert_eq!(phones_log_in(&proxy), [49; 3]);
+    proxy.wait_for_gauge("bindproxy_upstream_distrusted", &[("upstream", "ldap0")], 1.0);
+
+    let write = request::modify(&writer, &[(Change::Replace, "sn", &[b"written"])]);
+    wait::until_true("the standby's opinion", PATIENCE, || {
+        assert_eq!(crowd::log_in(&proxy.endpoint(), &writer, RIGHT).ask(&write).code(), 0);
+        assert_eq!(phones_log_in(&proxy), [49; 3]);
+        PHONES.iter().all(|uid| binds(&site.servers[1], uid) > 0)
+    });
+    assert_eq!(crowd::log_in(&proxy.endpoint(), &writer, RIGHT).ask(&write).code(), 0);
+    assert!(PHONES.iter().all(|uid| site.servers.iter().all(|server| !server.locked(&Slapd::dn(uid)))));
+    assert!(!is_sick(&proxy), "{}", proxy.log());
+}
+
+#[test]
+fn a_server_that_refuses_what_another_accepts_is_skipped_for_everybody() {
+    for way in ["upstreams", "one name", "connections of their own"] {
+        let Some(mut servers) = primary_and_standby("to * by * read") else { return };
+        let Some(site) = Site::new(&mut servers, false) else { return };
+        let proxy = match way {
+            "one name" => start(site.by_name(), ""),
+            "connections of their own" => start(site.by_upstreams(), "reuseConnections: false"),
+            _ => start(site.by_upstreams(), ""),
+        };
+        // One address of a name is as good as the other, so the broken server is the one that is in use.
+        let in_use = site.servers.iter().max_by_key(|server| server.binds().iter().sum::<usize>()).unwrap();
+        for uid in PHONES.iter().chain(&["person-0"]) {
+            in_use.set_password(&Slapd::dn(uid), "{SASL}nobody@answers");
+        }
+        wait::until_true(way, PATIENCE, || phones_log_in(&proxy) == [0; 3]);
+        assert_eq!(proxy.metric("bindproxy_upstream_sick", &[("reason", "logins_fail")]), 1.0, "{way}");
+        assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), 0, "{way}");
+    }
+}
+
+#[test]
+fn right_passwords_work_at_once_after_the_outage_of_a_backend_that_both_servers_share() {
+    let Some(mut servers) = primary_and_standby("to * by * read") else { return };
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let (proxy, people) = (start(site.by_upstreams(), ""), [0, 1, 2, 3, 4, 5].map(|it| format!("person-{it}")));
+    let log_in = || people.each_ref().map(|uid| login(&proxy.endpoint(), &Slapd::dn(uid), RIGHT));
+    let set_passwords = |password| {
+        site.servers
+            .iter()
+            .for_each(|server| people.iter().for_each(|uid| server.set_password(&Slapd::dn(uid), password)));
+    };
+    assert_eq!(log_in(), [0; 6]);
+    set_passwords("{SASL}nobody@answers");
+    wait::until_true("the standby's opinion", PATIENCE, || {
+        assert_eq!(log_in(), [49; 6]);
+        people.iter().all(|uid| binds(&site.servers[1], uid) > 0)
+    });
+    set_passwords(RIGHT);
+    wait::until_true("the logins", PATIENCE, || log_in() == [0; 6]);
+}
+
+#[test]
+fn a_server_that_hides_its_entries_and_comes_back_empty_is_found_by_its_refusals() {
+    let Some(mut servers) = primary_and_standby("to * by users read by * none") else { return };
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let proxy = start(site.by_upstreams(), "");
+    site.servers[0].empty();
+    assert_eq!(phones_log_in(&proxy), [49; 3]);
+    wait::until_true("the logins", PATIENCE, || phones_log_in(&proxy) == [0; 3]);
+}

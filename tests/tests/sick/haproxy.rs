@@ -1,0 +1,37 @@
+//! The balancer with which the tables of the manual compare the proxy.
+
+use std::process::Command;
+
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::ports;
+use bindproxy_tests::process::Process;
+use bindproxy_tests::wait::PATIENCE;
+
+use crate::site::Site;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Front {
+    Bindproxy,
+    Haproxy,
+}
+
+/// It has the proxy's default times and thresholds, and ends the sessions of a server that is down. The site needs TLS.
+pub(crate) fn start(site: &Site<'_>) -> (Process, Endpoint) {
+    let (address, name) = (ports::free_address(), site.server_name());
+    let server = |(number, name): (usize, &str)| {
+        let ca_file = site.servers.get(number)?.ldaps().ca_file.unwrap();
+        Some(format!(" server {name} {} ca-file {}\n", site.lines[number].address, ca_file.display()))
+    };
+    let servers: String = ["first", "second"].into_iter().enumerate().filter_map(server).collect();
+    let text = format!(
+        "listen ldap\n bind {address}\n mode tcp\n option ldap-check\n option redispatch 1\n retries 3\n timeout connect 3s\n \
+         timeout check 3s\n timeout client 1h\n timeout server 1h\n balance first\n default-server check inter 5s fall 3 rise 2 \
+         on-marked-down shutdown-sessions ssl verify required verifyhost {name}\n{servers}"
+    );
+    let mut command = Command::new("haproxy");
+    command.args(["-db", "-f"]).arg(site.scratch.write("haproxy.cfg", text));
+    let (mut process, endpoint) =
+        (Process::start("haproxy", &mut command, &site.scratch.join("log")), Endpoint::tcp(address));
+    process.wait_until("accepting connections", PATIENCE, || endpoint.try_connect().is_ok());
+    (process, endpoint)
+}

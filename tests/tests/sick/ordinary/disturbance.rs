@@ -1,0 +1,125 @@
+//! What happens at a healthy site.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::lab::names::{Manner, Names};
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
+use rand::{Rng, RngExt as _};
+
+use super::office::Office;
+use super::oracle::Events;
+use super::twins::Habit;
+use crate::line::State;
+use crate::server::{PHONES, RIGHT};
+use crate::site::Site;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Disturbance {
+    /// Of the first server. An application opens its pool meanwhile.
+    Pause {
+        seconds: u64,
+    },
+    PauseOfAll {
+        seconds: u64,
+    },
+    Restart,
+    RollingRestart,
+    Rush,
+    /// With their twins, eight or more take all threads of the server.
+    Reports {
+        count: u64,
+    },
+    ConnectionLimit,
+    /// For longer than the proxy keeps an answer.
+    SilentDns,
+    /// Three people change their passwords elsewhere, and their phones go on sending the old ones.
+    PasswordChanges,
+}
+
+impl Disturbance {
+    pub(super) fn draw(rng: &mut impl Rng) -> Self {
+        match (rng.random_range(0..10), rng.random_range(1..=20)) {
+            (0 | 1, seconds) => Self::Pause { seconds },
+            (2, seconds) => Self::PauseOfAll { seconds },
+            (3, _) => Self::Restart,
+            (4, _) => Self::RollingRestart,
+            (5, _) => Self::Rush,
+            (6, count) => Self::Reports { count },
+            (7, _) => Self::ConnectionLimit,
+            (8, _) => Self::SilentDns,
+            _ => Self::PasswordChanges,
+        }
+    }
+
+    pub(super) fn happen(
+        self,
+        site: &Site<'_>,
+        names: Option<&Names>,
+        office: &Office,
+        events: &mut Events,
+        hire: &impl Fn(Habit),
+    ) {
+        let (clock, all) = (&office.clock, site.servers.len());
+        let began = clock.elapsed();
+        match self {
+            Self::Pause { seconds } | Self::PauseOfAll { seconds } => {
+                let paused = &site.servers[..if matches!(self, Self::Pause { .. }) { 1 } else { all }];
+                paused.iter().for_each(|server| server.process().freeze());
+                [Habit::Writer; 10].into_iter().for_each(hire);
+                office.visits(Habit::Login, 2 * seconds, Duration::from_millis(500), || {
+                    paused.iter().for_each(|server| server.process().thaw());
+                    events.lone_silences.extend((paused.len() < all).then(|| began..clock.elapsed()));
+                });
+            }
+            Self::Restart | Self::RollingRestart => {
+                for line in &site.lines[..if self == Self::Restart { 1 } else { all }] {
+                    let stopping = clock.elapsed();
+                    line.set(State::Refused);
+                    events.stops.push(stopping..clock.elapsed());
+                    sleep(Duration::from_secs(4));
+                    let starting = clock.elapsed();
+                    line.set(State::Open);
+                    events.starts.push(starting..clock.elapsed());
+                    sleep(Duration::from_secs(1));
+                }
+            }
+            Self::Rush => return office.visits(Habit::Login, 50, Duration::ZERO, || {}),
+            Self::Reports { count } => {
+                office.visits(Habit::Report, count, Duration::ZERO, || {});
+                events.lone_silences.extend((count >= 16 && all > 1).then(|| began..clock.elapsed()));
+            }
+            Self::ConnectionLimit => {
+                site.lines[0].set(State::Full);
+                events.starts.push(began..clock.elapsed());
+                sleep(Duration::from_secs(20));
+                let starting = clock.elapsed();
+                site.lines[0].set(State::Open);
+                events.starts.push(starting..clock.elapsed());
+            }
+            Self::SilentDns => {
+                names.unwrap().set_manner(Manner::Silent);
+                sleep(Duration::from_secs(35));
+                office.visits(Habit::Login, 30, Duration::ZERO, || sleep(Duration::from_secs(10)));
+                return names.unwrap().set_manner(Manner::Prompt);
+            }
+            Self::PasswordChanges => return change_passwords(site, office, hire),
+        }
+        events.primary_away.push(began..clock.elapsed());
+    }
+}
+
+fn change_passwords(site: &Site<'_>, office: &Office, hire: &impl Fn(Habit)) {
+    let phones: Vec<_> = (0..PHONES).map(|number| Slapd::dn(&format!("phone-{number}"))).collect();
+    let poll = || phones.iter().for_each(|dn| _ = login(&office.proxy, dn, RIGHT));
+    poll();
+    for server in site.servers.iter() {
+        phones.iter().for_each(|dn| server.set_password(dn, "new"));
+    }
+    for _ in 0..3 {
+        poll();
+        hire(Habit::Writer);
+        sleep(Duration::from_secs(6));
+    }
+}

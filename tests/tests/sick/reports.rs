@@ -1,0 +1,79 @@
+//! The log, `status` and `check --connect` say what was seen, and a remedy only if it fits.
+
+use std::process::Command;
+
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::{self, Proxy};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE};
+
+use crate::harmless::two;
+use crate::line::State;
+use crate::server::{Server, slapd};
+use crate::site::{BRISK, Site, with_reader};
+use crate::suffixes::empty_and_filled;
+
+/// Returns the lines of `check --connect` about the health of servers, for the configuration of this proxy.
+fn health_warnings(proxy: &Proxy) -> Vec<String> {
+    let mut check = Command::new(proxy::binary());
+    let (_, output) = process::outcome(check.args(["check", "--connect", "--config"]).arg(proxy.file()));
+    output.lines().filter(|line| line.contains("health of")).map(str::to_owned).collect()
+}
+
+#[test]
+fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
+    let strict = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
+    let copied = || Settings { provides_sync: true, ..Settings::default() };
+    for (first, second, has_reader, expected) in [
+        (strict(), Settings::default(), false, "it does not show the entry dc=example,dc=org"),
+        (Settings { is_empty: true, ..strict() }, strict(), true, "it refuses the account directory.bindDN"),
+        (Settings::default(), copied(), false, "dc=example,dc=org lacks the contextCSN"),
+    ] {
+        let (Some(first), Some(second)) = (slapd(first), slapd(second)) else { return };
+        // The first write gives a provider its contextCSN.
+        second.add_user("late", "any");
+        let (both, scratch) = (two(&first.endpoint(), &second), Scratch::new("reports"));
+        let proxy = if has_reader { with_reader(both, &scratch) } else { both }.start();
+        wait::until_true(expected, PATIENCE, || proxy.log().contains(expected));
+        assert!(proxy.get("/statusz").unwrap().1.contains(expected));
+        let warnings = health_warnings(&proxy);
+        assert!(
+            matches!(&warnings[..], [only] if only.starts_with("WARN  health of first: ") && only.contains(expected)),
+            "{warnings:?}"
+        );
+    }
+}
+
+#[test]
+fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
+    let (Some(server), Some([empty, filled])) = (slapd(Settings::default()), empty_and_filled()) else { return };
+    let warnings = |first: &Slapd| health_warnings(&two(&first.endpoint(), &filled).start());
+    assert_eq!(warnings(&server), [""; 0]);
+    let warnings = warnings(&empty);
+    assert!(
+        matches!(&warnings[..], [only] if only.contains("if clients use") && only.contains("o=guests")),
+        "{warnings:?}"
+    );
+}
+
+#[test]
+fn a_server_that_has_worked_is_not_blamed_on_the_settings_when_it_pauses_or_stops() {
+    for (has_tls, is_paused) in [(true, true), (false, true), (true, false)] {
+        let Some(mut servers) = Server::slapd().map(|server| [server]) else { return };
+        let Some(site) = Site::new(&mut servers, has_tls) else { return };
+        let proxy = site.by_upstreams().section("upstreamPolicy", BRISK).start();
+        wait::until_true("a check", PATIENCE, || site.servers[0].log().contains("SRCH attr=contextCSN"));
+        let expected = if is_paused {
+            site.servers[0].process().freeze();
+            ["within 3", "it has answered before with these settings, so it may be paused"]
+        } else {
+            site.lines[0].set(State::Refused);
+            ["refused", "it has answered before with these settings, so it may be stopped"]
+        };
+        let is_it = |line: &&str| line.contains("upstream is down");
+        let line = wait::until("the outage", PATIENCE, || proxy.log().lines().find(is_it).map(str::to_owned));
+        assert!(expected.iter().all(|words| line.contains(words)), "{line}");
+        assert!(!["correct ", "write ", "certificate"].iter().any(|remedy| line.contains(remedy)), "{line}");
+    }
+}
