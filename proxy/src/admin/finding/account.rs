@@ -1,7 +1,7 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
-use bindproxy_core::decision::budget::{AttemptsLeft, Budget, FailureCount};
+use bindproxy_core::decision::judge::{AttemptsLeft, Budget, FailureCount};
 use bindproxy_core::store::record::{Record, ServerTags};
 use bindproxy_core::time::Tick;
 

@@ -1,25 +1,21 @@
-//! Decides whether a password that the store has not answered may go to a directory.
+//! Takes a password that the store has not answered to the [judge](crate::decision::judge), and then to the directory.
 //!
 //! A good password takes a slot and is sent. Any other waits for a lock on its account, has the account read, and is then
-//! judged by the account's [`Record`] and its [`Budget`]. Every wait makes the read before it void.
+//! judged. Every wait makes the read before it void.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_config::UnresolvedNames;
 
+use super::turns::ALONE;
 use super::{Flow, Forwarded, Stage, Transition};
-use crate::account::decide::{self, CurrentVersion, SETTLING};
-use crate::account::{AccountState, Kind, LockoutPolicy, PasswordVersion};
+use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Found, Read};
-use crate::decision::budget::{Budget, Candidate, FailureCount, RETRY_RESERVE};
-use crate::decision::standing::{Evidence, Standing};
-use crate::decision::step::{Driver, RefusalReason, Step};
+use crate::decision::judge::{Guard, PasswordClass, Ruling, classify, rule};
+use crate::decision::step::{Driver, FlowError, RefusalReason, SlotResult, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
-use crate::decision::wrong::{ValidFailure, valid_failure};
-use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey};
-use crate::store::{PasswordTags, Verdict};
-use crate::time::Tick;
+use crate::store::PasswordTags;
+use crate::store::record::{Record, RecordKey};
 
 impl<D: Driver> Transition<'_, D> {
     pub(super) fn admit(&mut self) -> Step<D::Ticket> {
@@ -44,9 +40,112 @@ impl<D: Driver> Transition<'_, D> {
         let account = recorded.or_else(|| self.accounts.id(&credential.name));
         let is_known_good = account.map(RecordKey::Account).is_some_and(|record_key| {
             let record = self.cache.record(record_key);
-            self.is_known_good(&record, self.cache.password_tags(record_key, self.secret()), record.last_version())
+            self.evidence_before_read(&record, self.cache.password_tags(record_key, self.secret())).is_good()
         });
         !is_known_good && sprays.refuses(credential.name, account)
+    }
+
+    /// Only a password that is not good cannot go on without the lock on the budget.
+    pub(super) fn locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
+        if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
+            if !self.flow.admission.is_good {
+                return self.fail(error);
+            }
+            self.flow.admission.is_out_of_turn = true;
+        }
+        self.judge_again()
+    }
+
+    /// Continues with a lock that was free. The read before it still holds if no member has met the account: whoever had
+    /// the lock meanwhile has left something in its record.
+    pub(super) fn locked_at_once(&mut self, read: Option<Box<Read>>) -> Step<D::Ticket> {
+        let is_unmet =
+            self.flow.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
+        match read {
+            Some(read) if is_unmet && !self.cache.is_last_good(&self.flow.credential) => self.judge_read(*read),
+            Some(_) | None => self.judge_again(),
+        }
+    }
+
+    /// The binds that had the slots may have found the password wrong.
+    pub(super) fn slot_taken(&mut self, result: SlotResult) -> Step<D::Ticket> {
+        if result != SlotResult::Alone
+            && let Some(refusal) = self.refuse_if_failed_meanwhile()
+        {
+            return refusal;
+        }
+        if let Some(lease) = &mut self.flow.lease {
+            lease.begin_again(self.now);
+        }
+        self.flow.admission.is_out_of_turn |= result == SlotResult::Missed;
+        if result == SlotResult::AmongOthers && self.accounts.takes_policy_read(&self.flow.credential.name, self.now) {
+            return self.read_before();
+        }
+        self.judge_again()
+    }
+
+    fn judge_again(&mut self) -> Step<D::Ticket> {
+        self.flow.admission.is_last_good = self.cache.is_last_good(&self.flow.credential);
+        self.judge_unread()
+    }
+
+    /// Returns the next step while no read holds.
+    fn judge_unread(&mut self) -> Step<D::Ticket> {
+        let (name, is_last_good) = (self.flow.credential.name, self.flow.admission.is_last_good);
+        let record_key = match self.flow.admission.record_key {
+            Some((record_key, _)) => record_key,
+            None => match self.cache.record_of(&self.flow.credential) {
+                Some((record_key, record)) if is_last_good && self.is_usual(&record) => {
+                    return self.send_good(record_key);
+                }
+                Some((record_key, _)) => record_key,
+                None if is_last_good => return self.send_good(RecordKey::Name(name)),
+                None => match self.accounts.id(&name) {
+                    Some(account) => RecordKey::Account(account),
+                    None => return self.read_before(),
+                },
+            },
+        };
+        let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
+        let is_good = self.evidence_before_read(&record, password).is_good();
+        self.flow.admission.is_good = is_good;
+        let is_trusted = is_good && is_last_good;
+        // After a change, the former password would otherwise fail under all of its names at the same moment.
+        let may_race =
+            self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(&self.flow.credential, self.now);
+        if let Some(lock) = self.missing_lock(record_key, password, is_good).filter(|_| may_race || !is_trusted) {
+            return self.wait_for(lock, Duration::ZERO);
+        }
+        if is_trusted && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
+            return self.send_good(record_key);
+        }
+        if is_good && let Some(step) = self.take_slot(record_key, ALONE) {
+            return step;
+        }
+        self.read_before()
+    }
+
+    fn has_other_logins(&self, record: &Record) -> bool {
+        record.logins().any(|name| !self.flow.credential.name_keys().has(name))
+    }
+
+    /// Returns true if the last good password of the name needs no look at the record.
+    fn is_usual(&self, record: &Record) -> bool {
+        record.has_no_attempts_since_success()
+            && record.changed_since_login().is_none()
+            && !self.has_other_logins(record)
+    }
+
+    /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
+    fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
+        self.flow.admission.is_good = true;
+        let driver = self.driver;
+        if self.flow.admission.slots.is_none()
+            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / driver.members())
+        {
+            return step;
+        }
+        self.send(self.forwarded(None), None)
     }
 
     /// Continues with what the directory says about the account.
@@ -60,15 +159,17 @@ impl<D: Driver> Transition<'_, D> {
         self.note_shown_failures(record_key, &read);
         self.note_change(record_key, &read);
         let record = self.cache.record(record_key);
-        if let Some(verdict) = present.and_then(|present| self.still_wrong(&record, password, &read, present)) {
-            if self.flow.protection.is_shadow {
-                self.flow.would_be_refused = Some(true);
-                return self.send(self.forwarded(Some(read)), None);
+        let evidence = self.evidence(record_key, &record, password, &read, present);
+        let class = classify(&evidence);
+        if class == PasswordClass::Wrong {
+            let verdict = self.remember_as_wrong(&evidence, &read);
+            if !self.flow.protection.is_shadow {
+                return self.refuse(verdict, RefusalReason::StillWrong);
             }
-            return self.refuse(verdict, RefusalReason::StillWrong);
+            self.flow.would_be_refused = Some(true);
+            return self.send(self.forwarded(Some(read)), None);
         }
-        self.flow.admission.is_good = self.is_known_good(&record, password, state.map(|state| state.password_version))
-            && !state.is_some_and(|state| is_superseded(&record, password, state));
+        self.flow.admission.is_good = class == PasswordClass::Good;
         if let Some(step) = self.wait_for_turn(record_key, &record, password, &read) {
             if matches!(step, Step::Lock { after: Duration::ZERO, .. })
                 && state.is_some_and(|it| it.failures == Some(0))
@@ -84,180 +185,32 @@ impl<D: Driver> Transition<'_, D> {
         if self.refuses_name(&read) {
             return self.refuse(self.refusal(read.kind), RefusalReason::NoAccount);
         }
-        let Some(policy) = read.policy() else { return self.send_unproven(read, None, false) };
-        self.apply_budget(policy, record_key, record, read)
+        let guard = self.guard(record_key, &record, &read);
+        let is_stale = class == PasswordClass::Stale && !matches!(guard, Guard::Nothing);
+        let spent = if let Guard::SoftLockout(budget) = &guard { Some(budget.count.spent()) } else { None };
+        if rule(class, &evidence, self.flow.source.tag(), &guard) == Ruling::Send {
+            let unprotected = UnprotectedAttempt::of_read(&read);
+            return self.send(Forwarded { spent, is_stale, ..self.forwarded(Some(read)) }, unprotected);
+        }
+        let verdict = self.remember_refusal(&evidence, is_stale, &read);
+        match spent {
+            Some(spent) => {
+                let began_at = self.record_as_held_back(record_key, record, password, is_stale, spent, &read);
+                self.refuse(verdict, RefusalReason::HeldBack { began_at })
+            }
+            None => self.refuse(verdict, RefusalReason::StillWrong),
+        }
     }
 
-    pub(super) fn select_record(&mut self, record_key: RecordKey) -> PasswordTags {
+    fn select_record(&mut self, record_key: RecordKey) -> PasswordTags {
         let known = self.flow.admission.record_key.filter(|(known, _)| *known == record_key);
         let password = known.map_or_else(|| self.cache.password_tags(record_key, self.secret()), |(_, tags)| tags);
         self.flow.admission.record_key = Some((record_key, password));
         password
     }
 
-    /// Returns true if the password was right, and nothing says that it has been changed.
-    pub(super) fn is_known_good(
-        &self,
-        record: &Record,
-        password: PasswordTags,
-        version: Option<PasswordVersion>,
-    ) -> bool {
-        match record.good_password(password) {
-            Some(right) if right.version.and_then(|it| record.changed_unseen(it)) > Some(right.at) => false,
-            Some(right) => right.version.zip(version).is_none_or(|(then, now)| then == now),
-            // The record may have it under a hashing key that is gone. But the name may also have missed later passwords.
-            None => {
-                self.flow.admission.is_last_good && record.failure(password).is_none() && self.is_latest_login(record)
-            }
-        }
-    }
-
-    fn is_latest_login(&self, record: &Record) -> bool {
-        let Some(at) = record.last_success() else { return true };
-        // The record has a success one tick after it was sent.
-        self.cache.has_succeeded_within(&self.flow.credential, self.now.max(at).next().next().since(at), self.now)
-    }
-
-    /// Returns the answer if the password has failed under this name or another one, and still would.
-    fn still_wrong(
-        &mut self,
-        record: &Record,
-        password: PasswordTags,
-        read: &Read,
-        present: CurrentVersion,
-    ) -> Option<Arc<Verdict>> {
-        let (credential, now) = (&self.flow.credential, self.now);
-        // The first decision may rest on another server, to which a change came earlier.
-        if let Some(remembered) = self.cache.remembered(credential, now)
-            && decide::repeated(&remembered.failure, present).refuses()
-            && record.good_password(password).is_none()
-        {
-            return Some(remembered.verdict);
-        }
-        let state = read.state()?;
-        let forgotten_at = record.failures_forgotten_at().max(self.cache.flushed_all().tick());
-        let ValidFailure { failure, version } = valid_failure(record, password, state, forgotten_at, now)?;
-        let verdict = self.refusal(read.kind);
-        self.out.effects.extend(self.cache.copy_failure_to_name(credential, failure, version, &verdict, now));
-        self.out.effects.extend(self.cache.link_names(credential.name, state, now));
-        Some(verdict)
-    }
-
     fn refuses_name(&self, read: &Read) -> bool {
         let refuses = |it: &bindproxy_config::SoftLockout| it.unresolved_names == UnresolvedNames::Refuse;
         matches!(read.found, Found::Nobody) && self.flow.protection.enforced_soft_lockout().is_some_and(refuses)
     }
-
-    pub(super) fn count<'r>(&self, policy: LockoutPolicy, record: &'r Record, read: &'r Read) -> FailureCount<'r> {
-        FailureCount { policy, record, state: read.state(), server: read.server, now: self.now }
-    }
-
-    /// Sends a password that is not good, or holds it back.
-    fn apply_budget(
-        &mut self,
-        policy: LockoutPolicy,
-        record_key: RecordKey,
-        record: Arc<Record>,
-        read: Read,
-    ) -> Step<D::Ticket> {
-        let (password, state, now) = (self.select_record(record_key), read.state(), self.now);
-        let forgotten_at = match record_key {
-            RecordKey::Account(_) => record.failures_forgotten_at(),
-            RecordKey::Name(name) => self.cache.flushed_at(&name),
-        };
-        let since_settled = state.and_then(|it| Some(it.read_at.since(it.changed.time()?).saturating_sub(SETTLING)));
-        let evidence = Evidence {
-            record: &record,
-            password,
-            state,
-            threshold: policy.max_failures,
-            forgotten_at: forgotten_at.max(self.cache.flushed_all().tick()),
-            has_succeeded_since_change: since_settled
-                .is_some_and(|time| self.cache.has_succeeded_within(&self.flow.credential, time, now)),
-            remembered_under: self.cache.remembered(&self.flow.credential, now).map(|it| it.failure.password_version),
-            hits: self.cache.hits(&self.flow.credential),
-        };
-        let (standing, source) = (evidence.standing(), self.flow.source.tag());
-        let reserve = self.flow.protection.enforced_soft_lockout().map(|it| it.reserve);
-        let budget = Budget {
-            count: self.count(policy, &record, &read),
-            reserve: reserve.unwrap_or(RETRY_RESERVE),
-            forgotten_at,
-        };
-        let is_sent = match reserve {
-            Some(_) => budget.allows(&Candidate { password, source, standing }),
-            None => state.is_none() || standing != Standing::Stale || !evidence.has_failed() || budget.allows_retry(),
-        };
-        let (spent, is_stale, failure) = (budget.count.spent(), standing == Standing::Stale, evidence.failure());
-        if is_sent {
-            return self.send_unproven(read, reserve.map(|_| spent), is_stale);
-        }
-        let verdict = self.refusal(read.kind);
-        if let Some(state) = state {
-            self.out.effects.extend(self.cache.link_names(self.flow.credential.name, state, now));
-            if is_stale {
-                self.save_next_reads(state, failure, &verdict);
-            }
-        }
-        if reserve.is_none() {
-            return self.refuse(verdict, RefusalReason::StillWrong);
-        }
-        let began_at = record.hold_began(spent).is_none().then_some(spent);
-        let tries = record.held(password).map_or(0, |held| held.tries).saturating_add(1);
-        drop(record);
-        let version = state.map(|state| state.password_version);
-        let presented = PresentedPassword { password: password.current, source, version, is_stale };
-        if began_at.is_some() {
-            self.add_event(record_key, EventKind::HoldBegan { spent }, now);
-        }
-        self.add_event(record_key, EventKind::HeldBack { presented, tries }, now);
-        self.refuse(verdict, RefusalReason::HeldBack { began_at })
-    }
-
-    /// Lets the name answer a stale password that has failed, for as long as this read is used.
-    fn save_next_reads(
-        &mut self,
-        state: &AccountState,
-        failure: Option<(Tick, FailedAttempt)>,
-        verdict: &Arc<Verdict>,
-    ) {
-        self.accounts.hold_stale_back(&self.flow.credential.name);
-        let Some((at, failed)) = failure else { return };
-        let ended = (at, FailedAttempt { until: self.now, ..failed });
-        let (credential, version) = (&self.flow.credential, Some(decide::for_ttl(state.password_version)));
-        self.out.effects.extend(self.cache.copy_failure_to_name(credential, ended, version, verdict, self.now));
-    }
-
-    /// Returns an answer that cannot be told from the directory's own to a wrong password.
-    fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {
-        self.cache.usual_refusal(&self.flow.credential.name).unwrap_or_else(|| {
-            Arc::new(match kind {
-                Some(Kind::ActiveDirectory) => Verdict::of_active_directory(),
-                Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa) | None => {
-                    Verdict::invalid_credentials()
-                }
-            })
-        })
-    }
-
-    fn send_unproven(&mut self, read: Read, spent: Option<u32>, is_stale: bool) -> Step<D::Ticket> {
-        let unprotected = UnprotectedAttempt::of_read(&read);
-        self.send(Forwarded { spent, is_stale, ..self.forwarded(Some(read)) }, unprotected)
-    }
-
-    pub(super) fn forwarded(&self, before: Option<Read>) -> Forwarded {
-        Forwarded { at: self.now, before: before.map(Box::new), spent: None, is_stale: false }
-    }
-
-    pub(super) fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {
-        self.flow.stage = Stage::Sent(sent);
-        let out_of_turn = self.flow.admission.is_out_of_turn.then_some(UnprotectedAttempt::TooManyLogins);
-        Step::Send { unprotected: unprotected.or(out_of_turn).filter(|_| self.has_soft_lockout()) }
-    }
-}
-
-/// Returns true if another password has succeeded since this one. Two changes within a second show as one.
-fn is_superseded(record: &Record, password: PasswordTags, state: &AccountState) -> bool {
-    !state.directory.spares_former_password()
-        && record.good_password(password).is_some_and(|good| Some(good.at) < record.last_success())
 }

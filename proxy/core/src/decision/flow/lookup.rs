@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use super::refusal::note_device;
 use super::{Admission, Begun, Flow, Stage, Transition};
 use crate::account::decide::{self, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
 use crate::decision::ask_owner::Permit;
-use crate::decision::standing::note_device;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
 use crate::store::{CachedFailure, Credential, Decision, Release, Source};
 

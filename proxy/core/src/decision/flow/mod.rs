@@ -13,8 +13,10 @@
 
 mod admit;
 mod events;
+mod facts;
 mod learn;
 mod lookup;
+mod refusal;
 mod turns;
 
 use std::mem;
@@ -25,6 +27,7 @@ pub use self::turns::LOGIN_ENDS;
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Slots, Step};
+use super::unprotected::UnprotectedAttempt;
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
 use crate::store::record::{EventKind, RecordKey};
 use crate::store::sprays::SprayEvidence;
@@ -225,6 +228,16 @@ impl<D: Driver> Transition<'_, D> {
 
     fn read_before(&mut self) -> Step<D::Ticket> {
         self.read(Stage::ReadingBefore, Duration::ZERO)
+    }
+
+    fn forwarded(&self, before: Option<Read>) -> Forwarded {
+        Forwarded { at: self.now, before: before.map(Box::new), spent: None, is_stale: false }
+    }
+
+    fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {
+        self.flow.stage = Stage::Sent(sent);
+        let out_of_turn = self.flow.admission.is_out_of_turn.then_some(UnprotectedAttempt::TooManyLogins);
+        Step::Send { unprotected: unprotected.or(out_of_turn).filter(|_| self.has_soft_lockout()) }
     }
 
     /// Returns true if the hashing key has changed since the bind began.

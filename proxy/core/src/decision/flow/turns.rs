@@ -7,7 +7,7 @@ use crate::account::PasswordChange;
 use crate::account::decide::SETTLING;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Found, Read};
-use crate::decision::step::{Driver, FlowError, SlotResult, Slots, Step};
+use crate::decision::step::{Driver, FlowError, Slots, Step};
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
@@ -16,112 +16,9 @@ const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
 /// The share of a bind that waits until no other one is in flight.
-const ALONE: fn(u32) -> u32 = |_| 1;
+pub(super) const ALONE: fn(u32) -> u32 = |_| 1;
 
 impl<D: Driver> Transition<'_, D> {
-    /// Only a password that is not good cannot go on without the lock on the budget.
-    pub(super) fn locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
-        if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
-            if !self.flow.admission.is_good {
-                return self.fail(error);
-            }
-            self.flow.admission.is_out_of_turn = true;
-        }
-        self.judge_again()
-    }
-
-    /// Continues with a lock that was free. The read before it still holds if no member has met the account: whoever had
-    /// the lock meanwhile has left something in its record.
-    pub(super) fn locked_at_once(&mut self, read: Option<Box<Read>>) -> Step<D::Ticket> {
-        let is_unmet =
-            self.flow.admission.record_key.is_some_and(|(record_key, _)| self.cache.record(record_key).is_empty());
-        match read {
-            Some(read) if is_unmet && !self.cache.is_last_good(&self.flow.credential) => self.judge_read(*read),
-            Some(_) | None => self.judge_again(),
-        }
-    }
-
-    /// The binds that had the slots may have found the password wrong.
-    pub(super) fn slot_taken(&mut self, result: SlotResult) -> Step<D::Ticket> {
-        if result != SlotResult::Alone
-            && let Some(refusal) = self.refuse_if_failed_meanwhile()
-        {
-            return refusal;
-        }
-        if let Some(lease) = &mut self.flow.lease {
-            lease.begin_again(self.now);
-        }
-        self.flow.admission.is_out_of_turn |= result == SlotResult::Missed;
-        if result == SlotResult::AmongOthers && self.accounts.takes_policy_read(&self.flow.credential.name, self.now) {
-            return self.read_before();
-        }
-        self.judge_again()
-    }
-
-    fn judge_again(&mut self) -> Step<D::Ticket> {
-        self.flow.admission.is_last_good = self.cache.is_last_good(&self.flow.credential);
-        self.judge_unread()
-    }
-
-    /// Returns the next step while no read holds.
-    pub(super) fn judge_unread(&mut self) -> Step<D::Ticket> {
-        let (name, is_last_good) = (self.flow.credential.name, self.flow.admission.is_last_good);
-        let record_key = match self.flow.admission.record_key {
-            Some((record_key, _)) => record_key,
-            None => match self.cache.record_of(&self.flow.credential) {
-                Some((record_key, record)) if is_last_good && self.is_usual(&record) => {
-                    return self.send_good(record_key);
-                }
-                Some((record_key, _)) => record_key,
-                None if is_last_good => return self.send_good(RecordKey::Name(name)),
-                None => match self.accounts.id(&name) {
-                    Some(account) => RecordKey::Account(account),
-                    None => return self.read_before(),
-                },
-            },
-        };
-        let (password, record) = (self.select_record(record_key), self.cache.record(record_key));
-        let is_good = self.is_known_good(&record, password, record.last_version());
-        self.flow.admission.is_good = is_good;
-        let is_trusted = is_good && is_last_good;
-        // After a change, the former password would otherwise fail under all of its names at the same moment.
-        let may_race =
-            self.has_other_logins(&record) && !self.cache.has_just_succeeded_again(&self.flow.credential, self.now);
-        if let Some(lock) = self.missing_lock(record_key, password, is_good).filter(|_| may_race || !is_trusted) {
-            return self.wait_for(lock, Duration::ZERO);
-        }
-        if is_trusted && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
-            return self.send_good(record_key);
-        }
-        if is_good && let Some(step) = self.take_slot(record_key, ALONE) {
-            return step;
-        }
-        self.read_before()
-    }
-
-    fn has_other_logins(&self, record: &Record) -> bool {
-        record.logins().any(|name| !self.flow.credential.name_keys().has(name))
-    }
-
-    /// Returns true if the last good password of the name needs no look at the record.
-    fn is_usual(&self, record: &Record) -> bool {
-        record.has_no_attempts_since_success()
-            && record.changed_since_login().is_none()
-            && !self.has_other_logins(record)
-    }
-
-    /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
-    fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
-        self.flow.admission.is_good = true;
-        let driver = self.driver;
-        if self.flow.admission.slots.is_none()
-            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / driver.members())
-        {
-            return step;
-        }
-        self.send(self.forwarded(None), None)
-    }
-
     /// Returns what the bind has to wait for, so that the read still holds when it is sent.
     pub(super) fn wait_for_turn(
         &mut self,
@@ -196,7 +93,12 @@ impl<D: Driver> Transition<'_, D> {
     }
 
     /// Returns the lock that the bind needs and does not have. `is_safe`: its failure is not expected, or cannot lock.
-    fn missing_lock(&self, record_key: RecordKey, password: PasswordTags, is_safe: bool) -> Option<AccountLock> {
+    pub(super) fn missing_lock(
+        &self,
+        record_key: RecordKey,
+        password: PasswordTags,
+        is_safe: bool,
+    ) -> Option<AccountLock> {
         let needed = if self.has_soft_lockout() && !is_safe {
             AccountLock::Budget(record_key)
         } else if self.flow.protection.is_shadow || record_key.account().is_none() {
@@ -208,7 +110,7 @@ impl<D: Driver> Transition<'_, D> {
         (!has_it).then_some(needed)
     }
 
-    fn wait_for(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
+    pub(super) fn wait_for(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
         (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
         self.flow.admission.locks_taken += 1;
         if self.flow.admission.locks_taken > MAX_LOCKS {
@@ -219,7 +121,7 @@ impl<D: Driver> Transition<'_, D> {
     }
 
     /// Returns the step if the bind lacks a slot. `share` gets the threshold; until that is read, there is one slot.
-    fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Step<D::Ticket>> {
+    pub(super) fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Step<D::Ticket>> {
         if !self.has_soft_lockout() || self.flow.admission.is_out_of_turn {
             return None;
         }

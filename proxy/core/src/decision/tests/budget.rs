@@ -4,7 +4,7 @@ use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{Lock, PasswordChange};
 use crate::decision::Found;
-use crate::decision::budget::{Budget, FailureCount};
+use crate::decision::judge::{Budget, FailureCount};
 
 const GUESSER: u8 = 1;
 const OWNER: u8 = 2;

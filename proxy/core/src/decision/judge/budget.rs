@@ -1,4 +1,4 @@
-//! Says which passwords are sent while failures count for their account.
+//! The attempts that an account has left.
 //!
 //! The budget is the threshold less the reserve. Its last attempt is kept for the owner's new password. Beyond it there is
 //! one more after a flush, after a change, and whenever the directory's own lock would have ended; but never one whose
@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-pub use super::spent::FailureCount;
-use super::standing::{Standing, has_changed, is_held_as_stale};
+use super::evidence::{has_changed, is_held_as_stale};
+use super::spent::FailureCount;
 use crate::account::{AccountState, Lock, PasswordChange};
 use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
 use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
@@ -20,7 +20,7 @@ const GUESSING_ENDS_AFTER: Duration = Duration::from_secs(10);
 /// Where a lock has no end, the attempt that is kept for the owner is free for anybody after this time.
 const MAX_RESERVATION: Duration = Duration::from_secs(900);
 /// The reserve that a second chance leaves without `softLockout`.
-pub(super) const RETRY_RESERVE: u32 = 2;
+pub(in crate::decision) const RETRY_RESERVE: u32 = 2;
 
 /// The budget of one account at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -30,14 +30,6 @@ pub struct Budget<'a> {
     pub reserve: u32,
     /// The last flush, or change of the password through a member.
     pub forgotten_at: Option<Tick>,
-}
-
-/// A password that is neither good nor wrong.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Candidate {
-    pub(super) password: PasswordTags,
-    pub(super) source: SourceTag,
-    pub(super) standing: Standing,
 }
 
 /// The attempts that are left for new passwords.
@@ -63,7 +55,7 @@ impl Budget<'_> {
         if self.is_harmless(spent) || spent.saturating_add(1) < self.size() {
             return AttemptsLeft::Free;
         }
-        let has_attempt = if self.would_lock(spent) {
+        let has_attempt = if self.would_lock() {
             self.is_own_count_overruled()
         } else {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
@@ -76,21 +68,7 @@ impl Budget<'_> {
     pub fn holds_last_login_back(&self) -> bool {
         let FailureCount { record, state, .. } = self.count;
         let spent = self.count.spent();
-        has_changed(record.version_of_last_success(), state) && self.would_lock(spent) && !self.is_harmless(spent)
-    }
-
-    /// Returns true if the soft lockout sends the password.
-    pub(super) fn allows(&self, candidate: &Candidate) -> bool {
-        let spent = self.count.spent();
-        match (candidate.standing, self.left()) {
-            (_, AttemptsLeft::Free) => true,
-            (Standing::ProbablyGood, _) => !self.would_lock(spent),
-            (Standing::Stale, _) => self.leaves_extra_attempt(spent),
-            (Standing::New, AttemptsLeft::Reserved) => {
-                self.is_repeated(candidate) || !self.is_failing(candidate, spent)
-            }
-            (Standing::New, AttemptsLeft::Nothing) => false,
-        }
+        has_changed(record.version_of_last_success(), state) && self.would_lock() && !self.is_harmless(spent)
     }
 
     /// Returns true if a stale password that has failed is sent again without the soft lockout. Only the counter decides:
@@ -99,8 +77,9 @@ impl Budget<'_> {
         self.count.counter().is_none_or(|counter| self.is_harmless(counter) || counter < self.size())
     }
 
-    fn would_lock(&self, spent: u32) -> bool {
-        self.count.policy.would_lock(spent)
+    /// Returns true if the next failure locks the account.
+    pub(super) fn would_lock(&self) -> bool {
+        self.count.policy.would_lock(self.count.spent())
     }
 
     /// Every password is sent at no failure, or nobody could log in at a threshold of 1. A directory counts nothing during
@@ -111,8 +90,9 @@ impl Budget<'_> {
     }
 
     /// A stale password may take the last attempt of the budget while there is one more for the owner.
-    fn leaves_extra_attempt(&self, spent: u32) -> bool {
-        spent < self.size() && !self.would_lock(spent.saturating_add(1)) && self.has_extra_attempt()
+    pub(super) fn leaves_extra_attempt(&self) -> bool {
+        let spent = self.count.spent();
+        spent < self.size() && !self.count.policy.would_lock(spent.saturating_add(1)) && self.has_extra_attempt()
     }
 
     /// The members' own count misses unlocks and logins elsewhere, so without a counter an administrator knows better.
@@ -166,9 +146,9 @@ impl Budget<'_> {
 
     /// Returns true if another new password of the source was held back lately, or has failed since the last success,
     /// change or flush. Stale ones do not count: a mail server sends them beside the owner's.
-    fn is_failing(&self, candidate: &Candidate, spent: u32) -> bool {
+    pub(super) fn is_failing(&self, password: PasswordTags, source: SourceTag) -> bool {
         let FailureCount { policy, record, state, now, .. } = self.count;
-        let is_other = |it: &PresentedPassword| it.source == candidate.source && !candidate.password.has(it.password);
+        let is_other = |it: &PresentedPassword| it.source == source && !password.has(it.password);
         let is_guess = |held: HeldPassword| {
             let comes_from_device = u32::from(held.tries) >= policy.max_failures;
             is_other(&held.presented) && !is_held_as_stale(held.presented, state, comes_from_device)
@@ -179,12 +159,13 @@ impl Budget<'_> {
         }
         let renewed = record.last_success().max(self.forgotten_at);
         let mut failed = record.failures().filter(|(at, _)| Some(*at) > renewed).map(|(_, failed)| failed.presented);
-        failed.any(|it| is_other(&it) && !it.is_stale && self.is_since_change(&it)) && !self.has_held_long_enough(spent)
+        failed.any(|it| is_other(&it) && !it.is_stale && self.is_since_change(&it))
+            && !self.has_held_long_enough(self.count.spent())
     }
 
     /// A flush takes longer than the pause.
-    fn is_repeated(&self, candidate: &Candidate) -> bool {
-        let Some(held) = self.count.record.held(candidate.password) else { return false };
+    pub(super) fn is_repeated(&self, password: PasswordTags) -> bool {
+        let Some(held) = self.count.record.held(password) else { return false };
         let has_paused = self.count.now >= held.at.after(MIN_RETYPE_PAUSE) || self.forgotten_at >= Some(held.at);
         has_paused && self.is_since_change(&held.presented)
     }

@@ -25,7 +25,7 @@ pub struct FailureCount<'a> {
 
 impl FailureCount<'_> {
     /// Returns the larger of the directory's counter and of what it must be, by failures that it cannot show yet.
-    pub(super) fn spent(&self) -> u32 {
+    pub(in crate::decision) fn spent(&self) -> u32 {
         let counts_apart = self.state.is_some_and(|state| state.directory.counts_apart());
         let mut spent = 0_u32;
         for (at, failed) in self.record.failures().filter(|(at, failed)| !self.has_ended(*at, failed)) {

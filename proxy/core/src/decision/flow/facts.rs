@@ -1,0 +1,79 @@
+//! Gathers from the store what the judge needs to know about a bind. It changes nothing.
+
+use super::Transition;
+use crate::account::LockoutPolicy;
+use crate::account::decide::{CurrentVersion, SETTLING};
+use crate::decision::accounts::Read;
+use crate::decision::judge::{Budget, Evidence, FailureCount, Guard, NameMemory, RETRY_RESERVE};
+use crate::decision::step::Driver;
+use crate::store::PasswordTags;
+use crate::store::record::{Record, RecordKey};
+use crate::time::Tick;
+
+impl<D: Driver> Transition<'_, D> {
+    /// This is enough only to tell whether the password is good.
+    pub(super) fn evidence_before_read<'r>(&self, record: &'r Record, password: PasswordTags) -> Evidence<'r> {
+        let name = NameMemory { is_latest_login: self.is_latest_login(record), ..NameMemory::default() };
+        let version = record.last_version();
+        Evidence { record, password, state: None, version, threshold: None, forgotten_at: None, name, now: self.now }
+    }
+
+    pub(super) fn evidence<'r>(
+        &self,
+        record_key: RecordKey,
+        record: &'r Record,
+        password: PasswordTags,
+        read: &'r Read,
+        current: Option<CurrentVersion>,
+    ) -> Evidence<'r> {
+        let (cache, credential, state, now) = (self.cache, &self.flow.credential, read.state(), self.now);
+        let since_settled = state.and_then(|it| Some(it.read_at.since(it.changed.time()?).saturating_sub(SETTLING)));
+        let name = NameMemory {
+            is_latest_login: self.is_latest_login(record),
+            has_succeeded_since_change: since_settled
+                .is_some_and(|time| cache.has_succeeded_within(credential, time, now)),
+            failure: cache.remembered(credential, now).map(|it| it.failure),
+            current,
+            hits: cache.hits(credential),
+        };
+        Evidence {
+            record,
+            password,
+            state,
+            version: state.map(|state| state.password_version),
+            threshold: read.policy().map(|policy| policy.max_failures),
+            forgotten_at: self.flushed_at(record_key, record).max(cache.flushed_all().tick()),
+            name,
+            now,
+        }
+    }
+
+    pub(super) fn guard<'r>(&self, record_key: RecordKey, record: &'r Record, read: &'r Read) -> Guard<'r> {
+        let Some(policy) = read.policy() else { return Guard::Nothing };
+        let (count, forgotten_at) = (self.count(policy, record, read), self.flushed_at(record_key, record));
+        match self.flow.protection.enforced_soft_lockout() {
+            Some(soft_lockout) => Guard::SoftLockout(Budget { count, reserve: soft_lockout.reserve, forgotten_at }),
+            None => Guard::Retries(Budget { count, reserve: RETRY_RESERVE, forgotten_at }),
+        }
+    }
+
+    pub(super) fn count<'r>(&self, policy: LockoutPolicy, record: &'r Record, read: &'r Read) -> FailureCount<'r> {
+        FailureCount { policy, record, state: read.state(), server: read.server, now: self.now }
+    }
+
+    /// `flush --all` is not among these: it gives no account an attempt beyond its budget.
+    fn flushed_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
+        match record_key {
+            RecordKey::Account(_) => record.failures_forgotten_at(),
+            RecordKey::Name(name) => self.cache.flushed_at(&name),
+        }
+    }
+
+    /// The name's last good password may be outdated, if the owner has since logged in under another name with a new one.
+    fn is_latest_login(&self, record: &Record) -> bool {
+        // The record has a success one tick after it was sent.
+        let time_since = |at: Tick| self.now.max(at).next().next().since(at);
+        let is_own = |at| self.cache.has_succeeded_within(&self.flow.credential, time_since(at), self.now);
+        self.flow.admission.is_last_good && record.last_success().is_none_or(is_own)
+    }
+}

@@ -1,0 +1,99 @@
+//! What is written to the store after the judge has refused a password, and the answer that its client gets.
+
+use std::sync::Arc;
+
+use super::Transition;
+use crate::account::{Kind, decide};
+use crate::decision::accounts::Read;
+use crate::decision::judge::{Evidence, ValidFailure, tries};
+use crate::decision::step::Driver;
+use crate::store::record::{EventKind, FailedAttempt, PresentedPassword, Record, RecordKey};
+use crate::store::{BindCache, Credential, PasswordTags, StoreEffect, Verdict};
+
+impl<D: Driver> Transition<'_, D> {
+    /// Returns the answer to a wrong password. If it has failed under another name, this one can answer it from now on.
+    pub(super) fn remember_as_wrong(&mut self, evidence: &Evidence<'_>, read: &Read) -> Arc<Verdict> {
+        let (credential, now) = (&self.flow.credential, self.now);
+        if let Some(remembered) = self.cache.remembered(credential, now).filter(|_| evidence.is_refused_by_name()) {
+            return remembered.verdict;
+        }
+        let verdict = self.refusal(read.kind);
+        if let Some((ValidFailure { failure, version }, state)) = evidence.valid_failure().zip(read.state()) {
+            self.out.effects.extend(self.cache.copy_failure_to_name(credential, failure, version, &verdict, now));
+            self.out.effects.extend(self.cache.link_names(credential.name, state, now));
+        }
+        verdict
+    }
+
+    /// Returns the answer to a password that is not sent. The name answers a stale one that has failed by itself, for as long
+    /// as this read is used, so that a phone causes no read with each try.
+    pub(super) fn remember_refusal(&mut self, evidence: &Evidence<'_>, is_stale: bool, read: &Read) -> Arc<Verdict> {
+        let (credential, verdict, now) = (&self.flow.credential, self.refusal(read.kind), self.now);
+        let Some(state) = read.state() else { return verdict };
+        self.out.effects.extend(self.cache.link_names(credential.name, state, now));
+        if is_stale {
+            self.accounts.hold_stale_back(&credential.name);
+            if let Some((at, failed)) = evidence.failure() {
+                let ended = (at, FailedAttempt { until: now, ..failed });
+                let version = Some(decide::for_ttl(state.password_version));
+                self.out.effects.extend(self.cache.copy_failure_to_name(credential, ended, version, &verdict, now));
+            }
+        }
+        verdict
+    }
+
+    /// Returns `spent` if this is the first password that is held back at so many failures.
+    pub(super) fn record_as_held_back(
+        &mut self,
+        record_key: RecordKey,
+        record: Arc<Record>,
+        password: PasswordTags,
+        is_stale: bool,
+        spent: u32,
+        read: &Read,
+    ) -> Option<u32> {
+        let began_at = record.hold_began(spent).is_none().then_some(spent);
+        let tries = record.held(password).map_or(0, |held| held.tries).saturating_add(1);
+        // A record that somebody holds is copied when it changes.
+        drop(record);
+        let (source, version) = (self.flow.source.tag(), read.state().map(|state| state.password_version));
+        let presented = PresentedPassword { password: password.current, source, version, is_stale };
+        if began_at.is_some() {
+            self.add_event(record_key, EventKind::HoldBegan { spent }, self.now);
+        }
+        self.add_event(record_key, EventKind::HeldBack { presented, tries }, self.now);
+        began_at
+    }
+
+    /// Returns an answer that cannot be told from the directory's own to a wrong password.
+    pub(super) fn refusal(&self, kind: Option<Kind>) -> Arc<Verdict> {
+        self.cache.usual_refusal(&self.flow.credential.name).unwrap_or_else(|| {
+            Arc::new(match kind {
+                Some(Kind::ActiveDirectory) => Verdict::of_active_directory(),
+                Some(Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa) | None => {
+                    Verdict::invalid_credentials()
+                }
+            })
+        })
+    }
+}
+
+/// Notes in the record that a wrong password has come as often as the threshold. Only this member counts its hits, and a
+/// flush forgets them.
+pub(super) fn note_device<W>(
+    cache: &BindCache<W>,
+    credential: &Credential,
+    secret: &[u8],
+    threshold: u32,
+) -> Option<StoreEffect> {
+    let (record_key, record) = cache.record_of(credential)?;
+    let password = cache.password_tags(record_key, secret);
+    let (at, failed) = record.failure(password)?;
+    if failed.presented.is_stale || tries(&record, password, cache.hits(credential)) < threshold {
+        return None;
+    }
+    // A record that somebody holds is copied when it changes.
+    drop(record);
+    let presented = PresentedPassword { is_stale: true, ..failed.presented };
+    cache.add_event(record_key, EventKind::Failed(FailedAttempt { presented, ..failed }), at)
+}

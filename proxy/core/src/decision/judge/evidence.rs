@@ -1,0 +1,148 @@
+//! All that is known about one password of an account, and what follows from it.
+
+use crate::account::decide::{self, CurrentVersion, RememberedFailure};
+use crate::account::{AccountState, PasswordChange, PasswordVersion};
+use crate::store::PasswordTags;
+use crate::store::record::{FailedAttempt, PresentedPassword, Record, Validity};
+use crate::time::Tick;
+
+pub(in crate::decision) struct Evidence<'a> {
+    /// What all members know about the account, under any of its names.
+    pub record: &'a Record,
+    pub password: PasswordTags,
+    /// `None` if the account has not been read, or could not be.
+    pub state: Option<&'a AccountState>,
+    /// The version of the account's password: that of the read, or before the read the last one in the record.
+    pub version: Option<PasswordVersion>,
+    /// `None` if no policy is known that locks the account.
+    pub threshold: Option<u32>,
+    /// The last flush, or change of the password through a member.
+    pub forgotten_at: Option<Tick>,
+    pub name: NameMemory,
+    pub now: Tick,
+}
+
+/// What the negative cache knows about the password under the name of this bind. It may know more than the record, from which
+/// guesses displace older failures.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::decision) struct NameMemory {
+    /// True if the account's latest login was under this name and with this password.
+    pub is_latest_login: bool,
+    /// True if the name last logged in with it, and did so after the change that the read shows.
+    pub has_succeeded_since_change: bool,
+    pub failure: Option<RememberedFailure>,
+    /// What the read says about that failure. `None` if it says nothing.
+    pub current: Option<CurrentVersion>,
+    /// How often this member has refused it.
+    pub hits: u32,
+}
+
+impl Evidence<'_> {
+    /// The cache has looked at this failure before, but by the read of another server, to which a change came earlier.
+    pub fn is_refused_by_name(&self) -> bool {
+        let NameMemory { failure, current, .. } = self.name;
+        failure.zip(current).is_some_and(|(failure, current)| decide::repeated(&failure, current).refuses())
+            && !self.has_succeeded_before()
+    }
+
+    /// Returns true if the directory's last answer to this password was a success.
+    pub(super) fn has_succeeded_before(&self) -> bool {
+        self.record.good_password(self.password).is_some()
+    }
+
+    pub fn is_good(&self) -> bool {
+        let Some(good) = self.record.good_password(self.password) else {
+            // After a rotation of the hashing key, only the name knows the password under the new key.
+            return self.name.is_latest_login && self.record.failure(self.password).is_none();
+        };
+        let has_changed_unseen = good.version.and_then(|it| self.record.changed_unseen(it)) > Some(good.at);
+        let has_changed = good.version.zip(self.version).is_some_and(|(then, now)| then != now);
+        // Two changes within one second show as one. Only the login with another password gives the second one away,
+        // except at Active Directory, where the former password stays valid for a while.
+        let is_superseded = self.state.is_some_and(|state| !state.directory.spares_former_password())
+            && Some(good.at) < self.record.last_success();
+        !has_changed_unseen && !has_changed && !is_superseded
+    }
+
+    /// Returns true for a password that is no longer known to be good, although no change is certain to have ended it.
+    pub(super) fn may_still_be_good(&self) -> bool {
+        match self.record.good_password(self.password) {
+            // Where only `modifyTimestamp` shows a change, a new telephone number looks like a new password.
+            Some(good) => {
+                !self.has_changed_since(good.version) || self.shows_any_write() || self.name.has_succeeded_since_change
+            }
+            // Alice's new password has worked here, and then failed at a replica that does not have it yet.
+            None => self.state.map(|state| state.password_version).is_some_and(|version| {
+                self.record.has_succeeded_under(self.password, version)
+                    && self.record.failure_under(self.password, version).is_none()
+            }),
+        }
+    }
+
+    /// Returns true if a password that has failed or was held back is taken for a device's.
+    ///
+    /// A change or a flush gives such a password a second chance as a new one, because Alice may have tried it a moment too
+    /// early. But one that has come as often as the threshold is not typed by a person, and stays stale.
+    pub(super) fn is_stale_without_success(&self) -> bool {
+        let failure = self.failure();
+        let held = self.record.held(self.password).filter(|held| failure.is_none_or(|(at, _)| at <= held.at));
+        if let Some(held) = held {
+            return is_held_as_stale(held.presented, self.state, self.comes_from_device());
+        }
+        let has_second_chance = match (failure, self.name.failure.map(|it| it.password_version), self.state) {
+            (Some((_, failed)), _, _) if failed.presented.is_stale => return true,
+            (Some((at, _)), _, _) if self.forgotten_at >= Some(at) => true,
+            (Some((_, failed)), _, _) => self.has_changed_since(failed.presented.version) && self.may_be_new_password(),
+            (None, Some(version), Some(state)) => {
+                !decide::is_same(version, state.password_version) && self.may_be_new_password()
+            }
+            (None, _, _) => return false,
+        };
+        !has_second_chance || self.comes_from_device()
+    }
+
+    /// Returns true if it has failed, and no flush has come since.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure().map_or(self.name.failure.is_some(), |(at, _)| self.forgotten_at < Some(at))
+    }
+
+    /// Returns its last failure, unless the name may have been at fault: the directory has not counted it then.
+    pub fn failure(&self) -> Option<(Tick, FailedAttempt)> {
+        self.record
+            .failure(self.password)
+            .filter(|(_, failed)| failed.validity != Validity::ThisNameOnly || failed.spent > 0)
+    }
+
+    fn comes_from_device(&self) -> bool {
+        self.threshold.is_some_and(|threshold| tries(self.record, self.password, self.name.hits) >= threshold)
+    }
+
+    fn has_changed_since(&self, version: Option<PasswordVersion>) -> bool {
+        has_changed(version, self.state)
+    }
+
+    /// A job may write to every entry all the time, which is no second chance. A new password clears the counter.
+    fn may_be_new_password(&self) -> bool {
+        !self.shows_any_write() || self.state.is_some_and(|state| state.failures_began > state.changed.time())
+    }
+
+    fn shows_any_write(&self) -> bool {
+        self.state.is_some_and(|state| matches!(state.changed, PasswordChange::Entry(_)))
+    }
+}
+
+pub(super) fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> bool {
+    since.zip(state).is_some_and(|(then, now)| then != now.password_version)
+}
+
+/// A password that was only held back stays new until a change: its owner may have tried it often.
+pub(super) fn is_held_as_stale(held: PresentedPassword, state: Option<&AccountState>, comes_from_device: bool) -> bool {
+    held.is_stale || (comes_from_device && has_changed(held.version, state))
+}
+
+/// Returns how often a password has come at least.
+pub(in crate::decision) fn tries(record: &Record, password: PasswordTags, hits: u32) -> u32 {
+    let failures = record.failures().filter(|(_, failed)| password.has(failed.presented.password)).count() as u32;
+    let held_back = record.held(password).map_or(0, |held| held.tries);
+    hits.saturating_add(failures).saturating_add(held_back.into())
+}

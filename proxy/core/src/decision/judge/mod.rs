@@ -1,0 +1,108 @@
+//! Decides about one password of one account, in two pure functions.
+//!
+//! [`classify`] says what kind of password it is, from the [`Evidence`]. [`rule`] says whether that kind is sent, from the
+//! account's [`Budget`]. Neither writes anything, so a bind and `explain` can both ask them.
+
+mod budget;
+mod evidence;
+mod spent;
+mod wrong;
+
+pub(super) use self::budget::RETRY_RESERVE;
+pub use self::budget::{AttemptsLeft, Budget};
+pub(super) use self::evidence::{Evidence, NameMemory, tries};
+pub use self::spent::FailureCount;
+pub(super) use self::wrong::ValidFailure;
+use crate::store::record::SourceTag;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PasswordClass {
+    /// The directory has accepted it, and the password has not been changed since.
+    Good,
+    /// The directory has accepted it, and what has happened since may have left it right.
+    ProbablyGood,
+    /// The directory has refused it, and nothing has happened since that could have made it right.
+    Wrong,
+    /// Most likely an old password that is stored in a device: it was good before a change, or it has failed and keeps coming.
+    Stale,
+    /// Nothing speaks for it or against it. It may be the owner's new password, a typing error or a guess.
+    New,
+}
+
+/// What protects an account from being locked.
+#[derive(Clone, Copy, Debug)]
+pub enum Guard<'a> {
+    /// No policy is known that would lock it.
+    Nothing,
+    /// `directory` without `softLockout`, which only limits the second chances of passwords that have failed.
+    Retries(Budget<'a>),
+    SoftLockout(Budget<'a>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ruling {
+    Send,
+    Refuse(Reason),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    RememberedAsWrong,
+    /// One more failure would lock the account.
+    WouldLock,
+    /// The password is new, and the budget has no attempt left.
+    BudgetSpent,
+    /// The password is new, and gets the attempt that is kept for the owner when it is sent again after a pause.
+    NotRepeated,
+    /// The password is stale, and its failure would leave the owner no attempt.
+    WouldLeaveNoAttempt,
+}
+
+pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
+    if evidence.is_refused_by_name() || evidence.valid_failure().is_some() {
+        PasswordClass::Wrong
+    } else if evidence.is_good() {
+        PasswordClass::Good
+    } else if evidence.may_still_be_good() {
+        PasswordClass::ProbablyGood
+    } else if evidence.has_succeeded_before() || evidence.is_stale_without_success() {
+        // Alice's password is changed, and her phone goes on sending the one that worked until then. The proxy cannot tell
+        // that from a job that sets the same password again, so her right password is stale after such a job, too.
+        PasswordClass::Stale
+    } else {
+        PasswordClass::New
+    }
+}
+
+/// `source` stands for the client's address.
+pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
+    let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
+    let budget = match (class, guard) {
+        (PasswordClass::Wrong, _) => return Ruling::Refuse(Reason::RememberedAsWrong),
+        (PasswordClass::Good, _) | (_, Guard::Nothing) => return Ruling::Send,
+        // A change gives the phone's old password a second chance. Without `directory` it would have stayed in the cache,
+        // so it must not be the failure that locks the account.
+        (PasswordClass::Stale, Guard::Retries(budget)) if evidence.has_failed() => {
+            return send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt);
+        }
+        (_, Guard::Retries(_)) => return Ruling::Send,
+        (_, Guard::SoftLockout(budget)) => budget,
+    };
+    let left = budget.left();
+    match class {
+        _ if left == AttemptsLeft::Free => Ruling::Send,
+        _ if left == AttemptsLeft::Nothing && budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
+        PasswordClass::Good | PasswordClass::ProbablyGood => send_if(!budget.would_lock(), Reason::WouldLock),
+        // A phone polls every minute. If it could take the last attempt, the owner would never get it.
+        PasswordClass::Stale | PasswordClass::Wrong => {
+            send_if(budget.leaves_extra_attempt(), Reason::WouldLeaveNoAttempt)
+        }
+        // A guesser sends another password each time, and the owner types hers again. So the last attempt goes to a
+        // password that is repeated, or to an address from which nobody has been guessing.
+        PasswordClass::New if left == AttemptsLeft::Reserved => send_if(
+            budget.is_repeated(evidence.password) || !budget.is_failing(evidence.password, source),
+            Reason::NotRepeated,
+        ),
+        PasswordClass::New => Ruling::Refuse(Reason::BudgetSpent),
+    }
+}
