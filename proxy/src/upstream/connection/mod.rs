@@ -55,7 +55,7 @@ pub enum ServerState {
 pub enum ExchangeError {
     #[error("connection lost: {0}")]
     Lost(#[from] io::Error),
-    #[error("no answer within {} s", .0.as_secs_f32())]
+    #[error("no answer within {} s", (.0.as_secs_f32() * 10.0).round() / 10.0)]
     Timeout(Duration),
     /// A Notice of Disconnection (RFC 4511 section 4.4.1).
     #[error("the directory sent a notice of disconnection")]

@@ -75,7 +75,8 @@ impl View {
                 }
                 BaseAnswer::Synchronized | BaseAnswer::Entry | BaseAnswer::Forbidden | BaseAnswer::Unknown => None,
             };
-            has_healthy_base |= sickness.is_none() && works(*answer);
+            // A suffix that every server denies is most likely hidden, and may well be the one with the people.
+            has_healthy_base |= sickness.is_none() && (works(*answer) || *answer == BaseAnswer::Missing);
             found.extend(sickness.map(|sickness| Diagnosis { sickness, base: Some(base.clone()) }));
         }
         let is_partial = has_healthy_base && !self.has_configured_bases;
@@ -145,6 +146,7 @@ pub(super) mod tests {
         assert_eq!(is_partial(View { has_configured_bases: true, ..view(&[Entry, Missing]) }, false), [false]);
         assert_eq!(is_partial(view(&[Unsynchronized, Missing]), false), [false, false]);
         assert_eq!(is_partial(view(&[Missing, Fails(52)]), true), [true]);
+        assert!(view(&[Missing, Missing]).symptoms(&[&view(&[Missing, Entry])], false)[0].is_partial);
     }
 
     #[test]

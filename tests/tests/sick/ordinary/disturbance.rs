@@ -27,7 +27,8 @@ pub(super) enum Disturbance {
     Restart,
     RollingRestart,
     Rush,
-    /// With their twins, eight or more take all threads of the server.
+    /// With their twins, eight or more take all threads of the server. Beyond 15, a login waits for 6 s or for 12 s by its
+    /// place in the queue, so that twins cannot be compared.
     Reports {
         count: u64,
     },
@@ -46,7 +47,7 @@ impl Disturbance {
             (3, _) => Self::Restart,
             (4, _) => Self::RollingRestart,
             (5, _) => Self::Rush,
-            (6, count) => Self::Reports { count },
+            (6, count) => Self::Reports { count: count.min(15) },
             (7, _) => Self::ConnectionLimit,
             (8, _) => Self::SilentDns,
             _ => Self::PasswordChanges,
@@ -86,10 +87,7 @@ impl Disturbance {
                 }
             }
             Self::Rush => return office.visits(Habit::Login, 50, Duration::ZERO, || {}),
-            Self::Reports { count } => {
-                office.visits(Habit::Report, count, Duration::ZERO, || {});
-                events.lone_silences.extend((count >= 16 && all > 1).then(|| began..clock.elapsed()));
-            }
+            Self::Reports { count } => office.visits(Habit::Report, count, Duration::ZERO, || {}),
             Self::ConnectionLimit => {
                 site.lines[0].set(State::Full);
                 events.starts.push(began..clock.elapsed());
