@@ -3,8 +3,9 @@
 use std::collections::HashSet;
 
 use bindproxy_core::account::{AccountId, AccountState};
+use bindproxy_core::decision::judge::AccountView;
 use bindproxy_core::store as bind;
-use bindproxy_core::store::record::RecordKey;
+use bindproxy_core::store::record::{RecordKey, ServerTags};
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
 
 use super::accounts::{self, Locked, LockedEntry};
@@ -17,7 +18,7 @@ use crate::admin::api::{
     AccountReport, Explanation, Finding, LockedAccount, LockedAccounts, Offender, Person, Unresolved,
 };
 use crate::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
-use crate::admin::words::shortened;
+use crate::admin::words::{counted, shortened};
 use crate::config::CacheMode;
 
 impl Api {
@@ -145,14 +146,20 @@ impl Api {
         self.shared.gate.cache.explain(query, self.shared.gate.time.now())
     }
 
-    /// Returns what the soft lockout does with an account. Listeners in shadow mode hold nothing back.
+    /// Returns what the proxy does with the passwords of an account. Listeners in shadow mode refuse none.
     fn protection(&self, state: &AccountState, server: &str) -> Protection {
-        let config = &self.settings.load().config;
-        let enforces = config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce));
-        let reserve = config.soft_lockout.as_ref().filter(|_| enforces).map(|soft_lockout| soft_lockout.reserve);
-        let gate = &self.shared.gate;
-        let record = gate.cache.record(RecordKey::Account(state.account));
-        reserve.map(|reserve| Protection::of(state, server, &record, reserve, gate.time.now())).unwrap_or_default()
+        let (config, gate) = (&self.settings.load().config, &self.shared.gate);
+        if !config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce)) {
+            return Protection::default();
+        }
+        Protection::of(&AccountView {
+            state,
+            server: ServerTags::of_read(server, Some(state)),
+            record: &gate.cache.record(RecordKey::Account(state.account)),
+            reserve: config.soft_lockout.as_ref().map(|soft_lockout| soft_lockout.reserve),
+            flushed_all: gate.cache.flushed_all().tick(),
+            now: gate.time.now(),
+        })
     }
 
     /// Collects the keys of an account's names: those under the present hashing key first, because members with an
@@ -187,10 +194,15 @@ fn suggestion(who: &Pasted, subject: &Subject) -> Option<String> {
 
 /// Adds the conclusion to what the members remember.
 fn concluded(merged: Explanation, who: &str, account: &Account, failures: Failures, is_sprayed: bool) -> Explanation {
-    let diagnosis = Diagnosis::of(account, &failures);
+    let (diagnosis, refused) = (Diagnosis::of(account, &failures), account.refusals().known);
     let next = match diagnosis.finding() {
         Finding::HeldBack => merge_explain::HELD_BACK.to_owned(),
         _ if is_sprayed => "a sprayed password is answered as if it were wrong".to_owned(),
+        // With `directory`, a failure outlasts its TTL for as long as the account shows no change.
+        _ if refused > 0 && merged.entries.iter().all(|entry| !entry.would_answer) => format!(
+            "the state of the account keeps {} refused; the directory decides about every other one",
+            counted(refused.into(), "password")
+        ),
         _ => merged.next,
     };
     let diagnosis = if is_sprayed { diagnosis.after_spray_refusal() } else { diagnosis };

@@ -64,9 +64,9 @@ pub struct AccountReport {
     /// The passwords that the soft lockout holds back now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_back: Option<HeldBack>,
-    /// True if even the password of the last login is held back. Only the sentence tells that.
+    /// What the judge says about the passwords that are known. Only the sentences tell that.
     #[serde(skip)]
-    pub holds_last_login_back: bool,
+    pub refusals: Refusals,
     /// The failure that locks the account, if the policy is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
@@ -75,6 +75,28 @@ pub struct AccountReport {
     pub failures_within_seconds: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure_seconds_ago: Option<u64>,
+}
+
+/// The passwords of an account that the proxy would refuse now, and what would end that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Refusals {
+    /// How many of those that have failed or were held back.
+    pub known: u32,
+    pub is_last_login_refused: bool,
+    /// Set while one that nobody has tried is refused at its second try too.
+    pub unknown: Option<Remedy>,
+    /// Set if no password is known to be good, and one is held back that the directory has not refused since the last change.
+    pub unrefuted: Option<Remedy>,
+    /// Set if no password is known to be good, and one is refused because it has failed.
+    pub failed: Option<Remedy>,
+}
+
+/// What lets a password reach the directory. The stronger one comes last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Remedy {
+    Flush,
+    /// At the directory, and then a flush.
+    ResetCount,
 }
 
 /// The passwords that the soft lockout does not try.

@@ -8,7 +8,7 @@ mod report;
 mod sprays;
 mod status;
 
-pub use account::{AccountReport, DirectoryReport, HeldBack};
+pub use account::{AccountReport, DirectoryReport, HeldBack, Refusals, Remedy};
 pub use bindproxy_core::account::people::Person;
 use bindproxy_status::PodStatus;
 pub use explain::{

@@ -1,11 +1,10 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
-use bindproxy_core::decision::judge::{AttemptsLeft, Budget, FailureCount};
-use bindproxy_core::store::record::{Record, ServerTags};
-use bindproxy_core::time::Tick;
+use bindproxy_core::decision::judge::{AccountView, Forecast, KnownPassword, Outlook, PasswordClass, Reason, Ruling};
+use bindproxy_core::store::record::Record;
 
-use crate::admin::api::{AccountReport, HeldBack};
+use crate::admin::api::{AccountReport, HeldBack, Refusals, Remedy};
 use crate::status::rfc3339;
 
 /// What the directories say about an account.
@@ -25,12 +24,12 @@ pub enum Account {
     Hidden,
 }
 
-/// What the soft lockout does with the passwords of an account now. The default is that it is off.
+/// What the proxy does with the passwords of an account now. The default is that it refuses none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
     held_back_from: Option<u32>,
     held_back: Option<HeldBack>,
-    holds_last_login_back: bool,
+    refusals: Refusals,
 }
 
 /// Proof that every server that takes binds has shown the account without an obstacle. Only [`Account::condition`]
@@ -60,7 +59,12 @@ pub(super) enum Unknown<'a> {
 pub(super) enum Condition<'a> {
     Open(Open),
     Locked(&'a AccountReport),
-    HeldBack { passwords: HeldBack, report: &'a AccountReport },
+    HeldBack {
+        passwords: HeldBack,
+        report: &'a AccountReport,
+    },
+    /// New passwords pass, but a stale one that may be right does not.
+    StaleHeldBack(&'a AccountReport, Remedy),
     Barred(Bar),
     Unknown(Unknown<'a>),
     Missing,
@@ -83,8 +87,11 @@ impl Account {
             Self::Down => return Condition::Down,
         };
         let barred = |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Condition::Barred(bar));
-        let held_back =
-            || reports.iter().find_map(|report| Some(Condition::HeldBack { passwords: report.held_back?, report }));
+        let held_back = |passwords| {
+            let report = reports.iter().find(|report| report.held_back == Some(passwords))?;
+            Some(Condition::HeldBack { passwords, report })
+        };
+        let stale = || reports.iter().find_map(|it| Some(Condition::StaleHeldBack(it, it.refusals.unrefuted?)));
         let unsure = || reports.iter().find_map(|report| report.unsure.as_deref()).map(Unknown::Unsure);
         barred(Bar::Disabled, |report| report.disabled)
             .or_else(|| reports.iter().find(|report| report.locked).map(Condition::Locked))
@@ -92,10 +99,25 @@ impl Account {
             .or_else(|| barred(Bar::PasswordExpired, |report| report.password_expired))
             .or_else(|| barred(Bar::MustChangePassword, |report| report.must_change_password))
             .or_else(|| barred(Bar::NotNow, |report| report.not_now))
-            .or_else(held_back)
+            .or_else(|| held_back(HeldBack::Unproven))
+            .or_else(stale)
+            .or_else(|| held_back(HeldBack::Repeated))
             .or_else(|| unsure().map(Condition::Unknown))
             .or_else(|| (!unread.is_empty()).then_some(Condition::Unknown(Unknown::Unread(unread))))
             .unwrap_or(Condition::Open(Open(())))
+    }
+
+    /// Returns the worst that any server says about each kind of password.
+    #[must_use]
+    pub fn refusals(&self) -> Refusals {
+        let Self::Read { reports, .. } = self else { return Refusals::default() };
+        reports.iter().map(|report| report.refusals).fold(Refusals::default(), |one, other| Refusals {
+            known: one.known.max(other.known),
+            is_last_login_refused: one.is_last_login_refused || other.is_last_login_refused,
+            unknown: one.unknown.max(other.unknown),
+            unrefuted: one.unrefuted.max(other.unrefuted),
+            failed: one.failed.max(other.failed),
+        })
     }
 
     pub(super) fn has_one_server(&self) -> bool {
@@ -104,25 +126,44 @@ impl Account {
 }
 
 impl Protection {
-    /// Asks the budget as a bind at `server` would. `reserve` is the configured one.
+    /// Asks the judge as a bind would.
     #[must_use]
-    pub fn of(state: &AccountState, server: &str, record: &Record, reserve: u32, now: Tick) -> Self {
-        let Some(policy) = state.policy.limits() else { return Self::default() };
-        let server = ServerTags::of_read(server, Some(state));
-        let count = FailureCount { policy, record, state: Some(state), server, now };
-        let budget = Budget { count, reserve, forgotten_at: record.failures_forgotten_at() };
-        // The attempt that is kept is no obstacle while only devices fail, or the owner's password is known.
-        let is_obstacle = match record.last_success() {
-            // The record has a success one tick after it was sent.
-            Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
-            None => record.attempts_since_success().any(|presented| !presented.is_stale),
+    pub fn of(account: &AccountView<'_>) -> Self {
+        let forecast = account.forecast();
+        let held_back = match forecast.unknown.now {
+            Ruling::Send if forecast.has_failing_source && may_be_typing(account.record) => Some(HeldBack::Repeated),
+            Ruling::Send => None,
+            Ruling::Refuse(Reason::NotRepeated) => Some(HeldBack::Repeated),
+            Ruling::Refuse(_) => Some(HeldBack::Unproven),
         };
-        let held_back = match budget.left() {
-            AttemptsLeft::Free => None,
-            AttemptsLeft::Reserved => is_obstacle.then_some(HeldBack::Repeated),
-            AttemptsLeft::Nothing => Some(HeldBack::Unproven),
-        };
-        Self { held_back_from: Some(budget.size()), held_back, holds_last_login_back: budget.holds_last_login_back() }
+        let held_back_from = account.state.policy.limits().zip(account.reserve).map(|(policy, it)| policy.budget(it));
+        Self { held_back_from, held_back, refusals: refusals(&forecast, account.record) }
+    }
+}
+
+/// The attempt that is kept for the owner is no obstacle while only devices fail, or she can use the password of her last login.
+fn may_be_typing(record: &Record) -> bool {
+    match record.last_success() {
+        // The record has a success one tick after it was sent.
+        Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
+        None => record.attempts_since_success().any(|presented| !presented.is_stale),
+    }
+}
+
+fn refusals(forecast: &Forecast, record: &Record) -> Refusals {
+    let remedy = |it: Outlook| if it.after_flush.is_sent_by_second_try() { Remedy::Flush } else { Remedy::ResetCount };
+    let candidates = |has_failed| {
+        let alike = forecast.refused_candidates().filter(|it| it.has_failed_since_change == has_failed);
+        alike.map(|it| remedy(it.outlook)).max()
+    };
+    let is_refused = |it: &&KnownPassword| it.outlook.class != PasswordClass::New && it.outlook.now != Ruling::Send;
+    let last_login = forecast.known.first().filter(|_| record.last_success().is_some());
+    Refusals {
+        known: u32::try_from(forecast.known.iter().filter(is_refused).count()).unwrap_or(u32::MAX),
+        is_last_login_refused: last_login.is_some_and(|it| it.outlook.now != Ruling::Send),
+        unknown: (!forecast.unknown.now.is_sent_by_second_try()).then(|| remedy(forecast.unknown)),
+        unrefuted: candidates(false),
+        failed: candidates(true),
     }
 }
 
@@ -140,7 +181,7 @@ impl AccountReport {
             Lock::Until(time) => Some(time),
             Lock::Open | Lock::Over | Lock::ForGood | Lock::Hidden => None,
         };
-        let Protection { held_back_from, held_back, holds_last_login_back } = protection;
+        let Protection { held_back_from, held_back, refusals } = protection;
         let usable = Self {
             locked: state.lock.is_in_force(),
             locked_until: until.map(text),
@@ -152,7 +193,7 @@ impl AccountReport {
             failures: state.failures.unwrap_or(0),
             held_back_from,
             held_back,
-            holds_last_login_back,
+            refusals,
             max_failures: state.policy.limits().map(|policy| policy.max_failures),
             failures_within_seconds: state.failures_began.map(age),
             last_failure_seconds_ago: state.last_failure.map(age),

@@ -2,17 +2,18 @@
 
 use super::account::{Account, Bar, Condition, Open, Unknown};
 use super::failures::{Cause, Failures, Seen};
-use crate::admin::api::{AccountReport, Finding, HeldBack};
+use crate::admin::api::{AccountReport, Finding, HeldBack, Refusals, Remedy};
 
 /// Why somebody can or cannot log in, with the evidence for it.
 #[derive(Clone, Debug)]
-pub struct Diagnosis<'a>(pub(super) Case<'a>);
+pub struct Diagnosis<'a>(pub(super) Case<'a>, pub(super) Refusals);
 
 #[derive(Clone, Debug)]
 pub(super) enum Case<'a> {
     Open(Open, Seen<'a>),
     Unknown(Unknown<'a>, Seen<'a>),
     HeldBack { passwords: HeldBack, failures: u32, last_login_passes: bool, seen: Seen<'a> },
+    StaleHeldBack { failures: u32, remedy: Remedy },
     SprayRefused,
     Locked(&'a AccountReport, Cause<'a>),
     Barred(Bar),
@@ -23,25 +24,28 @@ pub(super) enum Case<'a> {
 impl<'a> Diagnosis<'a> {
     #[must_use]
     pub fn of(account: &'a Account, failed: &'a Failures) -> Self {
-        Self(match account.condition() {
+        let refusals = account.refusals();
+        let case = match account.condition() {
             Condition::Open(open) => Case::Open(open, failed.seen()),
             Condition::Unknown(unknown) => Case::Unknown(unknown, failed.seen()),
             Condition::HeldBack { passwords, report } => {
-                let last_login_passes = failed.last_login.is_some() && !report.holds_last_login_back;
+                let last_login_passes = failed.last_login.is_some() && !refusals.is_last_login_refused;
                 Case::HeldBack { passwords, failures: report.failures, last_login_passes, seen: failed.seen() }
             }
+            Condition::StaleHeldBack(report, remedy) => Case::StaleHeldBack { failures: report.failures, remedy },
             Condition::Locked(lock) => Case::Locked(lock, failed.cause(lock, account.has_one_server())),
             Condition::Barred(bar) => Case::Barred(bar),
             Condition::Missing => Case::Missing,
             Condition::Down => Case::Down,
-        })
+        };
+        Self(case, refusals)
     }
 
     /// Adds that a sprayed password of the account was refused. What keeps every password out remains the finding.
     #[must_use]
     pub fn after_spray_refusal(self) -> Self {
         match self.0 {
-            Case::Open(..) | Case::Unknown(..) => Self(Case::SprayRefused),
+            Case::Open(..) | Case::Unknown(..) => Self(Case::SprayRefused, self.1),
             _ => self,
         }
     }
@@ -53,7 +57,7 @@ impl<'a> Diagnosis<'a> {
             Case::Open(_, Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
             Case::Open(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
             Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,
-            Case::HeldBack { .. } | Case::SprayRefused => Finding::HeldBack,
+            Case::HeldBack { .. } | Case::StaleHeldBack { .. } | Case::SprayRefused => Finding::HeldBack,
             Case::Locked(_, Cause::Guesses) => Finding::LockedByGuesses,
             Case::Locked(_, Cause::OldPassword(_)) => Finding::LockedByOldPassword,
             Case::Locked(_, Cause::TooFew | Cause::Elsewhere(_) | Cause::Unknown(_)) => Finding::LockedElsewhere,
@@ -71,7 +75,7 @@ impl<'a> Diagnosis<'a> {
     pub fn can_log_in(&self) -> Option<bool> {
         match self.0 {
             Case::Open(..) => Some(true),
-            Case::Unknown(..) | Case::HeldBack { .. } | Case::SprayRefused => None,
+            Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack { .. } | Case::SprayRefused => None,
             Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => Some(false),
         }
     }

@@ -3,11 +3,16 @@
 use super::account::{Bar, Open, Unknown};
 use super::diagnosis::{Case, Diagnosis};
 use super::failures::{Cause, Record, Seen};
-use crate::admin::api::{AccountReport, HeldBack, Offender};
+use crate::admin::api::{AccountReport, HeldBack, Offender, Remedy};
 use crate::admin::words::{capitalised, counted, length, shortened};
 
 /// The most devices that get a step of their own.
 const MAX_STEPS: usize = 5;
+
+const FLUSH: &str = "make bindproxy forget the failed logins (flush)";
+const RESET_COUNT: &str = "reset the failure count in the directory: unlock the account, although it is not locked (Active \
+                           Directory, Samba, FreeIPA), delete its pwdFailureTime (OpenLDAP), or set its passwordRetryCount \
+                           to 0 (389 DS)";
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
@@ -33,6 +38,11 @@ impl Diagnosis<'_> {
                     }
                 }
             }
+            Case::StaleHeldBack { failures, remedy: _ } => format!(
+                "{who} may not be able to log in: after {}, bindproxy holds back a password from before the last change, \
+                 which may still be the right one.",
+                counted((*failures).into(), "failure")
+            ),
             Case::SprayRefused => {
                 format!("A password was not tried, because it failed for many other accounts. It may be that of {who}.")
             }
@@ -43,6 +53,11 @@ impl Diagnosis<'_> {
             Case::Barred(Bar::Disabled) => format!("The account of {who} is disabled."),
             Case::Barred(Bar::AccountExpired) => format!("The account of {who} has expired."),
             Case::Barred(Bar::PasswordExpired) => format!("The password of {who} has expired."),
+            Case::Barred(Bar::MustChangePassword) if self.1.unknown.is_some() => {
+                format!(
+                    "{who} must change the password, but bindproxy holds the temporary one back, to prevent a lockout."
+                )
+            }
             Case::Barred(Bar::MustChangePassword) => format!("{who} must change the password."),
             Case::Barred(Bar::NotNow) => format!("The directory does not let {who} in at this time."),
             Case::Missing => format!("No account has the name {who}."),
@@ -60,6 +75,22 @@ impl Diagnosis<'_> {
     /// Returns what to do now, in this order.
     #[must_use]
     pub fn next_steps(&self, who: &str) -> Vec<String> {
+        let mut steps = self.steps_of_case(who);
+        match (&self.0, self.1.unknown, self.1.failed) {
+            (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy), _) => {
+                steps.insert(0, format!("First {}.", advice(remedy)));
+            }
+            // An access rule or a password backend that was down makes the directory refuse a right password like a wrong one.
+            (Case::Open(_, Seen::OldPassword(_)) | Case::HeldBack { .. }, _, Some(remedy)) => steps.push(format!(
+                "If the password that failed is the right one, as after the account was disabled for a while, {}.",
+                advice(remedy)
+            )),
+            _ => {}
+        }
+        steps
+    }
+
+    fn steps_of_case(&self, who: &str) -> Vec<String> {
         const LOOK_THERE: &str = "On Active Directory, event 4740 in the log of the domain controller names";
         let who = &*shortened(who);
         let one = |step: &str| vec![step.to_owned()];
@@ -73,18 +104,31 @@ impl Diagnosis<'_> {
             Case::Unknown(_, seen) => [one("Look at the account in the directory."), about(seen, who)].concat(),
             Case::HeldBack { passwords, seen, .. } => {
                 let wait = match passwords {
-                    HeldBack::Unproven => {
-                        "Wait until the directory forgets the failures, or reset its count. Or make bindproxy forget the \
-                         failed logins (flush): it then tries one more new password, unless that could lock the account. While \
-                         somebody guesses, that is one that is typed twice, a few seconds apart."
+                    HeldBack::Unproven if self.1.unknown == Some(Remedy::ResetCount) => format!(
+                        "One more failure would lock the account, so a flush does not help. Wait until the directory forgets \
+                         the failures, or {RESET_COUNT}."
+                    ),
+                    HeldBack::Unproven => format!(
+                        "Wait until the directory forgets the failures, or reset its count. Or {FLUSH}: it then tries one more \
+                         new password. While somebody guesses, that is one that is typed twice, a few seconds apart."
+                    ),
+                    HeldBack::Repeated => {
+                        "Have the password typed carefully, and once more after a few seconds.".to_owned()
                     }
-                    HeldBack::Repeated => "Have the password typed carefully, and once more after a few seconds.",
                 };
                 match seen {
-                    Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), one(wait)].concat(),
-                    Seen::Few(_) | Seen::Nothing(_) => one(wait),
+                    Seen::Guesses | Seen::OldPassword(_) => [about(seen, who), vec![wait]].concat(),
+                    Seen::Few(_) | Seen::Nothing(_) => vec![wait],
                 }
             }
+            Case::StaleHeldBack { remedy, .. } => vec![
+                format!(
+                    "If {who} has kept the same password, or has tried the new one before it was set, {}.",
+                    advice(*remedy)
+                ),
+                "Otherwise it comes from a device that was not updated, and a new password is not held back."
+                    .to_owned(),
+            ],
             Case::SprayRefused => vec![format!(
                 "If {who} cannot log in, set another password. Or make bindproxy forget the failed logins (flush): it \
                  then tries the next password. Have that one changed, because strangers guess it."
@@ -117,6 +161,13 @@ impl Diagnosis<'_> {
                 one("Tell the administrators of the directory. Until it is back, the account cannot be read.")
             }
         }
+    }
+}
+
+fn advice(remedy: Remedy) -> String {
+    match remedy {
+        Remedy::Flush => FLUSH.to_owned(),
+        Remedy::ResetCount => format!("{RESET_COUNT}. Then {FLUSH}"),
     }
 }
 

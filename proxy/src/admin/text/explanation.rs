@@ -73,7 +73,7 @@ fn account_state(account: &AccountReport) -> String {
         lock_hidden,
         held_back_from,
         held_back,
-        holds_last_login_back: _,
+        refusals: _,
         max_failures,
         failures_within_seconds: _,
         last_failure_seconds_ago: _,

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use bindproxy::admin::api::{AccountReport, Offender};
 use bindproxy::admin::finding::{Account, Diagnosis, Failures, Protection, Record, WrongPassword};
+use bindproxy_core::decision::judge::AccountView;
 use bindproxy_core::store::NameQuery;
-use bindproxy_core::store::record::RecordKey;
+use bindproxy_core::store::record::{RecordKey, ServerTags};
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
@@ -92,10 +93,16 @@ impl World {
             Knows::NoState => Account::Hidden,
             Knows::All | Knows::NoFailures => {
                 let state = self.servers.borrow()[server].read(account, now);
-                let record = self.members[member].cache.record(RecordKey::Account(state.account));
-                let reserve = self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked));
-                let protection = |reserve| Protection::of(&state, &Self::server_name(server), &record, reserve, now);
-                let report = AccountReport::of(&state, reserve.map(protection).unwrap_or_default());
+                let cache = &self.members[member].cache;
+                let protection = Protection::of(&AccountView {
+                    state: &state,
+                    server: ServerTags::of_read(&Self::server_name(server), Some(&state)),
+                    record: &cache.record(RecordKey::Account(state.account)),
+                    reserve: self.plan.reserve.filter(|_| self.fault != Some(Fault::SoftLockoutIsNotAsked)),
+                    flushed_all: cache.flushed_all().tick(),
+                    now,
+                });
+                let report = AccountReport::of(&state, protection);
                 // The others would only add obstacles.
                 Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
             }

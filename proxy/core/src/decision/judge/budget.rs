@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::evidence::{has_changed, is_held_as_stale};
+use super::evidence::is_held_as_stale;
 use super::spent::FailureCount;
 use crate::account::{AccountState, Lock, PasswordChange};
 use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
@@ -24,7 +24,7 @@ pub(in crate::decision) const RETRY_RESERVE: u32 = 2;
 
 /// The budget of one account at one moment.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget<'a> {
+pub(in crate::decision) struct Budget<'a> {
     pub count: FailureCount<'a>,
     /// As configured. See [`crate::account::LockoutPolicy::reserve`].
     pub reserve: u32,
@@ -34,7 +34,7 @@ pub struct Budget<'a> {
 
 /// The attempts that are left for new passwords.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AttemptsLeft {
+pub(super) enum AttemptsLeft {
     /// Every one is tried.
     Free,
     /// One attempt, for the owner.
@@ -44,13 +44,11 @@ pub enum AttemptsLeft {
 
 impl Budget<'_> {
     /// Returns the number of failures from which passwords are held back.
-    #[must_use]
-    pub fn size(&self) -> u32 {
+    fn size(&self) -> u32 {
         self.count.policy.budget(self.reserve)
     }
 
-    #[must_use]
-    pub fn left(&self) -> AttemptsLeft {
+    pub(super) fn left(&self) -> AttemptsLeft {
         let spent = self.count.spent();
         if self.is_harmless(spent) || spent.saturating_add(1) < self.size() {
             return AttemptsLeft::Free;
@@ -61,14 +59,6 @@ impl Budget<'_> {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
         };
         if has_attempt { AttemptsLeft::Reserved } else { AttemptsLeft::Nothing }
-    }
-
-    /// Returns true if the password of the last login may have been changed since, and its failure would lock.
-    #[must_use]
-    pub fn holds_last_login_back(&self) -> bool {
-        let FailureCount { record, state, .. } = self.count;
-        let spent = self.count.spent();
-        has_changed(record.version_of_last_success(), state) && self.would_lock() && !self.is_harmless(spent)
     }
 
     /// Returns true if a stale password that has failed is sent again without the soft lockout. Only the counter decides:

@@ -6,6 +6,7 @@ use crate::store::PasswordTags;
 use crate::store::record::{FailedAttempt, PresentedPassword, Record, Validity};
 use crate::time::Tick;
 
+#[derive(Clone, Copy)]
 pub(in crate::decision) struct Evidence<'a> {
     /// What all members know about the account, under any of its names.
     pub record: &'a Record,
@@ -104,6 +105,11 @@ impl Evidence<'_> {
     /// Returns true if it has failed, and no flush has come since.
     pub(super) fn has_failed(&self) -> bool {
         self.failure().map_or(self.name.failure.is_some(), |(at, _)| self.forgotten_at < Some(at))
+    }
+
+    /// Returns true if the directory has refused it under the account's present password, whatever flush has come since.
+    pub(super) fn has_failed_since_change(&self) -> bool {
+        self.failure().is_some_and(|(_, failed)| !self.has_changed_since(failed.presented.version))
     }
 
     /// Returns its last failure, unless the name may have been at fault: the directory has not counted it then.

@@ -5,13 +5,16 @@
 
 mod budget;
 mod evidence;
+mod forecast;
 mod spent;
 mod wrong;
 
+use self::budget::AttemptsLeft;
+pub(super) use self::budget::Budget;
 pub(super) use self::budget::RETRY_RESERVE;
-pub use self::budget::{AttemptsLeft, Budget};
 pub(super) use self::evidence::{Evidence, NameMemory, tries};
-pub use self::spent::FailureCount;
+pub use self::forecast::{AccountView, Forecast, KnownPassword, Outlook};
+pub(super) use self::spent::FailureCount;
 pub(super) use self::wrong::ValidFailure;
 use crate::store::record::SourceTag;
 
@@ -31,7 +34,7 @@ pub enum PasswordClass {
 
 /// What protects an account from being locked.
 #[derive(Clone, Copy, Debug)]
-pub enum Guard<'a> {
+pub(super) enum Guard<'a> {
     /// No policy is known that would lock it.
     Nothing,
     /// `directory` without `softLockout`, which only limits the second chances of passwords that have failed.

@@ -14,7 +14,7 @@ const CONSUMER_DELAY: Duration = Duration::from_secs(300);
 
 /// The failures of one account, as one server shows them at one moment.
 #[derive(Clone, Copy, Debug)]
-pub struct FailureCount<'a> {
+pub(in crate::decision) struct FailureCount<'a> {
     pub policy: LockoutPolicy,
     pub record: &'a Record,
     /// `None` if the account could not be read.

@@ -4,7 +4,7 @@ use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{Lock, PasswordChange};
 use crate::decision::Found;
-use crate::decision::judge::{Budget, FailureCount};
+use crate::decision::judge::Ruling;
 
 const GUESSER: u8 = 1;
 const OWNER: u8 = 2;
@@ -419,7 +419,7 @@ fn a_write_to_the_entry_makes_a_wrong_password_new_only_if_no_failure_has_outlas
 }
 
 #[test]
-fn the_budget_tells_when_a_write_keeps_the_last_login_out() {
+fn the_forecast_tells_when_a_write_keeps_the_last_login_out() {
     for (threshold, guesses, is_written, is_held) in
         [(2, 1, true, true), (2, 1, false, false), (3, 1, true, false), (1, 0, true, false)]
     {
@@ -430,10 +430,7 @@ fn the_budget_tells_when_a_write_keeps_the_last_login_out() {
             site.change("right");
         }
         (0..guesses).for_each(|_| assert!(site.sends(GUESSER, "guess")));
-        let (policy, record) = (site.state.policy.limits().unwrap(), &site.record());
-        let count =
-            FailureCount { policy, record, state: Some(&site.state), server: site.read().server, now: site.now };
-        let says = Budget { count, reserve: 2, forgotten_at: None }.holds_last_login_back();
+        let says = site.forecast().known[0].outlook.now != Ruling::Send;
         assert_eq!((says, !site.sends(OWNER, "right")), (is_held, is_held), "{threshold} {is_written}");
     }
 }

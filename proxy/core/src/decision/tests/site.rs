@@ -13,6 +13,7 @@ use crate::account::{
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
+use crate::decision::judge::{AccountView, Forecast};
 use crate::decision::step::{
     Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, SprayCheck, Step,
 };
@@ -143,6 +144,13 @@ impl Site {
 
     pub(super) fn record(&self) -> Arc<Record> {
         self.cache.record(RecordKey::Account(self.state.account))
+    }
+
+    pub(super) fn forecast(&self) -> Forecast {
+        let reserve = self.protection.soft_lockout.as_ref().map(|it| it.reserve);
+        let (server, flushed_all) = (self.read().server, self.cache.flushed_all().tick());
+        AccountView { state: &self.state, server, record: &self.record(), reserve, flushed_all, now: self.now }
+            .forecast()
     }
 
     pub(super) fn read(&self) -> Read {

@@ -13,7 +13,7 @@ pub use self::event::{
     SourceTag, Validity,
 };
 pub(super) use self::table::Records;
-use super::key::{NameKey, PasswordTags};
+use super::key::{NameKey, PasswordTag, PasswordTags};
 use crate::account::PasswordVersion;
 use crate::time::Tick;
 
@@ -111,6 +111,13 @@ impl Record {
 
     pub(crate) fn version_of_last_success(&self) -> Option<PasswordVersion> {
         self.latest(|kind| matches!(kind, EventKind::Succeeded { .. }).then(|| kind.version()))?.1
+    }
+
+    /// Returns the passwords that have succeeded, the latest first.
+    pub(crate) fn successes(&self) -> impl Iterator<Item = PasswordTag> {
+        let successes =
+            self.without_held_back().rev().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
+        successes.filter_map(|event| event.kind.password())
     }
 
     /// Returns the failures, the oldest first.
@@ -254,7 +261,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::store::key::PasswordTag;
 
     fn event() -> impl Strategy<Value = AccountEvent> {
         let kind = prop_oneof![

@@ -1,0 +1,135 @@
+//! Asks the judge what the next bind would meet, for `explain`: with each password that the record knows, and with one that
+//! nobody has tried.
+
+use super::budget::{Budget, RETRY_RESERVE};
+use super::evidence::{Evidence, NameMemory};
+use super::spent::FailureCount;
+use super::{Guard, PasswordClass, Reason, Ruling, classify, rule};
+use crate::account::AccountState;
+use crate::store::record::{PresentedPassword, Record, ServerTags, SourceTag};
+use crate::store::{PasswordTag, PasswordTags};
+use crate::time::Tick;
+
+/// An attack leaves a thousand guesses in the record, and each is judged by all the others.
+const MAX_HELD_BACK: usize = 32;
+/// Tags are hashes, so nobody has these.
+const UNKNOWN_PASSWORD: PasswordTag = PasswordTag(0);
+const UNKNOWN_SOURCE: SourceTag = SourceTag(0);
+
+/// One account, as one server has just shown it.
+#[derive(Clone, Copy, Debug)]
+pub struct AccountView<'a> {
+    pub state: &'a AccountState,
+    pub server: ServerTags,
+    pub record: &'a Record,
+    /// `softLockout.reserve`, or `None` without the soft lockout.
+    pub reserve: Option<u32>,
+    pub flushed_all: Option<Tick>,
+    pub now: Tick,
+}
+
+#[derive(Clone, Debug)]
+pub struct Forecast {
+    /// For a password that nobody has tried, from an address from which nothing has failed.
+    pub unknown: Outlook,
+    /// True if such a password must be sent twice from one of the addresses that have tried others.
+    pub has_failing_source: bool,
+    /// The password of the last login comes first, if there was one.
+    pub known: Vec<KnownPassword>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outlook {
+    pub class: PasswordClass,
+    pub now: Ruling,
+    pub after_flush: Ruling,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct KnownPassword {
+    pub password: PasswordTag,
+    /// From the address from which it came last.
+    pub outlook: Outlook,
+    pub has_failed_since_change: bool,
+}
+
+impl Ruling {
+    /// Returns true if the password reaches the directory at the first try or at the second.
+    #[must_use]
+    pub fn is_sent_by_second_try(self) -> bool {
+        matches!(self, Self::Send | Self::Refuse(Reason::NotRepeated))
+    }
+}
+
+impl<'a> AccountView<'a> {
+    #[must_use]
+    pub fn forecast(&self) -> Forecast {
+        let record = self.record;
+        let failed = record.failures().rev().map(|(_, failed)| failed.presented);
+        let tried: Vec<PresentedPassword> =
+            record.held_back().take(MAX_HELD_BACK).map(|held| held.presented).chain(failed).collect();
+        let mut known: Vec<KnownPassword> = Vec::new();
+        for password in record.successes().chain(tried.iter().map(|it| it.password)) {
+            if known.iter().all(|it| it.password != password) {
+                let source = tried.iter().find(|it| it.password == password).map_or(UNKNOWN_SOURCE, |it| it.source);
+                let has_failed_since_change = self.evidence(password, None).has_failed_since_change();
+                known.push(KnownPassword {
+                    password,
+                    outlook: self.outlook(password, source),
+                    has_failed_since_change,
+                });
+            }
+        }
+        let is_failing = |it: &PresentedPassword| {
+            self.judge(UNKNOWN_PASSWORD, it.source, record.failures_forgotten_at()).1
+                == Ruling::Refuse(Reason::NotRepeated)
+        };
+        let unknown = self.outlook(UNKNOWN_PASSWORD, UNKNOWN_SOURCE);
+        Forecast { unknown, has_failing_source: tried.iter().any(is_failing), known }
+    }
+
+    fn outlook(&self, password: PasswordTag, source: SourceTag) -> Outlook {
+        let (class, now) = self.judge(password, source, self.record.failures_forgotten_at());
+        Outlook { class, now, after_flush: self.judge(password, source, Some(self.now)).1 }
+    }
+
+    fn judge(&self, password: PasswordTag, source: SourceTag, flushed: Option<Tick>) -> (PasswordClass, Ruling) {
+        let &Self { state, server, record, reserve, now, .. } = self;
+        let mut evidence = self.evidence(password, flushed);
+        // Until something fails at the proxy, a login with the last password causes no read, and so sees no change.
+        let before_read = Evidence { state: None, version: record.last_version(), ..evidence };
+        if record.has_no_attempts_since_success() && before_read.is_good() {
+            evidence = before_read;
+        }
+        let guard = state.policy.limits().map_or(Guard::Nothing, |policy| {
+            let count = FailureCount { policy, record, state: Some(state), server, now };
+            let budget = Budget { count, reserve: reserve.unwrap_or(RETRY_RESERVE), forgotten_at: flushed };
+            if reserve.is_some() { Guard::SoftLockout(budget) } else { Guard::Retries(budget) }
+        });
+        let class = classify(&evidence);
+        (class, rule(class, &evidence, source, &guard))
+    }
+
+    fn evidence(&self, password: PasswordTag, flushed: Option<Tick>) -> Evidence<'a> {
+        Evidence {
+            record: self.record,
+            password: PasswordTags { current: password, previous: None },
+            state: Some(self.state),
+            version: Some(self.state.password_version),
+            threshold: self.state.policy.limits().map(|policy| policy.max_failures),
+            forgotten_at: flushed.max(self.flushed_all),
+            name: NameMemory::default(),
+            now: self.now,
+        }
+    }
+}
+
+impl Forecast {
+    /// Returns the passwords that are refused although one of them may be the right one, because no other is known to be.
+    /// New ones are left out: they fare like [`Self::unknown`].
+    pub fn refused_candidates(&self) -> impl Iterator<Item = &KnownPassword> {
+        let has_good_one = self.known.iter().any(|it| it.outlook.class == PasswordClass::Good);
+        let is_refused = |it: &&KnownPassword| it.outlook.class != PasswordClass::New && it.outlook.now != Ruling::Send;
+        self.known.iter().filter(is_refused).filter(move |_| !has_good_one)
+    }
+}
