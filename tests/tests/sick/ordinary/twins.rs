@@ -1,6 +1,7 @@
 //! Pairs of clients that do the same work at the same moment: one directly, and one through the proxy.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, sleep};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use bindproxy_tests::slapd::{PEOPLE, SLOW_ENTRY, Slapd};
 use bindproxy_tests::wait::Stopwatch;
 
 use crate::clients::PAGED_RESULTS;
-use crate::server::RIGHT;
+use crate::server::{PERSONS, RIGHT};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Habit {
@@ -71,6 +72,11 @@ struct Client {
 
 impl Twins {
     pub(super) fn new(habit: Habit, servers: &[Endpoint], proxy: &Endpoint) -> Self {
+        // Equal logins wait for each other in the proxy, so writers with one name would all end up at one server.
+        static WRITERS: AtomicUsize = AtomicUsize::new(0);
+        let person =
+            if habit == Habit::Writer { 2 + WRITERS.fetch_add(1, Ordering::Relaxed) % (PERSONS - 2) } else { 1 };
+        let person = format!("person-{person}");
         let client = |servers, uid| Client {
             servers,
             dn: Slapd::dn(uid),
@@ -78,7 +84,7 @@ impl Twins {
             login: Range::default(),
             failures: 0,
         };
-        Self { habit, direct: client(servers.to_vec(), "person-0"), proxied: client(vec![proxy.clone()], "person-1") }
+        Self { habit, direct: client(servers.to_vec(), "person-0"), proxied: client(vec![proxy.clone()], &person) }
     }
 
     pub(super) fn round(&mut self, clock: &Stopwatch) -> Round {
