@@ -145,13 +145,18 @@ impl Policies {
         let read = |policy: PasswordPolicy| {
             own(self.written.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy))
         };
+        // An administrator exempts a busy service account by giving it a policy that never locks. The written one stands for the
+        // ordinary accounts, and would make its logins wait for each other again.
+        let named = |policy: PasswordPolicy| {
+            if policy.lockout == Lockout::Never { own(Lockout::Never, Some(policy)) } else { read(policy) }
+        };
         let kept = strictest.map_or(AccountPolicy::Unknown, AccountPolicy::Assumed);
         let assumed = AppliedPolicy { kept, read: None, may_be_stricter: true };
         match (if self.ignores_names { PolicyReference::Usual } else { reference }, self.usual, self.written) {
             (PolicyReference::Named(dn), _, Some(written)) if self.written_covers_hidden => {
-                self.get(dn).map_or(own(written, None), read)
+                self.get(dn).map_or(own(written, None), named)
             }
-            (PolicyReference::Named(dn), _, _) => self.get(dn).map_or(assumed, read),
+            (PolicyReference::Named(dn), _, _) => self.get(dn).map_or(assumed, named),
             (PolicyReference::Usual, DefaultPolicy::Read(policy), _) => read(policy),
             (PolicyReference::Usual, DefaultPolicy::OneOfSeveral, Some(written)) => {
                 own(self.no_laxer_than_all(written), None)
@@ -225,5 +230,15 @@ mod tests {
             assert_eq!((applied.kept, applied.may_be_stricter), (kept, may_be_stricter), "{policies:?} {reference:?}");
         }
         assert_eq!(Policies::default().applied(PolicyReference::Usual, None).kept, AccountPolicy::Unknown);
+    }
+
+    #[test]
+    fn an_account_whose_own_policy_never_locks_is_exempt_from_the_written_one() {
+        let usual = DefaultPolicy::Read(Lockout::Never.into());
+        let mut policies = Policies { written: Some(after(5)), usual, ..Policies::default() };
+        policies.add("cn=exempt", Some(Lockout::Never.into()));
+        let kept =
+            [PolicyReference::Named("cn=exempt"), PolicyReference::Usual].map(|it| policies.applied(it, None).kept);
+        assert_eq!(kept, [Lockout::Never, after(5)].map(AccountPolicy::Own));
     }
 }

@@ -263,7 +263,7 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
+        mut holds: impl FnMut(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
         waiter: impl FnOnce() -> W,
     ) -> Decision {
@@ -272,7 +272,7 @@ impl<W> BindCache<W> {
         if let Some((name, digest)) = &credential.previous {
             // The two shards are locked one after the other. If an attempt under the previous key ends at the very
             // moment of a rotation, an identical one may therefore be sent once more.
-            if let Some(decision) = self.shard(name).join(name, digest, |_, _| None, source, now, &mut waiter) {
+            if let Some(decision) = self.shard(name).join(name, digest, &mut holds, source, now, &mut waiter) {
                 return decision;
             }
         }
@@ -287,11 +287,11 @@ impl<W> BindCache<W> {
         &self,
         credential: &Credential,
         source: Source,
-        holds: impl FnOnce(Option<PasswordVersion>, u32) -> Option<bool>,
+        mut holds: impl FnMut(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
         let Credential { name, digest, previous, twins: _ } = *credential;
-        let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, |_, _| None, now);
+        let by_previous = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, &mut holds, now);
         let answer = previous.and_then(by_previous);
         let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, holds, now));
         (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
@@ -301,8 +301,9 @@ impl<W> BindCache<W> {
     #[must_use]
     pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<CachedFailure> {
         let ttls = self.policy.load().ttls();
-        let fact =
-            self.shard(&credential.name).entries.fact(&credential.name, &credential.digest, ttls.max_ttl, now)?;
+        let fact = credential
+            .hashes()
+            .find_map(|(name, digest)| self.shard(&name).entries.fact(&name, &digest, ttls.max_ttl, now))?;
         let sent = fact.stamp.at();
         Some(CachedFailure {
             verdict: fact.verdict,
@@ -318,19 +319,24 @@ impl<W> BindCache<W> {
     /// Returns how often this member has refused the password from its entry.
     #[must_use]
     pub(crate) fn hits(&self, credential: &Credential) -> u32 {
-        self.shard(&credential.name).entries.hits(&credential.name, &credential.digest)
+        credential.hashes().map(|(name, digest)| self.shard(&name).entries.hits(&name, &digest)).max().unwrap_or(0)
     }
 
     /// Notes that this password is refused once more. With `renew_ttl`, its TTL begins anew.
     pub(crate) fn confirm(&self, credential: &Credential, renew_ttl: bool, now: Tick) {
         let ttl = if renew_ttl { self.policy.load().ttl } else { Duration::ZERO };
-        self.shard(&credential.name).entries.confirm(&credential.name, &credential.digest, now.after(ttl), now);
+        for (name, digest) in credential.hashes() {
+            self.shard(&name).entries.confirm(&name, &digest, now.after(ttl), now);
+        }
     }
 
     /// Gives the passwords that failed up to this one a new chance, because the account has changed since.
-    pub fn account_changed(&self, credential: &Credential, now: Tick) -> Option<StoreEffect> {
+    pub fn account_changed(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let ttls = self.policy.load().ttls();
-        self.shard(&credential.name).account_changed(&credential.name, &credential.digest, &ttls, now)
+        credential
+            .hashes()
+            .filter_map(|(name, digest)| self.shard(&name).account_changed(&name, &digest, &ttls, now))
+            .collect()
     }
 
     /// Returns whether this is the password with which the name last logged in.

@@ -212,6 +212,11 @@ impl Credential {
         Self { name, digest, previous: None, twins: [None; 2] }
     }
 
+    /// Returns the hashes under the current hashing key, and then those under the previous one.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = (NameKey, Digest)> + use<> {
+        [(self.name, self.digest)].into_iter().chain(self.previous)
+    }
+
     /// Returns all keys under which its name may be known.
     #[must_use]
     pub fn name_keys(&self) -> NameKeys {

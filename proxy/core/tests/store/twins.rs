@@ -55,7 +55,7 @@ fn a_purge_at_one_release_voids_failures_at_the_other() {
         |world, name| assert_eq!(world.fail(name, "former"), Seen::Upstream),
         |world, name| {
             let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), b"next");
-            world.cache.account_changed(&credential, world.now).unwrap();
+            assert_eq!(world.cache.account_changed(&credential, world.now).len(), 1);
             world.cache.align_twins(&credential, world.now);
         },
     ];

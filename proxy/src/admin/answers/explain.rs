@@ -1,6 +1,7 @@
 //! Explains why somebody cannot log in.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use bindproxy_core::account::{AccountId, AccountState};
 use bindproxy_core::decision::judge::AccountView;
@@ -63,7 +64,7 @@ impl Api {
         }
 
         let last_login = cached.and_then(|cached| cached.last_good);
-        let protection = |state: &AccountState, server: &str| self.protection(state, server);
+        let protection = |state: &AccountState, server: &str| self.protection(state, server, last_login);
         let (account, directories) = accounts::evidence(&asked, protection, was_searched);
         if account == Account::Missing && devices.is_empty() && missing.is_empty() && !merge_explain::is_known(&views) {
             let similar = if let Fit::Literal { similar } = fit { similar } else { Vec::new() };
@@ -132,7 +133,7 @@ impl Api {
             let cached = self.cached(NameQuery::Keys(&sought.keys));
             let remembered = cached.iter().flat_map(|cached| &cached.entries).map(WrongPassword::from).collect();
             let failures = Failures { devices, remembered, last_login: cached.and_then(|it| it.last_good), record };
-            let account = AccountReport::of(&state, self.protection(&state, &upstream));
+            let account = AccountReport::of(&state, self.protection(&state, &upstream, failures.last_login));
             let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
             let diagnosis = Diagnosis::of(&evidence, &failures);
             let (finding, sentence, cause) =
@@ -147,7 +148,7 @@ impl Api {
     }
 
     /// Returns what the proxy does with the passwords of an account. Listeners in shadow mode refuse none.
-    fn protection(&self, state: &AccountState, server: &str) -> Protection {
+    fn protection(&self, state: &AccountState, server: &str, last_login: Option<Duration>) -> Protection {
         let (config, gate) = (&self.settings.load().config, &self.shared.gate);
         if !config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce)) {
             return Protection::default();
@@ -158,6 +159,7 @@ impl Api {
             record: &gate.cache.record(RecordKey::Account(state.account)),
             reserve: config.soft_lockout.as_ref().map(|soft_lockout| soft_lockout.reserve),
             flushed_all: gate.cache.flushed_all().tick(),
+            last_login,
             now: gate.time.now(),
         })
     }

@@ -7,6 +7,7 @@ mod flood;
 mod old_password;
 mod one_record;
 mod openldap;
+mod owner;
 mod rotation;
 
 use std::thread::sleep;

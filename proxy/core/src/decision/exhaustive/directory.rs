@@ -35,10 +35,10 @@ pub(super) enum Distortion {
 
 #[derive(Clone, Debug)]
 pub(super) struct ModelDirectory {
-    kind: Kind,
+    pub(super) kind: Kind,
     pub(super) distortion: Distortion,
     /// By member, for [`Distortion::ControllerForEachMember`].
-    pub(super) local_failures: [u32; 2],
+    pub(super) local_failures: [u32; 3],
     former: Option<Password>,
     pub(super) threshold: u32,
     pub(super) right: Password,
@@ -59,7 +59,7 @@ impl ModelDirectory {
         Self {
             kind,
             distortion,
-            local_failures: [0; 2],
+            local_failures: [0; 3],
             former: None,
             threshold,
             right: 0,
@@ -79,13 +79,24 @@ impl ModelDirectory {
     }
 
     pub(super) fn change(&mut self, password: Password, now: Tick) {
-        self.former = Some(self.right).filter(|_| self.kind == Kind::ActiveDirectory);
+        self.former = Some(self.right).filter(|former| self.kind == Kind::ActiveDirectory && *former != password);
         self.undated = (self.distortion == Distortion::LateDate).then_some((self.version, self.changed));
         let is_same_second = self.kind != Kind::ActiveDirectory && self.changed.0 / 1_000 == now.0 / 1_000;
         (self.right, self.version, self.changed) = (password, self.version + u64::from(!is_same_second), now);
         if !self.kind.keeps_failures_after_change() {
             (self.failures, self.last_failure, self.is_counting) = (0, None, false);
         }
+    }
+
+    /// A login that does not pass the proxies does this too.
+    pub(super) fn reset_count(&mut self) {
+        (self.failures, self.local_failures, self.last_failure, self.is_counting) = (0, [0; 3], None, false);
+    }
+
+    /// Counts the failure of a mapped drive, long enough ago for every read to show it.
+    pub(super) fn fail_elsewhere(&mut self, now: Tick) {
+        self.bind(0, Password::MAX, now);
+        self.is_counting = false;
     }
 
     /// Returns the answer, and whether it lets the client in.

@@ -5,6 +5,7 @@
 //! * **B2, B3.** While an attempt is left, a new password passes at the first try from a source that has not been
 //!   failing, and at the second try from any.
 //! * **C.** Stale passwords, and a source that goes on guessing, leave an attempt.
+//! * The owner gets in as she would directly, and `explain` tells the truth (`owner`).
 //! * **D.** Without the soft lockout, a new password is always sent, and no other one locks the account that a proxy without
 //!   `directory` would have kept back.
 //!
@@ -12,12 +13,15 @@
 
 mod directory;
 mod fingerprint;
+mod owner;
 mod promises;
 mod site;
 mod world;
 
 use self::directory::Distortion;
-use self::world::Action::{self, Change, Device, Flush, Guess, LongPause, Owner, Pause};
+use self::world::Action::{
+    self, Change, Device, FailureElsewhere, Flush, Guess, LongPause, Owner, Pause, ResetCount, Restart,
+};
 use self::world::World;
 use crate::account::Kind;
 
@@ -41,16 +45,16 @@ fn check(name: &str, world: impl Fn(World) -> Option<World>) {
     let all = kinds.into_iter().flat_map(|kind| (2..=5).map(move |threshold| (kind, threshold)));
     let few = [(Kind::OpenLdap, 5), (Kind::ActiveDirectory, 4), (Kind::FreeIpa, 3)];
     let chosen = all.filter(|world| is_large() || few.contains(world));
-    let (mut worlds, mut states, mut broken) = (0, 0, Vec::new());
+    let (mut worlds, mut states, mut broken, mut needed) = (0, 0, Vec::new(), owner::Needed::new());
     for world in chosen.filter_map(|(kind, threshold)| world(usual(kind, threshold))) {
         worlds += 1;
-        match world.check() {
+        match world.check(&mut needed) {
             Ok(count) => states += count,
             Err(story) => broken.push(story),
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
-    println!("{name}: {worlds} worlds, {states} states");
+    println!("{name}: {worlds} worlds, {states} states; exceptions needed: {needed:?}");
     assert!(states > 100, "{states}");
 }
 
@@ -96,6 +100,47 @@ fn promises_hold_when_the_password_is_reset_to_one_that_was_tried() {
     check("resets", |world| {
         let cast = vec![(device(1, 1), 2), (Guess { source: 1 }, 2), (Change(1), 1), (Pause, 1), (Flush, times(0, 1))];
         Some(World { members: times(1, 2).into(), prologue: Vec::new(), cast, ..world })
+    });
+}
+
+#[test]
+fn promises_hold_beside_failures_and_logins_that_do_not_pass_the_proxy() {
+    check("failures elsewhere", |world| {
+        let mut cast = vec![(FailureElsewhere, world.threshold - 1), (Guess { source: 1 }, times(1, 2)), (PHONE, 1)];
+        cast.extend([(Change(1), 1), (ResetCount, times(0, 1)), (Restart, 1), (Flush, times(0, 1))]);
+        Some(World { cast, ..world })
+    });
+}
+
+#[test]
+fn promises_hold_when_all_members_restart_while_somebody_guesses() {
+    check("restarts", |world| {
+        let cast =
+            vec![(Guess { source: 1 }, times(3, 5)), (Guess { source: 2 }, 1), (Restart, times(1, 2)), (ResetCount, 1)];
+        Some(World { cast, ..world })
+    });
+}
+
+#[test]
+fn promises_hold_when_the_same_password_is_set_again() {
+    check("set again", |world| {
+        let cast = vec![
+            (Change(0), 1),
+            (Guess { source: 1 }, 2),
+            (device(7, 1), times(1, 2)),
+            (OWNER, 1),
+            (Pause, 1),
+            (Flush, times(0, 1)),
+        ];
+        Some(World { cast, ..world })
+    });
+}
+
+#[test]
+fn promises_hold_at_three_members() {
+    check("three members", |world| {
+        let cast = vec![(Guess { source: 2 }, 1), (PHONE, times(1, 2)), (Change(1), 1)];
+        Some(World { members: 3, parallel: times(2, 3) as usize, cast, ..world }).filter(has_room)
     });
 }
 

@@ -42,6 +42,17 @@ pub(super) struct History {
     has_extra_attempt: bool,
     /// True once a member has said that it may lock the account.
     was_unprotected: bool,
+    /// The same as `has_extra_attempt`, for a change alone.
+    has_attempt_of_change: bool,
+    /// True if a flush has come that no bind at the directory and no change has followed.
+    is_after_flush: bool,
+    /// The failures that members have forwarded since they last had reason to think that the counter was cleared.
+    own_failures: u32,
+    /// The password of the last login, while nothing else has come to a member since.
+    undisturbed_login: Option<Password>,
+    has_failed_elsewhere: bool,
+    /// True if the last failure was that of [`Self::is_sent_unread`].
+    was_sent_unread: bool,
 }
 
 impl History {
@@ -55,6 +66,61 @@ impl History {
 
     pub(super) fn may_be_new(&self, password: Password) -> bool {
         matches!(self.standing(password), ExpectedStanding::New | ExpectedStanding::Doubtful)
+    }
+
+    pub(super) fn is_good(&self, password: Password) -> bool {
+        self.standing(password) == ExpectedStanding::Good
+    }
+
+    pub(super) fn is_wrong(&self, password: Password) -> bool {
+        self.standing(password) == ExpectedStanding::Wrong
+    }
+
+    pub(super) fn may_be_stale(&self, password: Password) -> bool {
+        matches!(
+            self.standing(password),
+            ExpectedStanding::Former | ExpectedStanding::Stale | ExpectedStanding::Doubtful
+        )
+    }
+
+    pub(super) fn has_spent_budget(&self, site: &ModelSite) -> bool {
+        self.own_failures >= budget(site) && !self.has_extra_attempt
+    }
+
+    /// Returns the count below which every password is sent, because an attempt is left after its failure.
+    pub(super) fn room(&self, site: &ModelSite) -> u32 {
+        ((budget(site) + u32::from(self.has_attempt_of_change)).min(site.directory.threshold - 1) - 1).max(1)
+    }
+
+    pub(super) fn has_room_for_new(&self, site: &ModelSite) -> bool {
+        self.standing(site.directory.right) == ExpectedStanding::New
+            && site.directory.failures(site.now) < self.room(site)
+    }
+
+    /// A flush frees a new password, and a stale one unless another password may be waiting for the attempt.
+    pub(super) fn is_owed_attempt_by_flush(&self, password: Password) -> bool {
+        let tries = |of| self.tries.iter().filter(|((it, ..), _)| *it == of).map(|(_, tries)| tries).sum::<u32>();
+        let is_waiting =
+            |&(other, ..): &(Password, _, _)| other != password && tries(other) >= 2 && !self.may_not_wait(other);
+        match self.standing(password) {
+            ExpectedStanding::New => true,
+            ExpectedStanding::Former | ExpectedStanding::Stale => !self.tries.keys().any(is_waiting),
+            ExpectedStanding::Good | ExpectedStanding::Wrong | ExpectedStanding::Doubtful => false,
+        }
+    }
+
+    fn may_not_wait(&self, password: Password) -> bool {
+        matches!(self.standing(password), ExpectedStanding::Good | ExpectedStanding::Former | ExpectedStanding::Stale)
+    }
+
+    pub(super) fn failed_elsewhere(&mut self) {
+        self.has_failed_elsewhere = true;
+    }
+
+    /// The manual lists this: a good password is sent without a read until something fails at the proxy, so it can meet
+    /// a change and failures elsewhere that the proxy has not seen.
+    fn is_sent_unread(&self, password: Password) -> bool {
+        self.has_failed_elsewhere && self.undisturbed_login == Some(password)
     }
 
     /// Returns true if the right password is new, and does not reach the directory.
@@ -89,14 +155,26 @@ impl History {
         let Sent { login, is_right, is_unprotected } = sent;
         self.wrong_at_unread_change.remove(&login.password);
         self.was_unprotected = !is_right && (self.was_unprotected || is_unprotected);
+        self.was_sent_unread = !is_right && self.is_sent_unread(login.password);
+        // The usual login causes no read, so the members cannot be sure that it came after the same password was set again.
+        let is_unconfirmed = self.undisturbed_login == Some(login.password) && self.may_be_stale(login.password);
+        self.undisturbed_login = is_right.then_some(login.password);
+        self.own_failures = if is_right { 0 } else { site.directory.threshold.min(self.own_failures + 1) };
+        self.is_after_flush = false;
         if is_right {
             self.failing.clear();
         } else if self.standing(login.password) == ExpectedStanding::New {
             self.failing.insert((login.source, login.password));
         }
         self.has_extra_attempt &= !is_right && site.directory.failures(site.now) <= budget(site);
+        self.has_attempt_of_change &= self.has_extra_attempt;
         let was_in_use = matches!(self.standing(login.password), ExpectedStanding::Former | ExpectedStanding::Stale);
-        self.standings.insert(login.password, if is_right { ExpectedStanding::Good } else { ExpectedStanding::Wrong });
+        let standing = match (is_right, is_unconfirmed) {
+            (true, true) => ExpectedStanding::Doubtful,
+            (true, false) => ExpectedStanding::Good,
+            (false, _) => ExpectedStanding::Wrong,
+        };
+        self.standings.insert(login.password, standing);
         if was_in_use && !is_right {
             self.tries.insert((login.password, login.member, login.name), site.directory.threshold);
         }
@@ -106,6 +184,10 @@ impl History {
         let wrong = self.standings.iter().filter(|(_, standing)| **standing == ExpectedStanding::Wrong);
         self.wrong_at_unread_change.extend(wrong.map(|(password, _)| *password));
         self.second_chance(directory.threshold, ExpectedStanding::Stale);
+        (self.has_attempt_of_change, self.is_after_flush) = (self.has_extra_attempt, false);
+        if !directory.kind.keeps_failures_after_change() {
+            self.own_failures = 0;
+        }
         // A change that only `modifyTimestamp` shows makes no good password stale.
         let is_certain = directory.distortion != Distortion::OnlyModifyTimestamp;
         for standing in self.standings.values_mut().filter(|standing| **standing == ExpectedStanding::Good) {
@@ -115,6 +197,7 @@ impl History {
 
     pub(super) fn flushed(&mut self, threshold: u32) {
         self.second_chance(threshold, ExpectedStanding::Doubtful);
+        self.is_after_flush = true;
     }
 
     /// `device` is what becomes of a password that has come as often as the threshold.
@@ -139,13 +222,14 @@ impl History {
 
     /// The attempt after a flush or a change is not kept for ever, and neither is a failure.
     pub(super) fn waited_long(&mut self) {
-        self.has_extra_attempt = false;
+        (self.has_extra_attempt, self.has_attempt_of_change, self.is_after_flush) = (false, false, false);
+        self.own_failures = 0;
         self.paused();
     }
 
     /// A: nothing that passes a member locks the account, unless the member has said that it cannot be sure.
     pub(super) fn breaks_a(&self, site: &ModelSite) -> bool {
-        site.directory.is_locked && !self.was_unprotected
+        site.directory.is_locked && !self.was_unprotected && !self.was_sent_unread
     }
 
     /// Tries the right password on copies of the site, and returns the promise to its owner that is broken.
@@ -182,7 +266,10 @@ impl History {
         let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
         let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.standing(login.password) {
-            ExpectedStanding::Former | ExpectedStanding::Stale => true,
+            // A flush gives its attempt to whichever of them comes first.
+            ExpectedStanding::Former | ExpectedStanding::Stale => {
+                !self.is_after_flush && !self.is_sent_unread(login.password)
+            }
             ExpectedStanding::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
             ExpectedStanding::Good | ExpectedStanding::Wrong | ExpectedStanding::Doubtful => false,
         }

@@ -8,14 +8,16 @@ use std::net::IpAddr;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use super::directory::{ModelDirectory, Password};
+use super::directory::{Distortion, ModelDirectory, Password};
 use crate::decision::Accounts;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
+use crate::decision::judge::{AccountView, Outlook};
 use crate::decision::step::{Driver, Happened, Output, Protection, Request, SlotResult, Step};
+use crate::store::record::RecordKey;
 use crate::store::{
-    BindCache, Credential, FlushScope, LdapVersion, NameKey, Origin, Release, Source, StoreEffect, fixture,
+    BindCache, Credential, FlushScope, LdapVersion, NameKey, NameQuery, Origin, Release, Source, StoreEffect, fixture,
 };
 use crate::time::Tick;
 
@@ -110,8 +112,17 @@ impl Driver for Presented<'_> {
     }
 }
 
+fn source_of(number: u8) -> Source {
+    Source::from(IpAddr::from([10, 0, 0, number]))
+}
+
 impl ModelSite {
     pub(super) fn new(directory: ModelDirectory, members: u64, protection: Protection) -> Self {
+        let (members, now) = (Self::new_members(members), Tick(1_000_000_000));
+        Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }
+    }
+
+    fn new_members(count: u64) -> Vec<ModelMember> {
         // Each state is a copy, so a member has only as many places as keep the names apart.
         let [one, other] = NAME_KEYS.map(|name| name.short() as usize);
         let places = (2..64).find(|places| one % places != other % places).unwrap();
@@ -120,8 +131,34 @@ impl ModelSite {
             cache.set_origin(Origin::new(number));
             ModelMember { cache, accounts: Accounts::with_places(places) }
         };
-        let (members, now) = ((0..members).map(member).collect(), Tick(1_000_000_000));
-        Self { protection, members, directory, binds: Vec::new(), now, next_number: 0 }
+        (0..count).map(member).collect()
+    }
+
+    /// All members at once, without a state file.
+    pub(super) fn restart(&mut self) {
+        self.members = Self::new_members(self.members.len() as u64);
+    }
+
+    /// Returns true if no read shows the whole counter, so that the members cannot notice its reset.
+    pub(super) fn counts_for_itself(&self) -> bool {
+        matches!(self.directory.distortion, Distortion::ControllerForEachMember | Distortion::ClockBehind)
+    }
+
+    /// Returns what `explain` at this member says about a password from this source.
+    pub(super) fn forecast_for(&self, member: usize, password: Password, source: u8) -> Outlook {
+        let (cache, read) = (&self.members[member].cache, self.directory.clone().read(member, self.now));
+        let state = read.state().unwrap();
+        let record_key = RecordKey::Account(state.account);
+        let account = AccountView {
+            state,
+            server: read.server,
+            record: &cache.record(record_key),
+            reserve: self.protection.soft_lockout.as_ref().map(|it| it.reserve),
+            flushed_all: None,
+            last_login: cache.explain(NameQuery::Keys(&*NAME_KEYS), self.now).and_then(|it| it.last_good),
+            now: self.now,
+        };
+        account.outlook(cache.password_tags(record_key, &password.to_be_bytes()).current, source_of(source).tag())
     }
 
     pub(super) fn wait(&mut self, time: Duration) {
@@ -158,7 +195,7 @@ impl ModelSite {
         let (presented, mut out) = (self.present(login, number), Output::default());
         let Request { name, secret, .. } = presented.request();
         let credential = presented.cache().credential(LdapVersion::V3, name, secret);
-        let source = Source::from(IpAddr::from([10, 0, 0, login.source]));
+        let source = source_of(login.source);
         if let Begun::Open(flow, step) = Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out)
         {
             self.binds.push(OpenBind {

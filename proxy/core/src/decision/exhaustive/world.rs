@@ -7,6 +7,7 @@ use bindproxy_config::SoftLockout;
 
 use super::directory::{Distortion, ModelDirectory, Password, WINDOW};
 use super::fingerprint::Fingerprint;
+use super::owner::{self, Needed};
 use super::promises::{History, PAUSE, sends_new_password};
 use super::site::{ModelLogin, ModelSite};
 use crate::account::Kind;
@@ -34,6 +35,11 @@ pub(super) enum Action {
     },
     /// The password is set at the directory.
     Change(Password),
+    /// A failure that does not pass the members, unless it would lock.
+    FailureElsewhere,
+    /// An unlock, or a login that does not pass the members.
+    ResetCount,
+    Restart,
     Flush,
     Pause,
     /// Longer than the directory counts a failure.
@@ -77,7 +83,7 @@ struct StoryState {
 
 impl World {
     /// Walks all states, the shortest stories first. Returns their number, or the promise that breaks and how.
-    pub(super) fn check(&self) -> Result<usize, String> {
+    pub(super) fn check(&self, needed: &mut Needed) -> Result<usize, String> {
         let mut seen = HashSet::new();
         let mut queue = VecDeque::from([Vec::new()]);
         let (start, mut path) = (self.replay(&[]), Vec::new());
@@ -91,7 +97,7 @@ impl World {
                     continue;
                 }
                 let story = [&story[..], &[next]].concat();
-                match broken.or_else(|| after.broken_promise(self)) {
+                match broken.or_else(|| after.broken_promise(self, needed)) {
                     Some(promise) => return Err(self.tell(promise, &story)),
                     None if after.site.directory.is_locked => {}
                     None => queue.push_back(story),
@@ -143,7 +149,9 @@ impl World {
         for (place, (action, _)) in self.cast.iter().enumerate().filter(|(place, _)| left[*place] > 0) {
             let members = match action {
                 Action::Pause | Action::LongPause => usize::from(site.binds.is_empty()),
-                Action::Change(_) | Action::Flush => 1,
+                Action::Restart => usize::from(site.binds.is_empty()),
+                Action::FailureElsewhere => usize::from(site.directory.failures(site.now) + 1 < self.threshold),
+                Action::Change(_) | Action::Flush | Action::ResetCount => 1,
                 _ if site.binds.len() < self.parallel => site.members.len(),
                 _ => 0,
             };
@@ -196,6 +204,15 @@ impl StoryState {
                 self.history.changed(&self.site.directory);
                 return self.everywhere(|site| site.change(password));
             }
+            Action::FailureElsewhere => {
+                self.history.failed_elsewhere();
+                return self.everywhere(|site| site.directory.fail_elsewhere(site.now));
+            }
+            Action::ResetCount => return self.everywhere(|site| site.directory.reset_count()),
+            Action::Restart => {
+                self.history = History::default();
+                return self.everywhere(ModelSite::restart);
+            }
             Action::Flush => {
                 self.history.flushed(self.site.directory.threshold);
                 return self.everywhere(ModelSite::flush);
@@ -244,7 +261,7 @@ impl StoryState {
         (must_leave_attempt && has_failed && !sends_new_password(site)).then_some("C")
     }
 
-    fn broken_promise(&self, world: &World) -> Option<&'static str> {
+    fn broken_promise(&self, world: &World, needed: &mut Needed) -> Option<&'static str> {
         let Self { site, history, .. } = self;
         if !world.has_soft_lockout {
             return history.keeps_new_password_out(site).then_some("D");
@@ -252,7 +269,9 @@ impl StoryState {
         if site.directory.is_locked {
             return history.breaks_a(site).then_some("A");
         }
-        site.binds.is_empty().then(|| history.broken_b(site)).flatten()
+        site.binds
+            .is_empty()
+            .then(|| history.broken_b(site).or_else(|| owner::broken_promise(history, site, needed)))?
     }
 
     fn fingerprint(&self) -> u64 {

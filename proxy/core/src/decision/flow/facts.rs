@@ -2,9 +2,9 @@
 
 use super::Transition;
 use crate::account::LockoutPolicy;
-use crate::account::decide::{CurrentVersion, SETTLING};
+use crate::account::decide::CurrentVersion;
 use crate::decision::accounts::Read;
-use crate::decision::judge::{Budget, Evidence, FailureCount, Guard, NameMemory, RETRY_RESERVE};
+use crate::decision::judge::{Budget, Evidence, FailureCount, Guard, NameMemory, RETRY_RESERVE, time_since_change};
 use crate::decision::step::Driver;
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
@@ -27,7 +27,7 @@ impl<D: Driver> Transition<'_, D> {
         current: Option<CurrentVersion>,
     ) -> Evidence<'r> {
         let (cache, credential, state, now) = (self.cache, &self.flow.credential, read.state(), self.now);
-        let since_settled = state.and_then(|it| Some(it.read_at.since(it.changed.time()?).saturating_sub(SETTLING)));
+        let since_settled = state.and_then(time_since_change);
         let name = NameMemory {
             is_latest_login: self.is_latest_login(record),
             has_succeeded_since_change: since_settled

@@ -2,12 +2,13 @@
 //!
 //! The budget is the threshold less the reserve. Its last attempt is kept for the owner's new password. Beyond it there is
 //! one more after a flush, after a change, and whenever the directory's own lock would have ended; but never one whose
-//! failure would lock the account.
+//! failure would lock the account. Failures that the members have not forwarded use up the budget, but not that attempt.
 
 use std::time::Duration;
 
 use super::evidence::is_held_as_stale;
 use super::spent::FailureCount;
+use crate::account::decide::SETTLING;
 use crate::account::{AccountState, Lock, PasswordChange};
 use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
 use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
@@ -39,6 +40,8 @@ pub(super) enum AttemptsLeft {
     Free,
     /// One attempt, for the owner.
     Reserved,
+    /// The budget is spent, but not by the members alone.
+    SpentElsewhere,
     Nothing,
 }
 
@@ -50,7 +53,7 @@ impl Budget<'_> {
 
     pub(super) fn left(&self) -> AttemptsLeft {
         let spent = self.count.spent();
-        if self.is_harmless(spent) || spent.saturating_add(1) < self.size() {
+        if self.is_harmless(spent) || spent.saturating_add(1) < self.size() || self.leaves_attempt_of_change(spent) {
             return AttemptsLeft::Free;
         }
         let has_attempt = if self.would_lock() {
@@ -58,7 +61,13 @@ impl Budget<'_> {
         } else {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
         };
-        if has_attempt { AttemptsLeft::Reserved } else { AttemptsLeft::Nothing }
+        if has_attempt {
+            AttemptsLeft::Reserved
+        } else if self.count.forwarded() < self.size() {
+            AttemptsLeft::SpentElsewhere
+        } else {
+            AttemptsLeft::Nothing
+        }
     }
 
     /// Returns true if a stale password that has failed is sent again without the soft lockout. Only the counter decides:
@@ -79,10 +88,42 @@ impl Budget<'_> {
         spent == 0 || lock.is_in_force() || (lock == Lock::Over && !self.count.has_unshown_failure())
     }
 
-    /// A stale password may take the last attempt of the budget while there is one more for the owner.
-    pub(super) fn leaves_extra_attempt(&self) -> bool {
-        let spent = self.count.spent();
-        spent < self.size() && !self.count.policy.would_lock(spent.saturating_add(1)) && self.has_extra_attempt()
+    /// Any password may take the last attempt of the budget while a change has added one for the owner. A flush adds no such
+    /// room: its attempt ends after ten minutes, and she would then have none.
+    fn leaves_attempt_of_change(&self, spent: u32) -> bool {
+        spent < self.size()
+            && !self.count.policy.would_lock(spent.saturating_add(1))
+            && self
+                .count
+                .state
+                .is_some_and(|state| self.is_change_on_record(state) && self.has_attempt_of_change(state))
+    }
+
+    /// Returns true if a flush has an attempt for this stale password. It has none while a new password is waiting, because
+    /// that is more likely the owner's.
+    pub(super) fn is_stale_freed_by_flush(&self, password: PasswordTags) -> bool {
+        let FailureCount { record, state, now, .. } = self.count;
+        let Some((flushed, state)) = self.forgotten_at.zip(state) else { return false };
+        let is_unused = record.last_success().max(self.last_failure()) < Some(flushed);
+        let is_waiting =
+            |held: HeldPassword| !held.presented.is_stale && held.tries > 1 && self.is_since_change(&held.presented);
+        let mut held_since_login = record.held_back().take_while(|held| Some(held.at) > record.last_success());
+        now < flushed.after(FLUSH_ATTEMPT_LIFETIME)
+            && is_unused
+            && self.is_flush_after_change(flushed, state, password)
+            && !held_since_login.any(is_waiting)
+    }
+
+    /// A change of the password through a member forgets the failures as a flush does. If it counted as one, the phone's old
+    /// password would take the attempt that the change has given to the new one.
+    fn is_flush_after_change(&self, flushed: Tick, state: &AccountState, password: PasswordTags) -> bool {
+        let record = self.count.record;
+        let unseen = record.last_unseen_change();
+        let dated = state.changed.time().map(|changed| self.count.tick_of(state, changed));
+        let was_refused_in_between = record
+            .held(password)
+            .is_some_and(|held| self.is_since_change(&held.presented) && unseen < Some(held.at) && held.at <= flushed);
+        was_refused_in_between || unseen.max(dated).is_none_or(|changed| changed.after(SETTLING) < flushed)
     }
 
     /// The members' own count misses unlocks and logins elsewhere, so without a counter an administrator knows better.
@@ -112,9 +153,14 @@ impl Budget<'_> {
             (PasswordChange::Password(changed), Some(failed)) => failed <= changed,
             _ => false,
         };
-        follows_failures
-            || record.awaits_login_after_change(current)
-            || record.changed_unseen(current) > record.last_success()
+        follows_failures || self.is_change_on_record(state)
+    }
+
+    /// Returns true if the members themselves have seen a change that no login has followed. They still know of that one
+    /// after the next failure.
+    fn is_change_on_record(&self, state: &AccountState) -> bool {
+        let (record, current) = (self.count.record, state.password_version);
+        record.awaits_login_after_change(current) || record.changed_unseen(current) > record.last_success()
     }
 
     /// The logins that were in flight at a change do not use the owner's attempt.

@@ -1,6 +1,8 @@
 //! All that is known about one password of an account, and what follows from it.
 
-use crate::account::decide::{self, CurrentVersion, RememberedFailure};
+use std::time::Duration;
+
+use crate::account::decide::{self, CurrentVersion, RememberedFailure, SETTLING};
 use crate::account::{AccountState, PasswordChange, PasswordVersion};
 use crate::store::PasswordTags;
 use crate::store::record::{FailedAttempt, PresentedPassword, Record, Validity};
@@ -137,7 +139,12 @@ impl Evidence<'_> {
     }
 }
 
-pub(super) fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> bool {
+/// Returns for how long the last change has certainly been in force, whatever the clocks say.
+pub(in crate::decision) fn time_since_change(state: &AccountState) -> Option<Duration> {
+    Some(state.read_at.since(state.changed.time()?).saturating_sub(SETTLING))
+}
+
+fn has_changed(since: Option<PasswordVersion>, state: Option<&AccountState>) -> bool {
     since.zip(state).is_some_and(|(then, now)| then != now.password_version)
 }
 

@@ -1,8 +1,10 @@
 //! Asks the judge what the next bind would meet, for `explain`: with each password that the record knows, and with one that
 //! nobody has tried.
 
+use std::time::Duration;
+
 use super::budget::{Budget, RETRY_RESERVE};
-use super::evidence::{Evidence, NameMemory};
+use super::evidence::{Evidence, NameMemory, time_since_change};
 use super::spent::FailureCount;
 use super::{Guard, PasswordClass, Reason, Ruling, classify, rule};
 use crate::account::AccountState;
@@ -25,6 +27,8 @@ pub struct AccountView<'a> {
     /// `softLockout.reserve`, or `None` without the soft lockout.
     pub reserve: Option<u32>,
     pub flushed_all: Option<Tick>,
+    /// The time since the last login, which only the names know: the usual login changes no record.
+    pub last_login: Option<Duration>,
     pub now: Tick,
 }
 
@@ -88,7 +92,7 @@ impl<'a> AccountView<'a> {
         Forecast { unknown, has_failing_source: tried.iter().any(is_failing), known }
     }
 
-    fn outlook(&self, password: PasswordTag, source: SourceTag) -> Outlook {
+    pub(in crate::decision) fn outlook(&self, password: PasswordTag, source: SourceTag) -> Outlook {
         let (class, now) = self.judge(password, source, self.record.failures_forgotten_at());
         Outlook { class, now, after_flush: self.judge(password, source, Some(self.now)).1 }
     }
@@ -111,6 +115,9 @@ impl<'a> AccountView<'a> {
     }
 
     fn evidence(&self, password: PasswordTag, flushed: Option<Tick>) -> Evidence<'a> {
+        let is_last_login = self.record.successes().next() == Some(password);
+        let has_succeeded_since_change = is_last_login
+            && self.last_login.zip(time_since_change(self.state)).is_some_and(|(login, change)| login < change);
         Evidence {
             record: self.record,
             password: PasswordTags { current: password, previous: None },
@@ -118,7 +125,7 @@ impl<'a> AccountView<'a> {
             version: Some(self.state.password_version),
             threshold: self.state.policy.limits().map(|policy| policy.max_failures),
             forgotten_at: flushed.max(self.flushed_all),
-            name: NameMemory::default(),
+            name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
             now: self.now,
         }
     }

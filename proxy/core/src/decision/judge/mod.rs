@@ -12,7 +12,7 @@ mod wrong;
 use self::budget::AttemptsLeft;
 pub(super) use self::budget::Budget;
 pub(super) use self::budget::RETRY_RESERVE;
-pub(super) use self::evidence::{Evidence, NameMemory, tries};
+pub(super) use self::evidence::{Evidence, NameMemory, time_since_change, tries};
 pub use self::forecast::{AccountView, Forecast, KnownPassword, Outlook};
 pub(super) use self::spent::FailureCount;
 pub(super) use self::wrong::ValidFailure;
@@ -93,19 +93,31 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
     };
     let left = budget.left();
     match class {
+        // Even if it fails, an attempt is left for the owner. After a change there is room for one failure more, so that the
+        // phone's old password and one typing error do not cost her a second try.
         _ if left == AttemptsLeft::Free => Ruling::Send,
-        _ if left == AttemptsLeft::Nothing && budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
-        PasswordClass::Good | PasswordClass::ProbablyGood => send_if(!budget.would_lock(), Reason::WouldLock),
-        // A phone polls every minute. If it could take the last attempt, the owner would never get it.
-        PasswordClass::Stale | PasswordClass::Wrong => {
-            send_if(budget.leaves_extra_attempt(), Reason::WouldLeaveNoAttempt)
+        // An attempt is reserved at this point only where the counter is hidden, and a flush has overruled the proxy's count.
+        _ if budget.would_lock() && (class, left) != (PasswordClass::New, AttemptsLeft::Reserved) => {
+            Ruling::Refuse(Reason::WouldLock)
         }
+        PasswordClass::Good | PasswordClass::ProbablyGood => Ruling::Send,
+        // A phone polls every minute. If it could take the last attempt, the owner would never get it. But a job may have set
+        // her password again, which makes the right one stale, so the help desk can grant an attempt with a flush.
+        PasswordClass::Stale | PasswordClass::Wrong => send_if(
+            budget.is_stale_freed_by_flush(evidence.password) && !evidence.has_failed_since_change(),
+            Reason::WouldLeaveNoAttempt,
+        ),
         // A guesser sends another password each time, and the owner types hers again. So the last attempt goes to a
         // password that is repeated, or to an address from which nobody has been guessing.
         PasswordClass::New if left == AttemptsLeft::Reserved => send_if(
             budget.is_repeated(evidence.password) || !budget.is_failing(evidence.password, source),
             Reason::NotRepeated,
         ),
+        // A mapped drive has used up the budget by NTLM, or a guesser has before the proxies restarted. Directly, the owner's
+        // login would now reset the counter, so she gets an attempt. Her first try looks like a guess, and her second does not.
+        PasswordClass::New if left == AttemptsLeft::SpentElsewhere => {
+            send_if(budget.is_repeated(evidence.password), Reason::NotRepeated)
+        }
         PasswordClass::New => Ruling::Refuse(Reason::BudgetSpent),
     }
 }

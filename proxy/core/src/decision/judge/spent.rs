@@ -38,6 +38,15 @@ impl FailureCount<'_> {
         spent.max(self.counter().unwrap_or(0))
     }
 
+    /// Returns how many of the failures that count the members have forwarded themselves.
+    pub(super) fn forwarded(&self) -> u32 {
+        let counting = self.record.failures().filter(|(at, failed)| !self.has_ended(*at, failed));
+        // A failure with a lower number than the one before shows that the counter was reset in between.
+        let forwarded = counting.fold(0_u32, |earlier, (_, failed)| failed.spent.min(earlier.saturating_add(1)));
+        // Without a counter, the proxy knows of no other failures. The record may have lost some of its own.
+        if self.counter().is_some() { forwarded } else { self.spent() }
+    }
+
     /// Returns true if a failure counts that no counter has shown.
     pub(super) fn has_unshown_failure(&self) -> bool {
         let mut unshown = self.record.failures().filter(|(_, failed)| failed.shown_by.is_none());
@@ -58,7 +67,7 @@ impl FailureCount<'_> {
         self.last_shown().or_else(|| Some(self.tick_of(self.state?, self.state?.failures_began?)))
     }
 
-    fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
+    pub(super) fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
         let ago = u64::try_from(state.read_at.since(time).as_millis()).unwrap_or(u64::MAX);
         Tick(self.now.0.saturating_sub(ago))
     }

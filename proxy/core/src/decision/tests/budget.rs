@@ -52,7 +52,8 @@ fn a_source_is_failing_until_a_success_and_while_its_guesses_are_held_back() {
         assert!(site.sends(OWNER, "right"));
         site.fail_elsewhere(2);
     };
-    for happen in [success, Site::flush, |site: &mut Site| site.change_just_now("new")] {
+    assert!(after(|site| site.change_just_now("new"), 9.0), "a change leaves room for any source");
+    for happen in [success, Site::flush] {
         assert_eq!([after(happen, 9.0), after(happen, 10.0)], [false, true]);
     }
 }

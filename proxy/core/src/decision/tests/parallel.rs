@@ -395,3 +395,14 @@ fn a_change_without_a_date_is_waited_out_although_the_bind_has_waited_for_an_ear
     bind.prepare(site).send(site);
     assert!(site.sends(1, "guess") && site.sends(1, "new"));
 }
+
+#[test]
+fn a_failure_under_the_previous_hashing_key_ends_with_a_change_and_not_before() {
+    let site = &mut Site::reading(OpenLdap, 5);
+    assert!(site.sends(1, "early"));
+    change_key(site);
+    site.wait(3.0);
+    assert_eq!([site.bind("a", "early"), site.bind("a", "early")], ["read wrong", "remembered"]);
+    site.change("early");
+    assert!(site.sends(1, "early"));
+}

@@ -149,8 +149,16 @@ impl Site {
     pub(super) fn forecast(&self) -> Forecast {
         let reserve = self.protection.soft_lockout.as_ref().map(|it| it.reserve);
         let (server, flushed_all) = (self.read().server, self.cache.flushed_all().tick());
-        AccountView { state: &self.state, server, record: &self.record(), reserve, flushed_all, now: self.now }
-            .forecast()
+        AccountView {
+            state: &self.state,
+            server,
+            record: &self.record(),
+            reserve,
+            flushed_all,
+            last_login: None,
+            now: self.now,
+        }
+        .forecast()
     }
 
     pub(super) fn read(&self) -> Read {

@@ -241,6 +241,11 @@ impl Record {
         self.latest(|kind| (*kind == EventKind::ChangedUnseen(password_version)).then_some(())).map(|(at, ())| at)
     }
 
+    /// Like [`Self::changed_unseen`], under any version.
+    pub(crate) fn last_unseen_change(&self) -> Option<Tick> {
+        self.latest(|kind| matches!(kind, EventKind::ChangedUnseen(_)).then_some(())).map(|(at, ())| at)
+    }
+
     #[must_use]
     pub fn failures_forgotten_at(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::FailuresForgotten).then_some(())).map(|(at, ())| at)

@@ -1,0 +1,87 @@
+//! The promises to the owner and to the help desk, tried on copies of the site.
+//!
+//! If her right password would get in directly, it gets in through the proxy by the second try, apart from the manual's list of
+//! refusals. And what `explain` says about that password is what she meets, also after its remedy.
+
+use std::collections::BTreeMap;
+
+use super::promises::{History, PAUSE};
+use super::site::{ModelLogin, ModelSite};
+use crate::decision::judge::Ruling;
+
+/// She shares it with her devices, and in some worlds with a guesser.
+const SOURCE: u8 = 1;
+
+/// The cases in which the manual says that the proxy does worse than a direct connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exception {
+    /// One more failure would lock, and the password is not known to be good.
+    OneShortOfLock,
+    /// It is new, and the proxy has itself forwarded a whole budget of failures.
+    BudgetSpent,
+    /// It is stale, and its failure would leave no attempt.
+    Stale,
+    RememberedAsWrong,
+}
+
+/// How many states have needed each exception.
+pub(super) type Needed = BTreeMap<Exception, usize>;
+
+impl Exception {
+    const ALL: [Self; 4] = [Self::OneShortOfLock, Self::BudgetSpent, Self::Stale, Self::RememberedAsWrong];
+
+    fn applies(self, history: &History, site: &ModelSite) -> bool {
+        let (password, failures) = (site.directory.right, site.directory.failures(site.now));
+        match self {
+            Self::OneShortOfLock => failures + 1 >= site.directory.threshold && !history.is_good(password),
+            Self::BudgetSpent => history.may_be_new(password) && history.has_spent_budget(site),
+            Self::Stale => history.may_be_stale(password) && failures >= history.room(site),
+            Self::RememberedAsWrong => history.is_wrong(password),
+        }
+    }
+}
+
+/// Returns the promise that is broken.
+pub(super) fn broken_promise(history: &History, site: &ModelSite, needed: &mut Needed) -> Option<&'static str> {
+    let mut site = site.clone();
+    site.wait(PAUSE);
+    let says = site.forecast_for(0, site.directory.right, SOURCE);
+    let (has_room, at_try) = (history.has_room_for_new(&site), tries(&mut site));
+    if (says.now == Ruling::Send) != (at_try == Some(1)) || says.now.is_sent_by_second_try() != at_try.is_some() {
+        return Some("explain tells the truth");
+    }
+    if at_try != Some(1) && has_room {
+        return Some("a new password is sent at once while its failure leaves an attempt");
+    }
+    if at_try.is_some() {
+        return None;
+    }
+    let applying: Vec<_> = Exception::ALL.into_iter().filter(|it| it.applies(history, &site)).collect();
+    let Some(&exception) = applying.first() else { return Some("the owner gets in as she would directly") };
+    *needed.entry(exception).or_default() += 1;
+
+    let flush_helps = site.forecast_for(0, site.directory.right, SOURCE).after_flush.is_sent_by_second_try();
+    let mut flushed = site.clone();
+    flushed.flush();
+    if tries(&mut flushed).is_some() != flush_helps {
+        return Some("explain knows whether a flush helps");
+    }
+    if !flush_helps && exception != Exception::OneShortOfLock && history.is_owed_attempt_by_flush(site.directory.right)
+    {
+        return Some("a flush lets the owner in");
+    }
+    site.directory.reset_count();
+    site.flush();
+    site.wait(PAUSE);
+    (!site.counts_for_itself() && tries(&mut site).is_none()).then_some("a reset of the count and a flush always help")
+}
+
+/// Returns the try at which the owner gets in.
+fn tries(site: &mut ModelSite) -> Option<u32> {
+    (1..=2).find(|number| {
+        if *number > 1 {
+            site.wait(PAUSE);
+        }
+        site.bind(ModelLogin { member: 0, name: 0, source: SOURCE, password: site.directory.right }).is_some()
+    })
+}

@@ -1,0 +1,102 @@
+//! The owner is not worse off than without the proxy, and `explain` names the remedy where she is.
+
+use std::process::Command;
+use std::thread::sleep;
+
+use bindproxy_tests::front;
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::binary;
+
+use super::{GUESSER, OWNER, fixture};
+use crate::fixture::{FIRST_PASSWORD, Fixture, Place};
+use crate::play::PAUSE;
+use crate::setup::{Kind, Policy, Setup};
+
+impl Fixture<'_> {
+    fn explain(&self) -> String {
+        let admin = self.proxies.member(0).admin_url();
+        let text = process::run(Command::new(binary()).args(["explain", self.dn(), "--admin", &admin]));
+        text.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    fn fail_elsewhere(&self, times: u32) {
+        let mut direct = self.directory.servers()[0].connect();
+        (0..times).for_each(|number| assert_eq!(direct.bind(self.dn(), format!("elsewhere-{number}")), 49));
+    }
+
+    /// OpenLDAP shows two changes within a second as one, and the proxy reads an account once in `checkSeconds`.
+    fn set_later(&self, password: &str) {
+        sleep(PAUSE);
+        assert_eq!(self.reset(Place::Elsewhere, password), 0);
+        sleep(PAUSE);
+    }
+}
+
+#[test]
+fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
+    for kind in [Kind::OpenLdap, Kind::Samba] {
+        let Some(fixture) = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5))) else { return };
+        fixture.fail_elsewhere(3);
+        assert!(fixture.explain().contains("may need two tries"), "{}", fixture.explain());
+        assert_eq!((fixture.try_twice(OWNER, FIRST_PASSWORD), fixture.counter().failures), (0, 0));
+    }
+}
+
+#[test]
+fn a_guesser_does_not_take_the_owners_attempt_after_a_restart() {
+    let Some(mut fixture) = fixture(Kind::OpenLdap, "restarted", Setup::under(Policy::for_good(5))) else { return };
+    for round in 0..2 {
+        (0..5).for_each(|number| assert_eq!(fixture.login(GUESSER, &format!("guess-{round}-{number}")), 49));
+        if round == 0 {
+            fixture.proxies.restart(0);
+        }
+    }
+    assert_eq!((fixture.counter().failures, fixture.try_twice(OWNER, FIRST_PASSWORD)), (3, 0));
+}
+
+#[test]
+fn after_a_change_the_phone_and_one_typing_error_cost_no_second_try() {
+    let Some(fixture) = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5))) else { return };
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+    fixture.set_later("changed");
+    assert_eq!([FIRST_PASSWORD, "typing-error", "changed"].map(|password| fixture.login(OWNER, password)), [49, 49, 0]);
+}
+
+#[test]
+fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush() {
+    let Some(fixture) = fixture(Kind::OpenLdap, "set-again", Setup::under(Policy::for_good(3))) else { return };
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+    fixture.set_later(FIRST_PASSWORD);
+    assert_eq!((fixture.login(OWNER, "typing-error"), fixture.try_twice(OWNER, FIRST_PASSWORD)), (49, 49));
+    let text = fixture.explain();
+    assert!(text.contains("holds back a password from before the last change") && text.contains("(flush)"), "{text}");
+    fixture.proxies.flush(0, fixture.dn());
+    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+}
+
+#[test]
+fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
+    for (reserve, failures, remedy) in [(None, 0, "(flush)"), (Some(2), 2, "reset the failure count")] {
+        let (user, setup) =
+            (format!("was-disabled-{failures}"), Setup { reserve, ..Setup::under(Policy::for_good(5)) });
+        let Some(fixture) = fixture(Kind::OpenLdap, &user, setup) else { return };
+        (0..6).for_each(|_| assert_eq!(fixture.login(OWNER, "polled"), 49));
+        fixture.fail_elsewhere(failures);
+        let text = fixture.explain();
+        let step = text.split_once("If the password that failed is the right one");
+        assert!(step.is_some_and(|(_, step)| step.contains(remedy)), "{text}");
+    }
+}
+
+#[test]
+fn explain_says_how_to_reset_the_count_that_holds_a_temporary_password_back() {
+    let Some(fixture) = fixture(Kind::Samba, "temporary", Setup::under(Policy::for_good(5))) else { return };
+    fixture.fail_elsewhere(4);
+    assert_eq!(fixture.reset(Place::Elsewhere, "Temporary-1"), 0);
+    front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdLastSet", "0")]);
+    assert_eq!((fixture.try_twice(OWNER, "Temporary-1"), fixture.forwarded("Temporary-1")), (49, 0));
+    let text = fixture.explain();
+    assert!(text.contains("holds the temporary one back") && text.contains("unlock the account"), "{text}");
+    fixture.unlock();
+    assert!(fixture.bind(OWNER, "Temporary-1").diagnostic().contains("data 773"));
+}
