@@ -12,7 +12,6 @@ use super::state::Login;
 use crate::codec::bind::Bind;
 use crate::codec::{code, op};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::server::Target;
 use crate::worker::sessions::Phase;
 
 /// A client that follows the referral fails the write if its first connection ends meanwhile.
@@ -28,9 +27,9 @@ impl Session {
             request,
             op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST
         );
-        let is_refused = is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM);
-        if let Some(attached) = self.attached.as_ref().filter(|_| is_refused && self.may_get_better_server()) {
-            self.worker.pool.report_refused_write(self.writer().map(|(name, _)| name), attached.target());
+        if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.may_get_better_server() {
+            self.worker.pool.report_refused_write();
+            self.invite_to_retrial();
             self.handle.start_failing_back(self.worker.now());
         }
     }
@@ -38,8 +37,7 @@ impl Session {
     /// Returns true if the client should be disconnected now, so that its next connection goes to the better server.
     pub(super) fn is_due_to_fail_back(&self, now: ProcessTick) -> bool {
         let Some(since) = self.handle.failing_back_since() else { return false };
-        let is_invited = |(name, standby)| self.worker.pool.has_invited(name, standby);
-        if !self.has_better_server() && !self.writer().is_some_and(is_invited) {
+        if !self.has_better_server() && !self.invite_to_retrial() {
             self.handle.stop_failing_back();
             // The primary is still away. The client leaves when it is back, and need not lose a second write to learn that.
             if self.may_get_better_server() {
@@ -69,10 +67,10 @@ impl Session {
         self.dedicated.is_none()
     }
 
-    /// Returns the name and the server of a client whose next login could be a retrial.
-    fn writer(&self) -> Option<(&[u8], &Target)> {
-        let Login::Bound(name) = &self.login else { return None };
-        Some((name, self.attached.as_ref().filter(|_| self.may_be_retrial())?.target()))
+    /// Returns true if the client's next login will test a primary that looks empty.
+    fn invite_to_retrial(&self) -> bool {
+        let (Login::Bound(name), Some(attached)) = (&self.login, &self.attached) else { return false };
+        self.may_be_retrial() && self.worker.pool.invite_writer(name, attached.target())
     }
 
     fn may_get_better_server(&self) -> bool {

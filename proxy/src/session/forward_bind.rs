@@ -105,6 +105,9 @@ impl Session {
                     ExchangeError::Timeout(limit) => {
                         attached.address().suspect(bind, BindAnswer::none_within(limit));
                         worker.pool.report_timeout(attached, bind, answers, limit);
+                        if is_retrial {
+                            worker.pool.cancel_retrial(attached.target());
+                        }
                         (UpstreamResult::Timeout, Refusal::TimedOut)
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {

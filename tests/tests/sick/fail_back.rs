@@ -6,6 +6,7 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::harmless::{during_checks, two};
 use crate::line::State;
@@ -85,6 +86,21 @@ fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() 
     primary.start_again();
     during_checks(&primary, || {});
     assert_eq!(write_once(&proxy), Ok(0), "after a restart");
+}
+
+#[test]
+fn a_writer_whose_login_has_not_reached_the_hiding_primary_tests_it_again() {
+    let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
+    let (Some(primary), Some(standby)) = (slapd(strict), standby()) else { return };
+    let mut servers = [primary, standby].map(Server::Slapd);
+    let Some(site) = Site::new(&mut servers, false) else { return };
+    let proxy = site.by_upstreams().section("upstreamPolicy", "connectTimeoutSeconds: 60").start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[], 1.0);
+    assert_eq!(write_once(&proxy), Ok(53));
+    site.lines[0].set(State::Refused);
+    assert_eq!(write_once(&proxy), Ok(53));
+    site.lines[0].set(State::Open);
+    wait::until_true("a write", PATIENCE, || write_once(&proxy) == Ok(0));
 }
 
 #[test]

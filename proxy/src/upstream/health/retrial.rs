@@ -20,30 +20,36 @@ pub struct Retrial {
     writers: Vec<NameHash>,
     /// When the last trial began, and how long the next one has to wait.
     last: Option<(ProcessTick, Duration)>,
+    before_last: Option<(ProcessTick, Duration)>,
 }
 
 impl Retrial {
-    /// Notes a writer that a standby has refused, unless the last trial is too recent.
-    pub fn invite(&mut self, writer: NameHash, now: ProcessTick) {
-        if self.last.is_none_or(|(began, pause)| now.since(began) >= pause) && !self.has_invited(writer) {
+    /// Notes a writer that a standby has refused. Returns false while the last trial is too recent.
+    pub fn invite(&mut self, writer: NameHash, now: ProcessTick) -> bool {
+        if self.last.is_some_and(|(began, pause)| now.since(began) < pause) {
+            return false;
+        }
+        if !self.writers.contains(&writer) {
             self.writers.truncate(MAX_WRITERS - 1);
             self.writers.insert(0, writer);
         }
-    }
-
-    #[must_use]
-    pub fn has_invited(&self, writer: NameHash) -> bool {
-        self.writers.contains(&writer)
+        true
     }
 
     /// Returns true if this login is the trial.
     pub fn begin(&mut self, writer: NameHash, now: ProcessTick) -> bool {
-        if !self.has_invited(writer) {
+        if !self.writers.contains(&writer) {
             return false;
         }
         self.writers.clear();
+        self.before_last = self.last;
         self.last = Some((now, self.last.map_or(FIRST_PAUSE, |(_, pause)| MAX_PAUSE.min(2 * pause))));
         true
+    }
+
+    /// Takes back a trial that the server has not answered. If it has only paused, its writers must not wait a minute for that.
+    pub fn cancel(&mut self) {
+        self.last = self.before_last;
     }
 }
 
@@ -57,11 +63,24 @@ mod tests {
         let mut trials = Vec::new();
         for minute in 0..200 {
             let now = ProcessTick(minute * 60_000);
-            retrial.invite(writer, now);
-            let is_invited = retrial.has_invited(writer);
+            let is_invited = retrial.invite(writer, now);
             assert_eq!([reader, writer, writer].map(|name| retrial.begin(name, now)), [false, is_invited, false]);
             trials.extend(is_invited.then_some(minute));
         }
         assert_eq!(trials, [0, 1, 3, 7, 15, 31, 63, 123, 183]);
+    }
+
+    #[test]
+    fn a_trial_without_an_answer_delays_no_other() {
+        let (mut retrial, writer, now) = (Retrial::default(), NameHash::of(b"writer"), ProcessTick(0));
+        let begun = [true, false, false].map(|is_unanswered| {
+            retrial.invite(writer, now);
+            let has_begun = retrial.begin(writer, now);
+            if is_unanswered {
+                retrial.cancel();
+            }
+            has_begun
+        });
+        assert_eq!(begun, [true, true, false]);
     }
 }

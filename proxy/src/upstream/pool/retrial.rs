@@ -11,21 +11,20 @@ use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::Target;
 
 impl Pool {
-    /// Notes that `standby` has refused a write. `name` is that of the writer, if its next login may go to another server.
-    pub fn report_refused_write(&self, name: Option<&[u8]>, standby: &Target) {
+    /// Notes that a standby has refused a write.
+    pub fn report_refused_write(&self) {
         let (targets, now) = (self.targets(), self.now());
         for primary in targets.iter().filter(|target| !targets.is_standby(target)) {
             primary.state.change_health(|health| health.write_refused_elsewhere(now));
         }
-        if let Some((name, suspect)) = name.zip(targets.suspect_before(standby)) {
-            suspect.state.change_health(|health| health.retrial.invite(NameHash::of(name), now));
-        }
     }
 
-    #[must_use]
-    pub fn has_invited(&self, name: &[u8], standby: &Target) -> bool {
-        let targets = self.targets.borrow();
-        targets.suspect_before(standby).is_some_and(|it| it.state.health().retrial.has_invited(NameHash::of(name)))
+    /// Returns true if the next login of this writer, whom `standby` has refused, will try a better server that looks empty.
+    pub fn invite_writer(&self, name: &[u8], standby: &Target) -> bool {
+        let (targets, name, now) = (self.targets(), NameHash::of(name), self.now());
+        targets
+            .suspect_before(standby)
+            .is_some_and(|it| it.state.change_health(|health| health.retrial.invite(name, now)))
     }
 
     #[must_use]
@@ -40,7 +39,11 @@ impl Pool {
         let target = suspects.find(|target| target.state.change_health(|health| health.retrial.begin(name, now)))?;
         let patience = Patience::of(targets.policy.connect_timeout_seconds.duration(), now);
         let lent = self.lend_with_slot(target, Need::SimpleBind(None), RETURN_GRACE, patience).await;
-        lent.ok().map(ExclusiveConnection::new)
+        lent.inspect_err(|_| self.cancel_retrial(target)).ok().map(ExclusiveConnection::new)
+    }
+
+    pub fn cancel_retrial(&self, target: &Target) {
+        target.state.change_health(|health| health.retrial.cancel());
     }
 
     /// Reads the denied entries with the rights of the writer that has just logged in. Returns false if the connection

@@ -20,6 +20,7 @@ use crate::site::{Site, with_reader};
 
 const HABITS: [Habit; 5] = [Habit::Login, Habit::Login, Habit::Pool, Habit::Writer, Habit::Pages];
 const BETWEEN_DISTURBANCES: Duration = Duration::from_secs(12);
+const SETTLING: Duration = Duration::from_secs(2);
 /// Three health checks.
 const IDLE: Duration = Duration::from_secs(15);
 
@@ -116,14 +117,12 @@ impl Day {
             Front::Bindproxy => proxy.insert(plain.start()).endpoint(),
             Front::Haproxy => haproxy.insert(haproxy::start(&site)).1.clone(),
         };
-        let idle_traffic = || {
-            sleep(Duration::from_secs(2));
-            IdleTraffic::during(site.servers, IDLE)
-        };
-        let idle_before = idle_traffic();
+        // With the start, because the proxy reads the lockout policy then, as it does once a minute.
+        sleep(SETTLING + IDLE);
+        let idle_before = IdleTraffic::so_far(site.servers);
 
         let office = Office::new(site.endpoints(), endpoint);
-        let mut events = Events { has_hiding_primary: self.access == Access::StricterPrimary, ..Events::default() };
+        let mut events = Events::default();
         thread::scope(|scope| {
             let office = &office;
             let hire = |habit| drop(scope.spawn(move || office.work(habit)));
@@ -135,9 +134,13 @@ impl Day {
             sleep(time_to_return(self.has_checks));
             office.close();
         });
-        let idle = [idle_before, idle_traffic()];
+        sleep(SETTLING);
+        let idle = [idle_before, IdleTraffic::during(site.servers, IDLE)];
 
         let (rounds, stranded) = office.into_results();
+        let returning_writers = rounds.iter().filter(|it| it.habit == Habit::Writer && it.proxied.new_login.is_some());
+        events.first_proof =
+            returning_writers.map(|it| it.proxied.logged_in).min().filter(|_| self.access == Access::StricterPrimary);
         let (mut tally, mut harm) = (Tally::new(), Vec::new());
         for round in rounds {
             let verdict = judge(&round, &events, self.has_checks);

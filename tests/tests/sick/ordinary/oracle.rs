@@ -24,7 +24,8 @@ pub(super) struct Events {
     pub(super) lone_silences: Vec<Range<Duration>>,
     /// The times in which a new client may have been sent to the standby.
     pub(super) primary_away: Vec<Range<Duration>>,
-    pub(super) has_hiding_primary: bool,
+    /// Beside a primary that hides more than the standby, the end of the first login that could show that it is not empty.
+    pub(super) first_proof: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +62,7 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
     };
     if !has_failed && !has_lost_login {
         Verdict::NoWorse
-    } else if is_first_refusal && events.has_hiding_primary && proxied.connected < Duration::from_secs(2) {
+    } else if is_first_refusal && Some(proxied.connected) < events.first_proof {
         Verdict::FirstWriteAfterStart
     } else if is_first_refusal && events.primary_away.iter().any(is_cause) {
         Verdict::FirstWriteAtStandby
@@ -90,19 +91,20 @@ pub(super) struct IdleTraffic {
 }
 
 impl IdleTraffic {
-    pub(super) fn during(servers: &[Server], time: Duration) -> Self {
-        let counts = || {
-            let log: String = servers.iter().map(Server::log).collect();
-            [" method=128", " SRCH base="].map(|request| log.matches(request).count())
-        };
-        let before = counts();
-        sleep(time);
-        let after = counts();
-        Self { binds: after[0] - before[0], searches: after[1] - before[1] }
+    pub(super) fn so_far(servers: &[Server]) -> Self {
+        let log: String = servers.iter().map(Server::log).collect();
+        Self { binds: log.matches(" method=128").count(), searches: log.matches(" SRCH base=").count() }
     }
 
-    /// One more check may fall into the time, and so may what the proxy does once a minute.
+    pub(super) fn during(servers: &[Server], time: Duration) -> Self {
+        let before = Self::so_far(servers);
+        sleep(time);
+        let after = Self::so_far(servers);
+        Self { binds: after.binds - before.binds, searches: after.searches - before.searches }
+    }
+
+    /// The checks of a server that has turned out to be far away make one search more.
     pub(super) fn exceeds(self, earlier: Self) -> bool {
-        self.binds > earlier.binds + 4 || self.searches > earlier.searches * 3 / 2 + 20
+        self.binds > earlier.binds + 2 || self.searches > earlier.searches + 8
     }
 }
