@@ -53,7 +53,7 @@ fn run_other_seeds(end: u64, run: Run) -> Report {
 fn run_all(seeds: Range<u64>, run: Run) -> Report {
     println!("seeds {} to {}", seeds.start, seeds.end - 1);
     let goes_on = number("BINDPROXY_SIMULATION_ALL").is_some();
-    let next = AtomicU64::new(seeds.start);
+    let (next, broken) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
     let work = || {
         let mut sum = Report::default();
         loop {
@@ -63,7 +63,10 @@ fn run_all(seeds: Range<u64>, run: Run) -> Report {
             }
             match run(seed) {
                 Ok(report) => sum = sum.plus(report),
-                Err(violation) if goes_on => println!("{violation}"),
+                Err(violation) if goes_on => {
+                    println!("{violation}");
+                    broken.fetch_add(1, Ordering::Relaxed);
+                }
                 Err(violation) => {
                     next.store(seeds.end, Ordering::Relaxed);
                     return Err(violation);
@@ -77,6 +80,7 @@ fn run_all(seeds: Range<u64>, run: Run) -> Report {
             .into_iter()
             .try_fold(Report::default(), |sum, thread| Ok(sum.plus(thread.join().expect("a run does not panic")?)))
     });
+    assert_eq!(broken.into_inner(), 0, "seeds with a broken promise");
     let sum = sum.unwrap_or_else(|violation: Violation| panic!("{violation}"));
     println!("{sum:?}");
     sum
