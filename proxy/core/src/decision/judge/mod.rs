@@ -80,44 +80,40 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
 /// `source` stands for the client's address.
 pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
     let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
-    let budget = match (class, guard) {
-        (PasswordClass::Wrong, _) => return Ruling::Refuse(Reason::RememberedAsWrong),
-        (PasswordClass::Good, _) | (_, Guard::Nothing) => return Ruling::Send,
-        // A change gives the phone's old password a second chance. Without `directory` it would have stayed in the cache,
-        // so it must not be the failure that locks the account.
+    let password = evidence.password;
+    match (class, guard) {
+        (PasswordClass::Wrong, _) => Ruling::Refuse(Reason::RememberedAsWrong),
+        (PasswordClass::Good, _) | (_, Guard::Nothing) => Ruling::Send,
+        // A change gives the phone's old password a second chance. A proxy that reads no accounts would have kept it in the
+        // cache, so it must not be the failure that locks the account.
         (PasswordClass::Stale, Guard::Retries(budget)) if evidence.has_failed() => {
-            return send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt);
+            send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt)
         }
-        (_, Guard::Retries(_)) => return Ruling::Send,
-        (_, Guard::SoftLockout(budget)) => budget,
-    };
-    let left = budget.left();
-    match class {
+        (_, Guard::Retries(_)) => Ruling::Send,
         // Even if it fails, an attempt is left for the owner. After a change there is room for one failure more, so that the
-        // phone's old password and one typing error do not cost her a second try.
-        _ if left == AttemptsLeft::Free => Ruling::Send,
-        // An attempt is reserved at this point only where the counter is hidden, and a flush has overruled the proxy's count.
-        _ if budget.would_lock() && (class, left) != (PasswordClass::New, AttemptsLeft::Reserved) => {
-            Ruling::Refuse(Reason::WouldLock)
-        }
-        PasswordClass::Good | PasswordClass::ProbablyGood => Ruling::Send,
+        // phone's old password and one typing error do not cost her a second try. A threshold of 3 has no such room, because
+        // the attempt after that failure would lock.
+        (_, Guard::SoftLockout(budget)) if budget.left() == AttemptsLeft::Free => Ruling::Send,
+        (PasswordClass::ProbablyGood, Guard::SoftLockout(budget)) => send_if(!budget.would_lock(), Reason::WouldLock),
+        (PasswordClass::Stale, Guard::SoftLockout(budget)) if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
         // A phone polls every minute. If it could take the last attempt, the owner would never get it. But a job may have set
         // her password again, which makes the right one stale, so the help desk can grant an attempt with a flush.
-        PasswordClass::Stale | PasswordClass::Wrong => send_if(
-            budget.is_stale_freed_by_flush(evidence.password) && !evidence.has_failed_since_change(),
+        (PasswordClass::Stale, Guard::SoftLockout(budget)) => send_if(
+            budget.is_stale_freed_by_flush(password) && !evidence.has_failed_since_change(),
             Reason::WouldLeaveNoAttempt,
         ),
-        // A guesser sends another password each time, and the owner types hers again. So the last attempt goes to a
-        // password that is repeated, or to an address from which nobody has been guessing.
-        PasswordClass::New if left == AttemptsLeft::Reserved => send_if(
-            budget.is_repeated(evidence.password) || !budget.is_failing(evidence.password, source),
-            Reason::NotRepeated,
-        ),
-        // A mapped drive has used up the budget by NTLM, or a guesser has before the proxies restarted. Directly, the owner's
-        // login would now reset the counter, so she gets an attempt. Her first try looks like a guess, and her second does not.
-        PasswordClass::New if left == AttemptsLeft::SpentElsewhere => {
-            send_if(budget.is_repeated(evidence.password), Reason::NotRepeated)
-        }
-        PasswordClass::New => Ruling::Refuse(Reason::BudgetSpent),
+        (PasswordClass::New, Guard::SoftLockout(budget)) => match budget.left() {
+            // A guesser sends another password each time, and the owner types hers again, a second or more later. So the last
+            // attempt goes to a password that is repeated, or to an address from which no other new one has failed.
+            AttemptsLeft::Free | AttemptsLeft::Reserved => {
+                send_if(budget.is_repeated(password) || !budget.is_failing(password, source), Reason::NotRepeated)
+            }
+            _ if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
+            // A mapped drive has used up the budget by NTLM, or a guesser has before the proxies restarted. Directly, the
+            // owner's login would now reset the counter, so she gets an attempt. Her first try looks like a guess, and her
+            // second does not.
+            AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
+            AttemptsLeft::Nothing => Ruling::Refuse(Reason::BudgetSpent),
+        },
     }
 }
