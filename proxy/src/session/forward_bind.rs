@@ -105,9 +105,6 @@ impl Session {
                     ExchangeError::Timeout(limit) => {
                         attached.address().suspect(bind, BindAnswer::none_within(limit));
                         worker.pool.report_timeout(attached, bind, answers, limit);
-                        if is_retrial {
-                            worker.pool.cancel_retrial(attached.target());
-                        }
                         (UpstreamResult::Timeout, Refusal::TimedOut)
                     }
                     ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
@@ -116,6 +113,9 @@ impl Session {
                     }
                 };
                 metrics.request(Operation::Bind, result);
+                if is_retrial {
+                    worker.pool.cancel_retrial(attached.target());
+                }
                 attached.address().note_loss(worker.now());
                 tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
                 (self.attached, self.last_server) = (None, None);

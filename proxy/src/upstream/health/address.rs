@@ -292,7 +292,8 @@ impl AddressHealth {
     /// is not empty. A new 389 DS shows its base entry to its administrator, but has no accounts yet.
     #[must_use]
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
-        match self.view().filter(|_| self.may_hide_entries()) {
+        // The login may have waited through a pause, in which the checks have failed.
+        match self.last_view().filter(|_| self.sickness_by_checks() == Some(Sickness::Empty)) {
             Some(view) if view.reader == ReaderView::Missing => vec![String::from_utf8_lossy(name).into_owned()],
             Some(view) => view.missing_bases().cloned().collect(),
             None => Vec::new(),

@@ -59,7 +59,10 @@ impl Pool {
                     break;
                 }
                 Ok(false) => {}
-                Err(_) => return false,
+                Err(_) => {
+                    self.cancel_retrial(own.target());
+                    return false;
+                }
             }
         }
         true

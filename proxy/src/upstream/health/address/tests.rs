@@ -50,7 +50,8 @@ fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
 #[test]
 fn a_server_that_hides_its_entries_looks_empty_again_when_another_accepts_what_it_refuses() {
     let (mut health, login, now) = (checked(&[Missing, Missing]), LoginHash([0; 16]), ProcessTick(11_000));
-    assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"]);
+    health.failed(Failure::Timeout, &HealthCheck::default(), now);
+    assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"], "for a login that has waited through a pause");
     health.observe(Observation::ShowedEntry);
     health.observe(Observation::RefusedGoodPassword { login, is_distrusted: true, now });
     check(&mut health, Missing, 15_000);
