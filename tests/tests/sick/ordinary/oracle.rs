@@ -51,7 +51,9 @@ pub(super) fn time_to_return(has_checks: bool) -> Duration {
 
 pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict {
     let Round { habit, began, direct, proxied } = *round;
-    let has_lost_login = direct.new_login.is_none() && proxied.new_login.is_some_and(|login| login > SLOW);
+    // A refused writer is sent away at once, and a pause may have begun by the time that it comes back.
+    let has_lost_login =
+        !proxied.had_failed && direct.new_login.is_none() && proxied.new_login.is_some_and(|login| login > SLOW);
     let has_failed = proxied.result.is_err() && direct.result.is_ok() && direct.ended - began <= DIRECT_LIMIT;
     let overlaps = |event: &Range<Duration>| event.start <= proxied.ended && began <= event.end;
     let is_between_twins =

@@ -39,6 +39,8 @@ pub(super) struct Outcome {
     pub(super) ended: Duration,
     /// How long the new login took, if the client had lost the one that it had.
     pub(super) new_login: Option<Duration>,
+    /// True if a request had failed on the connection that it has lost.
+    pub(super) had_failed: bool,
     /// When the client's last login began and ended.
     pub(super) connected: Duration,
     pub(super) logged_in: Duration,
@@ -105,7 +107,7 @@ impl Twins {
 impl Client {
     /// Like a connection pool, it repeats its work once on a new connection if the old one has ended.
     fn work(&mut self, habit: Habit, clock: &Stopwatch) -> Outcome {
-        let was_connected = self.connection.is_some();
+        let (was_connected, had_failed) = (self.connection.is_some(), self.failures > 0);
         let (mut result, mut new_login) =
             (if was_connected { self.request(habit) } else { Err(Fault::Disconnected) }, None);
         if result == Err(Fault::Disconnected) {
@@ -120,7 +122,7 @@ impl Client {
         }
         self.failures += u32::from(result.is_err());
         let Range { start: connected, end: logged_in } = self.login;
-        Outcome { result, ended: clock.elapsed(), new_login, connected, logged_in, failures: self.failures }
+        Outcome { result, ended: clock.elapsed(), new_login, had_failed, connected, logged_in, failures: self.failures }
     }
 
     fn log_in(&mut self) -> Result<(), Fault> {
