@@ -27,11 +27,12 @@ impl Gate {
         source: Source,
         limit: Duration,
     ) -> Result<AccountGuard, FlowError> {
-        let deadline = self.clock.now().after(limit);
+        let now = self.clock.now();
+        let deadline = now.after(limit);
         let _place = match lock {
-            AccountLock::Budget(account) => {
-                Some(self.login_slots.place_in_queue(account, source.tag(), limit).await.ok_or(FlowError::TimedOut)?)
-            }
+            AccountLock::Budget(account) => Some(
+                self.login_slots.place_in_queue(account, source.tag(), now, limit).await.ok_or(FlowError::TimedOut)?,
+            ),
             AccountLock::Password(..) => None,
         };
         let ((name, password), left) = (lock.login(), self.clock.now().until(deadline));

@@ -35,6 +35,8 @@ pub struct Presented<'a> {
 pub struct Attempt {
     gate: Arc<Gate>,
     pub flow: Box<Flow>,
+    /// When the present step was chosen.
+    pub step_began: ProcessTick,
     /// Set if the owner of the name waits for the outcome.
     report: Option<Box<Report>>,
 }
@@ -95,7 +97,7 @@ impl Presented<'_> {
                 Err(verdict)
             }
             Begun::Open(flow, step) => {
-                let mut attempt = Attempt { gate: Arc::clone(self.gate), flow, report: None };
+                let mut attempt = Attempt { gate: Arc::clone(self.gate), flow, step_began: self.now, report: None };
                 attempt.pass_on(out);
                 Ok((attempt, step))
             }
@@ -114,6 +116,7 @@ impl Attempt {
             unknown_refusal::warn(verdict, upstream, presented.request, presented.now);
         }
         let mut out = Output::default();
+        self.step_began = presented.now;
         let step = self.flow.advance(presented, happened, &mut out);
         let doubtful = DoubtfulFailure::among(&out.effects);
         self.pass_on(out);
@@ -122,7 +125,7 @@ impl Attempt {
 
     /// Performs [`Step::AskOwner`], for up to `limit`.
     pub async fn ask_owner(&mut self, limit: Duration) -> Happened {
-        let Self { gate, flow, report } = self;
+        let Self { gate, flow, step_began: _, report } = self;
         let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else { return Happened::OwnerAnswered(Permit::Go) };
         let mut rules = AskOwner::new(cluster.is_strict(), clock.now(), limit);
         let mut question = cluster.ask(flow.credential());

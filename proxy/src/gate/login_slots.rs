@@ -1,55 +1,75 @@
-//! Counts the logins that this member has in flight for each account, and lets further ones wait.
+//! Keeps a [`LoginQueue`] for each account that is logging in at this member, and wakes the binds that wait in it.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::decision::login_queue::{LoginQueue, LoginRate, SlotWaiter, Success};
 use bindproxy_core::decision::step::{SlotResult, Slots};
 use bindproxy_core::store::record::{RecordKey, SourceTag};
-use parking_lot::Mutex;
+use bindproxy_core::time::ProcessTick;
+use hashbrown::HashTable;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-/// Enough that a shard holds a few accounts at a time.
 const SHARDS: usize = 64;
-
-/// The accounts that have a login in flight.
-type Shard = Arc<Mutex<Vec<BusyAccount>>>;
+/// A shard with fewer queues is not searched for idle ones.
+const MIN_QUEUES_TO_SWEEP: usize = 8;
 
 /// An account for the slots of its logins, or with a source for that source's place in the queue for the account's lock.
-type SlotKey = (RecordKey, Option<SourceTag>);
+type QueueKey = (RecordKey, Option<SourceTag>);
+type Queue = LoginQueue<Waiter>;
+type SharedShard = Arc<Mutex<Shard>>;
 
-pub struct LoginSlots([Shard; SHARDS]);
+pub struct LoginSlots([SharedShard; SHARDS]);
 
-struct BusyAccount {
-    key: SlotKey,
-    taken: u32,
-    /// Each with its [`Slots::count`].
-    waiting: VecDeque<(u32, oneshot::Sender<SlotGuard>)>,
+#[derive(Default)]
+struct Shard {
+    queues: HashTable<(QueueKey, Queue)>,
+    /// The number of queues at which the idle ones are removed.
+    sweep_at: usize,
 }
+
+struct Waiter(oneshot::Sender<SlotGuard>);
 
 /// Holds a slot until it is dropped.
 pub struct SlotGuard {
     /// `None` once the slot is given back.
-    shard: Option<Shard>,
-    key: SlotKey,
+    shard: Option<SharedShard>,
+    key: QueueKey,
+    result: SlotResult,
 }
 
 pub enum SlotRequest {
-    Granted(SlotGuard, SlotResult),
+    Granted(SlotGuard),
     Queued(oneshot::Receiver<SlotGuard>),
+}
+
+impl SlotWaiter for Waiter {
+    fn has_given_up(&self) -> bool {
+        self.0.is_closed()
+    }
 }
 
 impl Default for LoginSlots {
     fn default() -> Self {
-        Self(std::array::from_fn(|_| Shard::default()))
+        Self(std::array::from_fn(|_| SharedShard::default()))
     }
 }
 
 impl LoginSlots {
     /// Begins [`super::Step::TakeSlot`].
     #[must_use]
-    pub fn request(&self, Slots { account, count }: Slots) -> SlotRequest {
-        self.request_by((account, None), count)
+    pub fn request(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
+        self.request_by((slots.account, None), slots, now)
+    }
+
+    /// Notes a success of a login that had no slot, such as the first one of an account. Equal binds have waited for it.
+    pub fn note_success(&self, account: RecordKey, success: Success) {
+        let key = (account, None);
+        let shard = self.shard_of(key);
+        let mut locked = shard.lock();
+        locked.queue_or_new(key, success.answered_at).note_success(success);
+        wake(shard, locked, key, Some(success.answered_at));
     }
 
     /// Lets one bind of each source queue for an account, so that its owner does not time out behind a flood of guesses.
@@ -57,29 +77,33 @@ impl LoginSlots {
         &self,
         account: RecordKey,
         source: SourceTag,
+        now: ProcessTick,
         limit: Duration,
     ) -> Option<SlotGuard> {
-        match self.request_by((account, Some(source)), 1) {
-            SlotRequest::Granted(place, _) => Some(place),
+        let alone = Slots { account, count: 1, is_for_good_password: false };
+        match self.request_by((account, Some(source)), alone, now).0 {
+            SlotRequest::Granted(place) => Some(place),
             SlotRequest::Queued(queued) => await_slot(queued, limit).await,
         }
     }
 
-    fn request_by(&self, key @ (account, source): SlotKey, count: u32) -> SlotRequest {
-        let shard = &self.0[(usize::from(account.octets()[0]) ^ source.map_or(0, |tag| tag.0 as usize)) % SHARDS];
-        let granted = |result| SlotRequest::Granted(SlotGuard { shard: Some(Arc::clone(shard)), key }, result);
-        let mut accounts = shard.lock();
-        let Some(busy) = accounts.iter_mut().find(|busy| busy.key == key) else {
-            accounts.push(BusyAccount { key, taken: 1, waiting: VecDeque::new() });
-            return granted(SlotResult::Alone);
-        };
-        if busy.first_waiting().is_none() && busy.taken < count {
-            busy.taken += 1;
-            return granted(SlotResult::AmongOthers);
+    fn request_by(&self, key: QueueKey, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
+        let shard = self.shard_of(key);
+        let mut locked = shard.lock();
+        let queue = locked.queue_or_new(key, now);
+        let rate = queue.rate(now);
+        if let Some(result) = queue.try_take(slots) {
+            return (SlotRequest::Granted(SlotGuard { shard: Some(Arc::clone(shard)), key, result }), rate);
         }
         let (sender, receiver) = oneshot::channel();
-        busy.waiting.push_back((count, sender));
-        SlotRequest::Queued(receiver)
+        queue.push(Waiter(sender), slots);
+        wake(shard, locked, key, Some(now));
+        (SlotRequest::Queued(receiver), rate)
+    }
+
+    fn shard_of(&self, key: QueueKey) -> &SharedShard {
+        // A table uses the lowest and the highest bits of the hash.
+        &self.0[(hash_of(key) >> 32) as usize % SHARDS]
     }
 }
 
@@ -88,42 +112,92 @@ pub async fn await_slot(queued: oneshot::Receiver<SlotGuard>, limit: Duration) -
     tokio::time::timeout(limit, queued).await.ok()?.ok()
 }
 
-impl BusyAccount {
-    /// Returns the count of the bind that has waited longest and not given up.
-    fn first_waiting(&mut self) -> Option<u32> {
-        while self.waiting.front()?.1.is_closed() {
-            self.waiting.pop_front();
+impl Shard {
+    fn queue(&mut self, key: QueueKey) -> Option<&mut Queue> {
+        self.queues.find_mut(hash_of(key), |(other, _)| *other == key).map(|(_, queue)| queue)
+    }
+
+    fn queue_or_new(&mut self, key: QueueKey, now: ProcessTick) -> &mut Queue {
+        let rehash = |(key, _): &(QueueKey, Queue)| hash_of(*key);
+        if self.queues.len() >= self.sweep_at {
+            self.queues.retain(|(_, queue)| !queue.is_idle(now));
+            self.sweep_at = MIN_QUEUES_TO_SWEEP.max(2 * self.queues.len());
+            self.queues.shrink_to(self.sweep_at, rehash);
         }
-        self.waiting.front().map(|(count, _)| *count)
+        let entry = self.queues.entry(hash_of(key), |(other, _)| *other == key, rehash);
+        &mut entry.or_insert_with(|| (key, Queue::default())).into_mut().1
+    }
+}
+
+impl SlotGuard {
+    #[must_use]
+    pub fn result(&self) -> SlotResult {
+        self.result
+    }
+
+    /// Gives the slot back after the directory has accepted the login.
+    pub fn succeeded(mut self, sent_at: ProcessTick, answered_at: ProcessTick) {
+        self.give_back(Some(Success { sent_at, answered_at, was_in_burst: self.result == SlotResult::Together }));
+    }
+
+    /// Notes that the directory has refused the login. The slot is kept until the other binds can know of that.
+    pub fn refused(&self, now: ProcessTick) {
+        if let Some(shard) = &self.shard
+            && let Some(queue) = shard.lock().queue(self.key)
+        {
+            queue.note_refusal(now);
+        }
+    }
+
+    fn give_back(&mut self, success: Option<Success>) {
+        let Some(shard) = self.shard.take() else { return };
+        let mut locked = shard.lock();
+        let Some(queue) = locked.queue(self.key) else { return };
+        queue.give_back();
+        if let Some(success) = success {
+            queue.note_success(success);
+        }
+        if queue.has_waiting() {
+            wake(&shard, locked, self.key, success.map(|success| success.answered_at));
+        }
     }
 }
 
 impl Drop for SlotGuard {
     fn drop(&mut self) {
-        let (Some(shard), key) = (self.shard.take(), self.key) else { return };
-        let mut given_back = 1;
-        while let Some(next) = give_back(&shard, key, given_back) {
-            // The lock is not held here: a guard that nobody receives is dropped.
-            let undelivered = next.send(Self { shard: Some(Arc::clone(&shard)), key }).err();
-            given_back = u32::from(undelivered.and_then(|mut guard| guard.shard.take()).is_some());
+        self.give_back(None);
+    }
+}
+
+/// Hands out the slots that are free. With `now`, it also starts a burst if one is due.
+fn wake<'s>(shard: &'s SharedShard, mut locked: MutexGuard<'s, Shard>, key: QueueKey, now: Option<ProcessTick>) {
+    loop {
+        let Some(queue) = locked.queue(key) else { return };
+        let (waiters, result) = match queue.next_in_order() {
+            Some(next) => (vec![next], SlotResult::AmongOthers),
+            None => match now.and_then(|now| queue.take_burst(now)) {
+                Some(burst) => (burst, SlotResult::Together),
+                None => return,
+            },
+        };
+        // A bind that gives up at this moment drops its guard, which needs the lock.
+        drop(locked);
+        let send = |Waiter(sender)| sender.send(SlotGuard { shard: Some(Arc::clone(shard)), key, result }).err();
+        // These slots are given back here and not by their guards, so that thousands of them cause no recursion.
+        let undelivered = waiters.into_iter().filter_map(send).filter_map(|mut guard| guard.shard.take()).count();
+        locked = shard.lock();
+        if let Some(queue) = locked.queue(key) {
+            (0..undelivered).for_each(|_| queue.give_back());
         }
     }
 }
 
-/// Frees so many slots, and takes one for the bind that it returns.
-fn give_back(shard: &Shard, key: SlotKey, slots: u32) -> Option<oneshot::Sender<SlotGuard>> {
-    let mut accounts = shard.lock();
-    let place = accounts.iter().position(|busy| busy.key == key)?;
-    let busy = &mut accounts[place];
-    busy.taken -= slots;
-    if busy.first_waiting().is_some_and(|count| busy.taken < count) {
-        busy.taken += 1;
-        return busy.waiting.pop_front().map(|(_, sender)| sender);
-    }
-    if busy.taken == 0 {
-        accounts.swap_remove(place);
-    }
-    None
+/// The key of a name is a keyed hash and that of an account is the directory's choice, so no client can aim at a shard.
+fn hash_of((account, source): QueueKey) -> u64 {
+    let bits = u128::from_le_bytes(account.octets());
+    let folded = (bits >> 64) as u64 ^ bits as u64 ^ source.map_or(0, |tag| u64::from(tag.0));
+    let mixed = u128::from(folded) * 0x9E37_79B9_7F4A_7C15;
+    (mixed >> 64) as u64 ^ mixed as u64
 }
 
 #[cfg(test)]
@@ -132,49 +206,85 @@ mod tests {
 
     use super::*;
 
-    fn request(slots: &LoginSlots, account: u8, count: u32) -> SlotRequest {
-        let mut id = [0; 16];
-        id[1] = account;
-        slots.request(Slots { account: RecordKey::Account(AccountId(id)), count })
+    const NOW: ProcessTick = ProcessTick(1_000_000);
+
+    fn account(number: u32) -> RecordKey {
+        RecordKey::Account(AccountId(u128::from(number).to_be_bytes()))
     }
 
-    fn granted(request: SlotRequest) -> (SlotGuard, SlotResult) {
-        let SlotRequest::Granted(guard, result) = request else { panic!("it waits") };
-        (guard, result)
+    fn request_at(slots: &LoginSlots, number: u32, count: u32, now: ProcessTick) -> SlotRequest {
+        slots.request(Slots { account: account(number), count, is_for_good_password: true }, now).0
     }
 
-    fn queued(request: SlotRequest) -> oneshot::Receiver<SlotGuard> {
-        let SlotRequest::Queued(receiver) = request else { panic!("it does not wait") };
+    fn granted(slots: &LoginSlots, account: u32, count: u32) -> SlotGuard {
+        let SlotRequest::Granted(guard) = request_at(slots, account, count, NOW) else { panic!("it waits") };
+        guard
+    }
+
+    fn queued(slots: &LoginSlots, account: u32, count: u32) -> oneshot::Receiver<SlotGuard> {
+        let SlotRequest::Queued(receiver) = request_at(slots, account, count, NOW) else { panic!("it does not wait") };
         receiver
     }
 
     #[test]
-    fn binds_get_their_slots_in_order_and_each_by_its_own_count() {
+    fn a_slot_passes_to_the_next_bind_of_its_account() {
         let slots = LoginSlots::default();
-        let [(first, alone), (second, among)] = [(); 2].map(|()| granted(request(&slots, 1, 3)));
-        assert_eq!((alone, among), (SlotResult::Alone, SlotResult::AmongOthers));
-        assert_eq!(granted(request(&slots, 2, 1)).1, SlotResult::Alone, "another account");
-        let [mut strict, mut third, mut fourth, mut fifth] =
-            [1, 3, 3, 3].map(|count| queued(request(&slots, 1, count)));
+        let first = granted(&slots, 1, 1);
+        assert_eq!(granted(&slots, 2, 1).result(), SlotResult::Alone, "another account");
+        let [mut second, mut third] = [(); 2].map(|()| queued(&slots, 1, 1));
         drop(first);
-        assert!(strict.try_recv().is_err() && third.try_recv().is_err());
-        drop(second);
-        let held = [&mut strict, &mut third, &mut fourth].map(|receiver| receiver.try_recv().unwrap());
-        assert!(fifth.try_recv().is_err());
-        drop(held);
-        drop(fifth.try_recv().unwrap());
-        assert!(slots.0.iter().all(|shard| shard.lock().is_empty()));
+        assert!(third.try_recv().is_err());
+        assert_eq!(second.try_recv().unwrap().result(), SlotResult::AmongOthers);
+        assert_eq!(third.try_recv().unwrap().result(), SlotResult::AmongOthers);
     }
 
     #[test]
-    fn binds_that_have_given_up_keep_no_slot_and_no_memory() {
+    fn a_slow_success_wakes_all_binds_unless_a_refusal_came_first() {
+        for (is_refused, woken) in [(false, 10), (true, 1)] {
+            let slots = LoginSlots::default();
+            let [first, second] = [(); 2].map(|()| granted(&slots, 1, 2));
+            let mut waiting = [(); 10].map(|()| queued(&slots, 1, 2));
+            if is_refused {
+                second.refused(NOW);
+            }
+            first.succeeded(ProcessTick(NOW.0 - 100), NOW);
+            let guards: Vec<_> = waiting.iter_mut().filter_map(|it| it.try_recv().ok()).collect();
+            assert_eq!(guards.len(), woken);
+            assert!(guards[1..].iter().all(|guard| guard.result() == SlotResult::Together));
+        }
+    }
+
+    #[test]
+    fn binds_that_arrive_just_after_the_first_login_of_a_slow_account_do_not_wait() {
         let slots = LoginSlots::default();
-        let (holder, _) = granted(request(&slots, 1, 1));
-        (0..100_000).for_each(|_| drop(queued(request(&slots, 1, 1))));
-        assert_eq!(slots.0[0].lock()[0].waiting.len(), 1);
-        let never_looks = queued(request(&slots, 1, 1));
+        slots.note_success(
+            account(1),
+            Success { sent_at: ProcessTick(NOW.0 - 400), answered_at: NOW, was_in_burst: false },
+        );
+        let _first = granted(&slots, 1, 1);
+        assert_eq!(queued(&slots, 1, 1).try_recv().unwrap().result(), SlotResult::Together);
+    }
+
+    #[test]
+    fn binds_that_have_given_up_keep_no_slot() {
+        let slots = LoginSlots::default();
+        let holder = granted(&slots, 1, 1);
+        (0..100_000).for_each(|_| drop(queued(&slots, 1, 1)));
+        let never_looks = queued(&slots, 1, 1);
         drop(holder);
         drop(never_looks);
-        assert_eq!(granted(request(&slots, 1, 1)).1, SlotResult::Alone);
+        assert_eq!(granted(&slots, 1, 1).result(), SlotResult::Alone);
+    }
+
+    #[test]
+    fn only_the_accounts_of_the_last_seconds_take_memory() {
+        let slots = LoginSlots::default();
+        for number in 0..100_000 {
+            let now = ProcessTick(NOW.0 + u64::from(number));
+            let SlotRequest::Granted(guard) = request_at(&slots, number, 1, now) else { panic!("it waits") };
+            guard.succeeded(now, now);
+        }
+        let queues: usize = slots.0.iter().map(|shard| shard.lock().queues.len()).sum();
+        assert!((1_000..5_000).contains(&queues), "{queues}");
     }
 }

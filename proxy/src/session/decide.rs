@@ -7,10 +7,10 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::AccountLock;
+use bindproxy_core::decision::login_queue::Success;
 use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, SLOT_WAIT, Settlement, SlotResult};
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Credential, DoubtfulFailure, Outcome, Verdict};
-use tokio::sync::oneshot;
 
 use super::Session;
 use super::forward_bind::Answer;
@@ -33,7 +33,7 @@ impl Session {
     pub(super) async fn decide(&mut self, bind: &Bind, mut attempt: Attempt, mut step: Step) {
         let Some(simple) = bind.parsed().as_ref().and_then(SimpleBind::of) else { return };
         let (mut lock, mut slot, mut answer, mut unanswered) = (None, None, None::<Answer>, None);
-        let (mut doubtful, mut has_read) = (None, false);
+        let (mut doubtful, mut has_read, mut sent_at) = (None, false, attempt.step_began);
         loop {
             let counts_apart = |_: &_| self.worker.with_settings(|settings| settings.targets.counts_apart());
             self.counted_at = attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
@@ -48,12 +48,15 @@ impl Session {
                 }
                 Step::TakeSlot(slots) => {
                     drop(slot);
-                    let result;
-                    (slot, result) = match self.worker.shared.gate.login_slots.request(slots) {
-                        SlotRequest::Granted(guard, result) => (Some(guard), result),
-                        SlotRequest::Queued(queued) => Box::pin(self.await_slot(queued)).await,
+                    let (request, rate) = self.worker.shared.gate.login_slots.request(slots, attempt.step_began);
+                    slot = match request {
+                        SlotRequest::Granted(guard) => Some(guard),
+                        SlotRequest::Queued(queued) => {
+                            self.prepare_to_wait();
+                            Box::pin(await_slot(queued, SLOT_WAIT)).await
+                        }
                     };
-                    Happened::Slot(result)
+                    Happened::Slot(slot.as_ref().map_or(SlotResult::Missed, SlotGuard::result), rate)
                 }
                 Step::Read { after, is_needed } => {
                     if let Some(answer) = &mut answer {
@@ -72,11 +75,30 @@ impl Session {
                         self.note_unprotected(bind, reason);
                     }
                     let sent = self.ask_directory(bind).await.map_err(|error| unanswered = Some(error));
-                    answer = sent.ok();
+                    (answer, sent_at) = (sent.ok(), attempt.step_began);
+                    if let Some(slot) =
+                        slot.as_ref().filter(|_| answer.as_ref().is_some_and(|it| it.refused_at.is_some()))
+                    {
+                        slot.refused(self.worker.now());
+                    }
                     Happened::Answered(answer.as_mut().map_or(Outcome::Fault, Answer::take_outcome))
                 }
                 Step::PassAnswer(settlement) => {
-                    drop((lock, slot));
+                    drop(lock);
+                    let answered_at = attempt.step_began;
+                    match (matches!(settlement.answer, Some((code::SUCCESS, _))), slot) {
+                        (true, Some(slot)) => slot.succeeded(sent_at, answered_at),
+                        (true, None) => {
+                            if let Some(account) = attempt.flow.limited_account() {
+                                let success = Success { sent_at, answered_at, was_in_burst: false };
+                                self.worker.shared.gate.login_slots.note_success(account, success);
+                            }
+                        }
+                        (false, slot) => drop(slot),
+                    }
+                    if let Some(reason) = settlement.unprotected {
+                        self.note_unprotected(bind, reason);
+                    }
                     self.note_spray_evidence(&simple, credential.name, attempt.flow.spray_evidence());
                     self.count_failure(bind, credential, &settlement);
                     if let Some(sample) = settlement.clock_sample {
@@ -136,13 +158,6 @@ impl Session {
         Happened::Locked(locking.await)
     }
 
-    async fn await_slot(&mut self, queued: oneshot::Receiver<SlotGuard>) -> (Option<SlotGuard>, SlotResult) {
-        self.prepare_to_wait();
-        await_slot(queued, SLOT_WAIT)
-            .await
-            .map_or((None, SlotResult::Missed), |guard| (Some(guard), SlotResult::AmongOthers))
-    }
-
     /// Tells the health of a server about a password that it has refused.
     fn note_refusal(
         &self,
@@ -171,8 +186,7 @@ impl Session {
         metrics.lockout_safe(false);
         tracing::warn!(
             name = %self.logged_name(bind),
-            "an account logs in faster than the directory answers, so a change of its password could lock it; exempt it \
-             from the lockout policy"
+            "an account logs in so often that a change of its password could lock it; exempt it from the lockout policy"
         );
     }
 

@@ -110,8 +110,10 @@ pub async fn run(
                 told.insert(target.name.clone(), news);
             }
         }
-        // A login may have missed its slot while a later server was surveyed.
-        metrics.lockout_safe(all_safe && !has_too_many_logins(&targets));
+        // An account may have had too many logins while a later server was surveyed.
+        let too_many_logins_for = targets.reader.as_ref().and_then(|reader| reader.too_many_logins_shown_for());
+        metrics.lockout_safe(all_safe && too_many_logins_for.is_none());
+        let interval = too_many_logins_for.map_or(interval, |left| interval.min(left));
         let lockouts: Option<Vec<Lockout>> = lockouts.into_iter().collect();
         tell(lockouts.and_then(|lockouts| lockouts.into_iter().reduce(Lockout::strictest)));
         told.retain(|name, _| targets.iter().any(|target| target.name == *name));

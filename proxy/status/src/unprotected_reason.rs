@@ -15,7 +15,7 @@ pub enum UnprotectedReason {
     HiddenChange,
     #[error("the directory also takes the accounts of other domains, which cannot be read here")]
     OtherDomains,
-    #[error("an account logs in faster than the directory answers, so a change of its password could lock it")]
+    #[error("an account logs in so often that a change of its password could lock it")]
     TooManyLogins,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]

@@ -181,7 +181,8 @@ impl Play {
         Said {
             safe: said_safe_before || counter.has_locked && proxies.say_safe(),
             last_attempt: counter.has_locked && proxies.unprotected("last_attempt") > 0.0,
-            too_many_logins: counter.has_locked && (proxies.name_too_little_room() || proxies.missed_slots() > 0.0),
+            too_little_room: counter.has_locked && proxies.name_too_little_room(),
+            too_many_logins: counter.has_locked && proxies.too_many_logins() > 0.0 && !proxies.say_safe(),
         }
     }
 

@@ -59,8 +59,8 @@ impl Proxies {
         self.members.iter().any(|it| it.get("/api/v1/status").is_some_and(|(_, body)| body.contains("login in flight")))
     }
 
-    /// Returns how many logins were sent because they had waited too long for their turn.
-    pub(crate) fn missed_slots(&self) -> f64 {
+    /// Returns how many logins were reported because more were in flight than their account has room for.
+    pub(crate) fn too_many_logins(&self) -> f64 {
         self.unprotected("too_many_logins")
     }
 

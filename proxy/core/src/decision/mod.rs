@@ -1,7 +1,7 @@
 //! Decides whether a bind may go to a directory, and what its answer says about the name and the account.
 //!
 //! [`flow`] takes a bind through its steps, and [`step`] is its interface. [`judge`] has the rules: what kind of password it
-//! is, and whether that kind is sent.
+//! is, and whether that kind is sent. [`login_queue`] limits the logins of one account that are in flight.
 
 pub mod account_lock;
 mod accounts;
@@ -10,6 +10,7 @@ pub mod ask_owner;
 mod exhaustive;
 pub mod flow;
 pub mod judge;
+pub mod login_queue;
 pub mod step;
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use bindproxy_config::SoftLockout;
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::ask_owner::Permit;
+use super::login_queue::LoginRate;
 use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
 use crate::account::{AccountId, ClockSample};
@@ -18,7 +19,8 @@ use crate::store::{
 };
 use crate::time::Tick;
 
-/// The longest that a login waits for a slot. A busy service must not stand still because its directory is slow.
+/// The longest that a login waits for a slot while no other one succeeds. A service must not stand still because some of its
+/// logins hang at one server.
 pub const SLOT_WAIT: Duration = Duration::from_secs(1);
 
 /// A member at one moment, with the bind that it serves. The flow keeps nothing of it, so no password leaves the driver.
@@ -133,6 +135,8 @@ pub struct Slots {
     pub account: RecordKey,
     /// A slot is free while fewer than so many binds of the account have one, and none has waited longer.
     pub count: u32,
+    /// Only such a bind may be sent in a burst.
+    pub is_for_good_password: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -140,6 +144,8 @@ pub enum SlotResult {
     /// No other bind of the account had a slot.
     Alone,
     AmongOthers,
+    /// It is sent beyond the limit, in a burst with all others that were waiting when a login succeeded.
+    Together,
     /// None became free in time.
     Missed,
 }
@@ -153,7 +159,7 @@ pub enum Happened {
     Locked(Result<(), FlowError>),
     /// The lock was free, and the bind still has the connection of its last read.
     LockedAtOnce,
-    Slot(SlotResult),
+    Slot(SlotResult, LoginRate),
     /// `None` if there is no connection to a directory.
     Read(Option<Read>),
     Answered(Outcome),
@@ -196,11 +202,20 @@ pub struct Settlement {
     pub has_locked: bool,
     /// The time that the directory has written for the failure, if the reads around it came from one server.
     pub clock_sample: Option<ClockSample>,
+    /// Set if only the answer has shown that the bind put its account at risk.
+    pub unprotected: Option<UnprotectedAttempt>,
 }
 
 impl Settlement {
     pub(super) fn unanswered(would_be_refused: Option<bool>) -> Self {
-        Self { answer: None, retention: Retention::Nothing, would_be_refused, has_locked: false, clock_sample: None }
+        Self {
+            answer: None,
+            retention: Retention::Nothing,
+            would_be_refused,
+            has_locked: false,
+            clock_sample: None,
+            unprotected: None,
+        }
     }
 }
 

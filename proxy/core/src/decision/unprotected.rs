@@ -14,7 +14,7 @@ pub enum UnprotectedAttempt {
     HiddenLock,
     HiddenChange,
     UnknownPolicy,
-    /// A login got no slot in time.
+    /// More logins of the account are in flight than its threshold has room for.
     TooManyLogins,
     /// One failure may lock the account: the password is good but could have been changed unnoticed, or the counter is
     /// low only by a clock that nothing has confirmed.

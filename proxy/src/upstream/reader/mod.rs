@@ -69,7 +69,7 @@ pub struct Reader {
     to_recheck: Arc<AccountsToRecheck>,
     /// By name of the server, for those that do not tell their time. A reload keeps them.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
-    /// When a login last got no slot.
+    /// When an account last had too many logins in flight.
     too_many_logins_at: Mutex<Option<ProcessTick>>,
     /// One survey at a time.
     surveying: Semaphore,
@@ -232,7 +232,7 @@ impl Reader {
         Ok(Arc::clone(connection.controller.insert(name)))
     }
 
-    /// Notes that a login got no slot. Returns true if that is news.
+    /// Notes that an account has too many logins in flight. Returns true if that is news.
     pub fn note_too_many_logins(&self) -> bool {
         let is_news = !self.has_too_many_logins();
         *self.too_many_logins_at.lock() = Some(self.clock.now());
@@ -241,7 +241,14 @@ impl Reader {
 
     #[must_use]
     pub fn has_too_many_logins(&self) -> bool {
-        self.too_many_logins_at.lock().is_some_and(|at| self.clock.now().since(at) < TOO_MANY_LOGINS_SHOW_FOR)
+        self.too_many_logins_shown_for().is_some()
+    }
+
+    /// Returns for how much longer the last report of too many logins holds.
+    #[must_use]
+    pub fn too_many_logins_shown_for(&self) -> Option<Duration> {
+        let reported_at = (*self.too_many_logins_at.lock())?;
+        Some(self.clock.now().until(reported_at.after(TOO_MANY_LOGINS_SHOW_FOR))).filter(|left| !left.is_zero())
     }
 
     pub(super) fn deadline(&self, limit: Duration) -> ProcessTick {

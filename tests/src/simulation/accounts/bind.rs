@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy::config::SoftLockout;
-use bindproxy::gate::SlotRequest;
+use bindproxy::gate::{SlotGuard, SlotRequest};
 use bindproxy_core::account::Lock;
 use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
 use bindproxy_core::decision::ask_owner::Permit;
@@ -11,7 +11,7 @@ use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{Driver, Happened, Output, Protection, RefusalReason, Request, SlotResult, Step};
 use bindproxy_core::decision::{Accounts, Found, Read};
 use bindproxy_core::store::{BindCache, Credential, Outcome, Release, StoreEffect};
-use bindproxy_core::time::Tick;
+use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::super::directory::{Check, Directory, Kind};
@@ -121,12 +121,12 @@ impl World {
                 }
                 Step::TakeSlot(slots) => {
                     _slot = None;
-                    let result;
-                    (_slot, result) = match self.members[member].login_slots.request(slots) {
-                        SlotRequest::Granted(guard, result) => (Some(guard), result),
-                        SlotRequest::Queued(queued) => (queued.await.ok(), SlotResult::AmongOthers),
+                    let (request, rate) = self.members[member].login_slots.request(slots, ProcessTick(self.now().0));
+                    _slot = match request {
+                        SlotRequest::Granted(guard) => Some(guard),
+                        SlotRequest::Queued(queued) => queued.await.ok(),
                     };
-                    Happened::Slot(result)
+                    Happened::Slot(_slot.as_ref().map_or(SlotResult::Missed, SlotGuard::result), rate)
                 }
                 Step::Read { after, is_needed: _ } => {
                     self.time.sleep(after).await;

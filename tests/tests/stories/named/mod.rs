@@ -1,9 +1,11 @@
 //! Stories that once ended badly. The directory's counter and what reached the directory are the oracle.
 
 mod budget;
+mod busy;
 mod changes;
 mod counters;
 mod flood;
+mod load;
 mod old_password;
 mod one_record;
 mod openldap;

@@ -1,69 +1,26 @@
 //! The password of an account is changed, or expires, while many log in with it.
 
-use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread::{self, sleep};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::sleep;
 use std::time::Duration;
 
-use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::front;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
+use super::load::{SlowLogins, under_load};
 use super::{OWNER, fixture};
 use crate::directory::{Directory, READER_PASSWORD, openldap};
 use crate::fixture::{FIRST_PASSWORD, Place};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
-/// Lets the logins of one account take time, as a strong hash or a long line does.
-struct SlowLogins {
-    user: &'static str,
-    time: Duration,
-}
-
-impl Script for SlowLogins {
-    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        if request.login().is_some_and(|(name, _)| name.contains(self.user)) {
-            sleep(self.time);
-        }
-        Ok(server.pass(request)?.octets())
-    }
-}
-
-fn slow_front(slapd: &Slapd, user: &'static str, milliseconds: u64) -> Front {
-    Front::before(slapd.endpoint(), Arc::new(SlowLogins { user, time: Duration::from_millis(milliseconds) }))
-}
-
-/// Runs `story` while each client calls `work` with its number again and again. Its argument waits for so many more calls.
-fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&dyn Fn(usize)) + Send) {
-    let (calls, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
-    let more = |count| {
-        let before = calls.load(Ordering::Relaxed);
-        wait::until_true("more logins", PATIENCE * 3, || calls.load(Ordering::Relaxed) >= before + count);
-    };
-    thread::scope(|scope| {
-        for client in 0..clients {
-            let (work, calls, is_over) = (&work, &calls, &is_over);
-            scope.spawn(move || {
-                while !is_over.load(Ordering::Relaxed) {
-                    work(client);
-                    calls.fetch_add(1, Ordering::Relaxed);
-                }
-            });
-        }
-        let told = scope.spawn(|| story(&more)).join();
-        is_over.store(true, Ordering::Relaxed);
-        told.unwrap();
-    });
-}
-
 fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
     let Some(slapd) = &openldap::start(Settings::default()) else { return };
     let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
     Directory::add_user(slapd, &mut slapd.admin(), user, "password-0", Some(setup.policy));
-    let (dn, front) = (Slapd::dn(user), slow_front(slapd, user, 3));
+    let (dn, (front, logins)) = (Slapd::dn(user), SlowLogins::before(slapd, "tated", 3));
     let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
     wait::until_true("the survey", PATIENCE, || proxies.say_safe());
     let name = |client: usize| if client.is_multiple_of(names) { dn.clone() } else { dn.replacen('r', "\\72", 1) };
@@ -75,10 +32,17 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
             assert_eq!(slapd.admin().ask(&slapd.new_password(&dn, None, &new)).code(), 0);
             more(150);
         });
-        if !proxies.say_safe() {
-            return assert!(proxies.missed_slots() > 0.0, "only on a machine that is too slow for turns");
+        let failures = slapd.failures(&dn);
+        if failures > 3 {
+            // On an overloaded machine a login takes so long that the queue is sent as a burst, and the change may meet that.
+            assert!(logins.peak() > 3, "{failures} failures in round {round}, without a burst");
+            assert!(proxies.too_many_logins() > 0.0 && !proxies.say_safe(), "{failures} failures, and no report");
+            slapd.unlock(&dn);
+            proxies.flush(0, &dn);
+        } else {
+            assert!(failures > 0, "the former password was not sent in round {round}");
+            assert!(logins.peak() > 3 || (proxies.too_many_logins() == 0.0 && proxies.say_safe()), "a needless report");
         }
-        assert!((1..=3).contains(&slapd.failures(&dn)), "{} failures in round {round}", slapd.failures(&dn));
         assert_eq!(login(&proxies.member(0).endpoint(), &dn, &new), 0);
         // OpenLDAP shows two changes within a second as one.
         sleep(Duration::from_millis(1_100));
@@ -114,26 +78,15 @@ fn a_service_account_whose_password_expires_under_load_is_left_open() {
         more(200);
     });
     assert!(expired.into_inner() > 0);
-    if account.proxies.missed_slots() > 0.0 {
-        return assert!(!account.proxies.say_safe(), "only on a machine that is too slow for turns");
+    // On an overloaded machine the expiry may meet a burst, which the proxy must report if it leaves the account locked.
+    let is_open = || !account.counter().has_locked;
+    let is_reported = || account.proxies.too_many_logins() > 0.0 && !account.proxies.say_safe();
+    wait::until_true("the last login to clear the counter", PATIENCE, || is_open() || is_reported());
+    if !is_open() {
+        return;
     }
-    wait::until_true("the last login to clear the counter", PATIENCE, || !account.counter().has_locked);
     assert_eq!(account.reset(Place::Elsewhere, "renewed"), 0);
     assert_eq!(account.login(OWNER, "renewed"), 0);
-}
-
-#[test]
-fn logins_that_would_wait_too_long_are_sent_and_the_proxy_says_so() {
-    let Some(slapd) = &openldap::start(Settings::default()) else { return };
-    let setup = Setup::under(Policy::for_good(5));
-    Directory::add_user(slapd, &mut slapd.admin(), "overloaded", "right", Some(setup.policy));
-    let (dn, front) = (Slapd::dn("overloaded"), slow_front(slapd, "overloaded", 400));
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
-    wait::until_true("the survey", PATIENCE, || proxies.say_safe());
-    under_load(20, |_| assert_eq!(login(&proxies.member(0).endpoint(), &dn, "right"), 0), |more| more(20));
-    assert!(proxies.missed_slots() > 0.0 && !proxies.say_safe());
-    let log = proxies.member(0).log();
-    assert_eq!(log.lines().filter(|line| line.contains("exempt it")).count(), 1, "{log}");
 }
 
 #[test]

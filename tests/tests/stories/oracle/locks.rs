@@ -9,7 +9,7 @@ use crate::setup::Rights;
 pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     let setup = &history.setup;
     let newest = history.failures.last().expect("a failure before the lock");
-    if newest.has_raced && setup.reserve.is_some() && said.too_many_logins {
+    if newest.has_raced && setup.reserve.is_some() && excuses_logins_in_flight(history, said) {
         return Ok(());
     }
     // A good password always passes, and a hidden change leaves it good.
@@ -36,6 +36,14 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
         return Err("the account is locked, and bindproxy_lockout_safe was 1".to_owned());
     }
     Ok(())
+}
+
+/// Returns true if one of the manual's two causes holds for a lock by the logins in flight, and the proxies have named it.
+pub(super) fn excuses_logins_in_flight(history: &History, said: Said) -> bool {
+    let room = history.setup.policy.threshold.saturating_sub(2) as usize;
+    let newest = history.failures.last().expect("a failure before the lock");
+    let sent_together = history.failures.iter().rev().take_while(|failure| failure.password == newest.password).count();
+    (said.too_little_room && history.setup.members > room) || (said.too_many_logins && sent_together > room)
 }
 
 /// Returns the last failure that left the account open. Of logins that were sent together, some may have met the lock.

@@ -24,7 +24,9 @@ pub(crate) struct Batch {
 pub(crate) struct Said {
     /// Whether `bindproxy_lockout_safe` was 1 when the proxies knew the account, or after a lock.
     pub(crate) safe: bool,
-    /// Whether `status` or a metric says that the logins in flight can lock an account.
+    /// Whether `status` says that there are too many members for the threshold.
+    pub(crate) too_little_room: bool,
+    /// Whether the metrics say that too many logins were in flight.
     pub(crate) too_many_logins: bool,
     /// Whether a metric says that a good password was sent whose failure could lock.
     pub(crate) last_attempt: bool,
@@ -39,7 +41,7 @@ pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), 
     }
     forwarded.into_iter().for_each(|asked| history.note_forwarded(asked, &logins));
     if counter.has_locked && history.locked.is_none() {
-        if !said.too_many_logins {
+        if !locks::excuses_logins_in_flight(history, said) {
             return Err("A: the logins in flight have locked the account".to_owned());
         }
         history.note_lock(read.ended);

@@ -14,6 +14,7 @@ use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
 use crate::decision::judge::{AccountView, Outlook};
+use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{Driver, Happened, Output, Protection, Request, SlotResult, Step};
 use crate::store::record::RecordKey;
 use crate::store::{
@@ -254,7 +255,7 @@ impl ModelSite {
             Step::TakeSlot(_) => {
                 bind.has_slot = true;
                 let is_alone = self.slots_taken(bind.login.member) == 0;
-                Happened::Slot(if is_alone { SlotResult::Alone } else { SlotResult::AmongOthers })
+                Happened::Slot(if is_alone { SlotResult::Alone } else { SlotResult::AmongOthers }, LoginRate::Quiet)
             }
             Step::Read { after, is_needed: _ } => {
                 self.wait(after);

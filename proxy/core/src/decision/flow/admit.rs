@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use bindproxy_config::UnresolvedNames;
 
-use super::turns::ALONE;
-use super::{Flow, Forwarded, Stage, Transition};
+use super::turns::Share;
+use super::{Company, Flow, Forwarded, Stage, Transition};
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Found, Read};
 use crate::decision::judge::{Guard, PasswordClass, Ruling, classify, rule};
+use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{Driver, FlowError, RefusalReason, SlotResult, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::PasswordTags;
@@ -51,7 +52,7 @@ impl<D: Driver> Transition<'_, D> {
             if !self.flow.admission.is_good {
                 return self.fail(error);
             }
-            self.flow.admission.is_out_of_turn = true;
+            self.flow.admission.company = Company::Unknown;
         }
         self.judge_again()
     }
@@ -68,7 +69,7 @@ impl<D: Driver> Transition<'_, D> {
     }
 
     /// The binds that had the slots may have found the password wrong.
-    pub(super) fn slot_taken(&mut self, result: SlotResult) -> Step<D::Ticket> {
+    pub(super) fn slot_taken(&mut self, result: SlotResult, rate: LoginRate) -> Step<D::Ticket> {
         if result != SlotResult::Alone
             && let Some(refusal) = self.refuse_if_failed_meanwhile()
         {
@@ -77,8 +78,16 @@ impl<D: Driver> Transition<'_, D> {
         if let Some(lease) = &mut self.flow.lease {
             lease.begin_again(self.now);
         }
-        self.flow.admission.is_out_of_turn |= result == SlotResult::Missed;
-        if result == SlotResult::AmongOthers && self.accounts.takes_policy_read(&self.flow.credential.name, self.now) {
+        let admission = &mut self.flow.admission;
+        admission.rate = rate;
+        admission.company = match result {
+            SlotResult::Alone | SlotResult::AmongOthers => Company::Limited,
+            SlotResult::Together | SlotResult::Missed if admission.is_good => Company::Burst,
+            SlotResult::Together | SlotResult::Missed => Company::Unknown,
+        };
+        // The usual login reads nothing, so this member may not know the threshold, or that the account is exempt by now.
+        let needs_policy = result != SlotResult::Alone || rate == LoginRate::Busy;
+        if needs_policy && self.accounts.takes_policy_read(&self.flow.credential.name, self.now) {
             return self.read_before();
         }
         self.judge_again()
@@ -119,7 +128,7 @@ impl<D: Driver> Transition<'_, D> {
         if is_trusted && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        if is_good && let Some(step) = self.take_slot(record_key, ALONE) {
+        if is_good && let Some(step) = self.take_slot(record_key, Share::Alone) {
             return step;
         }
         self.read_before()
@@ -139,9 +148,8 @@ impl<D: Driver> Transition<'_, D> {
     /// Sends a password without a read. If all logins in flight fail, the next password still has its attempt.
     fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
         self.flow.admission.is_good = true;
-        let driver = self.driver;
         if self.flow.admission.slots.is_none()
-            && let Some(step) = self.take_slot(record_key, |threshold| threshold.saturating_sub(2) / driver.members())
+            && let Some(step) = self.take_slot(record_key, Share::Equal)
         {
             return step;
         }
@@ -179,7 +187,7 @@ impl<D: Driver> Transition<'_, D> {
             return step;
         }
         if self.flow.admission.is_good || self.flow.protection.is_shadow {
-            let is_last = !self.flow.admission.is_out_of_turn && self.may_lock_beside(&record, &read, 0);
+            let is_last = self.flow.admission.company != Company::Unknown && self.may_lock_beside(&record, &read, 0);
             return self.send(self.forwarded(Some(read)), is_last.then_some(UnprotectedAttempt::LastAttempt));
         }
         if self.refuses_name(&read) {

@@ -5,12 +5,13 @@ use std::time::Duration;
 use bindproxy_codec::code;
 
 use super::events::Answered;
-use super::{Forwarded, Transition};
+use super::{Company, Forwarded, Transition};
 use crate::account::decide::{Refused, Retention, WasRight};
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
 use crate::decision::ask_owner::RETRY_PAUSE;
 use crate::decision::step::{Driver, FlowError, Settlement, Step};
+use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::sprays::SprayEvidence;
 use crate::store::{Outcome, Verdict, VerdictClass};
 
@@ -66,12 +67,17 @@ impl<D: Driver> Transition<'_, D> {
             self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(sent, class));
         }
         self.out.add(settled);
+        let admission = &self.flow.admission;
+        let has_failed_in_burst = admission.company == Company::Burst
+            && code == Some(code::INVALID_CREDENTIALS)
+            && !admission.is_one_of_too_many();
         Step::PassAnswer(*self.out.settlement.insert(Settlement {
             answer: code.zip(class),
             retention,
             would_be_refused: self.flow.would_be_refused,
             has_locked: sent.has_locked(after),
             clock_sample: refused.and_then(|it| Some(ClockSample { written: it.failed_at()?, elapsed: it.elapsed })),
+            unprotected: has_failed_in_burst.then_some(UnprotectedAttempt::TooManyLogins),
         }))
     }
 

@@ -23,9 +23,10 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use self::turns::LOGIN_ENDS;
+pub use self::turns::{LOGIN_ENDS, room_for_logins};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
+use super::login_queue::LoginRate;
 use super::step::{Driver, FlowError, Happened, Output, Protection, RefusalReason, Settlement, Slots, Step};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
@@ -64,12 +65,37 @@ struct Admission {
     lock: Option<AccountLock>,
     locks_taken: u32,
     slots: Option<Slots>,
-    /// True if the bind has given up waiting for the others of its account.
-    is_out_of_turn: bool,
+    company: Company,
+    rate: LoginRate,
+    /// True if one login in flight at each member would be too many for the account's threshold.
+    has_too_many_members: bool,
     has_waited_for_logins: bool,
     /// The version that no later change can share, because the bind has waited for that where it must, and the time of
     /// the write that it has waited out.
     settled: Option<(PasswordVersion, DirectoryTime)>,
+}
+
+/// How many other binds of its account a bind may meet at the directory.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+enum Company {
+    /// So few that the account stays open if they all fail.
+    #[default]
+    Limited,
+    /// Any number, but all with a good password.
+    Burst,
+    /// Any number, because it has given up waiting for them.
+    Unknown,
+}
+
+impl Admission {
+    /// Returns true if the bind is reported as one of too many logins whatever its answer will be.
+    ///
+    /// A browser's burst is in danger for a moment, and an alert for each page would be noise. A service account that logs
+    /// in all day is in danger whenever somebody changes its password, and its administrator must know that beforehand.
+    fn is_one_of_too_many(&self) -> bool {
+        let exceeds_limit = self.company == Company::Burst || self.has_too_many_members;
+        self.company == Company::Unknown || (exceeds_limit && self.is_good && self.rate == LoginRate::Busy)
+    }
 }
 
 #[cfg_attr(test, derive(Clone))]
@@ -147,7 +173,7 @@ impl Flow {
             (Stage::AskingOwner, Happened::OwnerAnswered(permit)) => bind.owner_answered(permit),
             (Stage::Locking(_), Happened::Locked(result)) => bind.locked(result),
             (Stage::Locking(read), Happened::LockedAtOnce) => bind.locked_at_once(read),
-            (Stage::TakingSlot, Happened::Slot(result)) => bind.slot_taken(result),
+            (Stage::TakingSlot, Happened::Slot(result, rate)) => bind.slot_taken(result, rate),
             (Stage::ReadingBefore, Happened::Read(Some(read))) => bind.judge_read(read),
             (Stage::Sent(sent), Happened::Answered(Outcome::Verdict { verdict, upstream }))
                 if bind.needs_read(&sent, &verdict) =>
@@ -201,6 +227,14 @@ impl Flow {
         self.protection.enforced_soft_lockout().and(self.account())
     }
 
+    /// Returns the account whose waiting logins may go on after this one's success.
+    #[must_use]
+    pub fn limited_account(&self) -> Option<RecordKey> {
+        let Admission { slots, record_key, .. } = &self.admission;
+        self.protection.enforced_soft_lockout()?;
+        slots.map(|slots| slots.account).or(record_key.map(|(record_key, _)| record_key))
+    }
+
     fn account(&self) -> Option<AccountId> {
         self.admission.record_key?.0.account()
     }
@@ -236,8 +270,8 @@ impl<D: Driver> Transition<'_, D> {
 
     fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {
         self.flow.stage = Stage::Sent(sent);
-        let out_of_turn = self.flow.admission.is_out_of_turn.then_some(UnprotectedAttempt::TooManyLogins);
-        Step::Send { unprotected: unprotected.or(out_of_turn).filter(|_| self.has_soft_lockout()) }
+        let too_many = self.flow.admission.is_one_of_too_many().then_some(UnprotectedAttempt::TooManyLogins);
+        Step::Send { unprotected: unprotected.or(too_many).filter(|_| self.has_soft_lockout()) }
     }
 
     /// Returns true if the hashing key has changed since the bind began.

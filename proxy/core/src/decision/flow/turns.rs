@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Stage, Transition};
+use super::{Company, Stage, Transition};
 use crate::account::PasswordChange;
 use crate::account::decide::SETTLING;
 use crate::decision::account_lock::AccountLock;
@@ -15,8 +15,14 @@ use crate::store::record::{Record, RecordKey};
 const MAX_LOCKS: u32 = 4;
 /// The time in which a login that was sent without a lock has failed, and all members know.
 pub const LOGIN_ENDS: Duration = Duration::from_millis(250);
-/// The share of a bind that waits until no other one is in flight.
-pub(super) const ALONE: fn(u32) -> u32 = |_| 1;
+
+/// How many of an account's logins may be in flight at this member.
+#[derive(Clone, Copy)]
+pub(super) enum Share {
+    Alone,
+    /// The member's part of [`room_for_logins`].
+    Equal,
+}
 
 impl<D: Driver> Transition<'_, D> {
     /// Returns what the bind has to wait for, so that the read still holds when it is sent.
@@ -41,14 +47,14 @@ impl<D: Driver> Transition<'_, D> {
             return Some(self.wait_for(lock, Duration::ZERO));
         }
         if is_good {
-            return self.take_slot(record_key, ALONE);
+            return self.take_slot(record_key, Share::Alone);
         }
         let after = self.pause_for_change(read).max(self.pause_for_logins(record, password));
         if let Some(lock) = self.flow.admission.lock.filter(|_| !after.is_zero()) {
             return Some(self.wait_for(lock, after));
         }
         // The slots tell when the logins from before a change have ended at this member.
-        record.changed_since_login().and_then(|_| self.take_slot(record_key, ALONE))
+        record.changed_since_login().and_then(|_| self.take_slot(record_key, Share::Alone))
     }
 
     /// A second change within the second of the last one would not show, and leave a password good whose failure can lock.
@@ -112,6 +118,9 @@ impl<D: Driver> Transition<'_, D> {
 
     pub(super) fn wait_for(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
         (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
+        if self.flow.admission.company == Company::Burst {
+            self.flow.admission.company = Company::Limited;
+        }
         self.flow.admission.locks_taken += 1;
         if self.flow.admission.locks_taken > MAX_LOCKS {
             return self.fail(FlowError::FailuresUnknown);
@@ -120,17 +129,35 @@ impl<D: Driver> Transition<'_, D> {
         Step::Lock { lock, after }
     }
 
-    /// Returns the step if the bind lacks a slot. `share` gets the threshold; until that is read, there is one slot.
-    pub(super) fn take_slot(&mut self, account: RecordKey, share: impl FnOnce(u32) -> u32) -> Option<Step<D::Ticket>> {
-        if !self.has_soft_lockout() || self.flow.admission.is_out_of_turn {
+    /// Returns the step if the bind lacks a slot.
+    pub(super) fn take_slot(&mut self, account: RecordKey, share: Share) -> Option<Step<D::Ticket>> {
+        if !self.has_soft_lockout() || self.flow.admission.company != Company::Limited {
             return None;
         }
-        let last_read = self.accounts.last_read(&self.flow.credential.name);
-        let count = last_read.map_or(1, |read| read.threshold.map_or(u32::MAX, share).max(1));
-        if self.flow.admission.slots.is_some_and(|held| held.count <= count) {
+        let (admission, members) = (&mut self.flow.admission, self.driver.members());
+        let count = match self.accounts.last_read(&self.flow.credential.name).map(|read| read.threshold) {
+            // Until the policy is read, the account may have the lowest threshold.
+            None => 1,
+            Some(None) => u32::MAX,
+            Some(Some(threshold)) => {
+                admission.has_too_many_members = members > room_for_logins(threshold);
+                match share {
+                    Share::Alone => 1,
+                    Share::Equal => (room_for_logins(threshold) / members).max(1),
+                }
+            }
+        };
+        if admission.slots.is_some_and(|held| held.count <= count) {
             return None;
         }
         self.flow.stage = Stage::TakingSlot;
-        Some(Step::TakeSlot(*self.flow.admission.slots.insert(Slots { account, count })))
+        Some(Step::TakeSlot(*admission.slots.insert(Slots { account, count, is_for_good_password: admission.is_good })))
     }
+}
+
+/// Returns how many logins of one account all members together may have in flight. If a change of the password fails them
+/// all, the account stays open, and the new password still has an attempt whose failure does not lock.
+#[must_use]
+pub fn room_for_logins(threshold: u32) -> u32 {
+    threshold.saturating_sub(2)
 }

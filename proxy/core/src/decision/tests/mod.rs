@@ -1,6 +1,7 @@
 //! The rules, one by one, through the flow and at a directory that does as it is told.
 
 mod budget;
+mod bursts;
 mod owner;
 mod parallel;
 mod site;

@@ -8,6 +8,7 @@ use crate::account::PasswordChange;
 use crate::decision::Found;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
+use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{FlowError, Happened, Output, Protection, RefusalReason, SlotResult, Step};
 use crate::store::record::Validity;
 use crate::store::{
@@ -43,7 +44,7 @@ impl Bind {
         for _ in 0..20 {
             let happened = match self.step {
                 Step::Lock { .. } => Happened::Locked(Ok(())),
-                Step::TakeSlot(_) => Happened::Slot(SlotResult::Alone),
+                Step::TakeSlot(_) => Happened::Slot(SlotResult::Alone, LoginRate::Quiet),
                 Step::Read { .. } => Happened::Read(Some(site.read())),
                 _ => break,
             };
@@ -99,7 +100,9 @@ fn a_bind_that_ends_without_an_answer_hands_its_turn_on() {
     let ends: [fn(&mut Bind, &mut Site); 3] = [
         |bind, site| bind.flow.abandon(&site.cache, site.now, &mut bind.out),
         |bind, site| assert!(matches!(bind.tell(site, Happened::Read(None)), Step::Fail(FlowError::NoDirectory))),
-        |bind, site| assert!(matches!(bind.tell(site, Happened::Slot(SlotResult::Alone)), Step::Fail(_))),
+        |bind, site| {
+            assert!(matches!(bind.tell(site, Happened::Slot(SlotResult::Alone, LoginRate::Quiet)), Step::Fail(_)))
+        },
     ];
     for end in ends {
         let site = &mut Site::soft(OpenLdap, 5);
@@ -163,7 +166,7 @@ fn a_login_that_has_waited_for_a_slot_gets_the_refusal_of_the_one_before() {
     let [first, mut second] = two_logins(site);
     site.change("new");
     first.prepare(site).send(site);
-    assert!(is_coalesced(second.tell(site, Happened::Slot(SlotResult::AmongOthers))));
+    assert!(is_coalesced(second.tell(site, Happened::Slot(SlotResult::AmongOthers, LoginRate::Quiet))));
 }
 
 #[test]
@@ -171,7 +174,7 @@ fn the_successes_for_which_a_login_has_waited_do_not_void_its_failure() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, mut second] = two_logins(site);
     first.prepare(site).send(site);
-    second.tell(site, Happened::Slot(SlotResult::AmongOthers));
+    second.tell(site, Happened::Slot(SlotResult::AmongOthers, LoginRate::Quiet));
     site.change("new");
     second.send(site);
     assert_eq!(site.bind("a", "right"), "remembered");

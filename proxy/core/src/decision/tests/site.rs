@@ -14,8 +14,10 @@ use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_owner::Permit;
 use crate::decision::flow::{Begun, Flow};
 use crate::decision::judge::{AccountView, Forecast};
+use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{
-    Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, SprayCheck, Step,
+    Driver, FlowError, Happened, Output, Protection, RefusalReason, Request, Settlement, SlotResult, Slots, SprayCheck,
+    Step,
 };
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
@@ -43,6 +45,7 @@ pub(super) struct Site {
     pub(super) counts: bool,
     pub(super) lock_result: Result<(), FlowError>,
     pub(super) slot_result: SlotResult,
+    pub(super) rate: LoginRate,
     /// `Some` with `spraying`: whether it refuses every password.
     pub(super) refuses_sprays: Option<bool>,
     pub(super) now: Tick,
@@ -54,6 +57,8 @@ pub(super) struct Site {
 pub(super) struct LastBind {
     pub(super) unprotected: Option<UnprotectedAttempt>,
     pub(super) counted_account: Option<AccountId>,
+    pub(super) limited_account: Option<RecordKey>,
+    pub(super) slots: Option<Slots>,
     pub(super) settlement: Option<Settlement>,
     pub(super) refusal: Option<RefusalReason>,
     pub(super) spray_evidence: Option<SprayEvidence>,
@@ -81,6 +86,7 @@ impl Site {
             counts: true,
             lock_result: Ok(()),
             slot_result: SlotResult::Alone,
+            rate: LoginRate::Quiet,
             refuses_sprays: None,
             now: Tick(1_000_000_000),
             last: LastBind::default(),
@@ -198,7 +204,10 @@ impl Site {
                 let lock = if matches!(lock, AccountLock::Budget(_)) { "budget" } else { "password" };
                 return (format!("{pause}{lock}"), Some(Happened::Locked(self.lock_result)));
             }
-            Step::TakeSlot(slots) => return (format!("slot/{}", slots.count), Some(Happened::Slot(self.slot_result))),
+            Step::TakeSlot(slots) => {
+                self.last.slots = Some(slots);
+                return (format!("slot/{}", slots.count), Some(Happened::Slot(self.slot_result, self.rate)));
+            }
             Step::Read { after, is_needed } => {
                 self.wait(after.as_secs_f64());
                 self.last.reads_after.extend(is_sent.then_some(after));
@@ -212,7 +221,7 @@ impl Site {
                 ("send", Some(Happened::Answered(self.answer(password))))
             }
             Step::PassAnswer(settlement) => {
-                self.last.clock_sample = settlement.clock_sample;
+                (self.last.clock_sample, self.last.limited_account) = (settlement.clock_sample, flow.limited_account());
                 (self.last.settlement, self.last.spray_evidence) = (Some(settlement), flow.spray_evidence());
                 ("", None)
             }

@@ -65,14 +65,6 @@ fn an_account_whose_logins_overlap_is_read_once_a_minute() {
 }
 
 #[test]
-fn a_login_that_gets_no_slot_is_sent_and_said_to_be_unprotected() {
-    let mut site = after_login(Site::soft(OpenLdap, 5));
-    site.slot_result = SlotResult::Missed;
-    assert_eq!(site.bind("a", "right"), "slot/3 send");
-    assert_eq!(site.last.unprotected, Some(UnprotectedAttempt::TooManyLogins));
-}
-
-#[test]
 fn a_good_password_takes_turns_with_guesses_where_an_unseen_change_could_lock() {
     let last = Some(UnprotectedAttempt::LastAttempt);
     let in_turn = "slot/1 glance budget slot/1 glance send";

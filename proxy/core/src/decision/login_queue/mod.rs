@@ -1,0 +1,151 @@
+//! Limits the logins that one member has in flight for one account.
+//!
+//! If a service account's password is changed while twenty of its logins are on their way, all twenty fail, and the
+//! directory locks it. So each login takes one of a few *slots*, and the others wait in this queue. They do not wait for
+//! long, though: a login that succeeds shows that the password has not been changed, and if the queue is too long by then,
+//! all of it is sent together.
+
+mod pace;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+pub use self::pace::LoginRate;
+use self::pace::{LoginCounter, LoginTimes};
+use super::step::{SlotResult, Slots};
+use crate::time::ProcessTick;
+
+/// The longest wait that is planned for a good password.
+const MAX_PLANNED_WAIT: Duration = Duration::from_millis(150);
+/// The time for which a success speaks for the logins that arrive after it. A browser's twenty requests wait for the first
+/// one as equal binds, and reach the queue only when that has succeeded.
+const SUCCESS_VOUCHES_FOR: Duration = Duration::from_millis(50);
+
+/// Stands for a bind while it waits.
+pub trait SlotWaiter {
+    fn has_given_up(&self) -> bool;
+}
+
+pub struct LoginQueue<W> {
+    in_flight: u32,
+    waiting: VecDeque<Waiting<W>>,
+    times: LoginTimes,
+    counter: LoginCounter,
+    succeeded_at: Option<ProcessTick>,
+    refused_at: Option<ProcessTick>,
+}
+
+struct Waiting<W> {
+    waiter: W,
+    slots: Slots,
+    /// How many logins it waits for, one after the other, as seen when it arrived.
+    rounds: u32,
+}
+
+/// A login that the directory has accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct Success {
+    pub sent_at: ProcessTick,
+    pub answered_at: ProcessTick,
+    /// True after [`SlotResult::Together`].
+    pub was_in_burst: bool,
+}
+
+impl<W> Default for LoginQueue<W> {
+    fn default() -> Self {
+        Self {
+            in_flight: 0,
+            waiting: VecDeque::new(),
+            times: LoginTimes::default(),
+            counter: LoginCounter::default(),
+            succeeded_at: None,
+            refused_at: None,
+        }
+    }
+}
+
+impl<W: SlotWaiter> LoginQueue<W> {
+    /// Takes a slot if one is free, and no other bind is waiting for it.
+    pub fn try_take(&mut self, slots: Slots) -> Option<SlotResult> {
+        if self.first_waiting().is_some() || self.in_flight >= slots.count {
+            return None;
+        }
+        self.in_flight += 1;
+        Some(if self.in_flight == 1 { SlotResult::Alone } else { SlotResult::AmongOthers })
+    }
+
+    pub fn push(&mut self, waiter: W, slots: Slots) {
+        let ahead = u32::try_from(self.waiting.len()).unwrap_or(u32::MAX);
+        self.waiting.push_back(Waiting { waiter, slots, rounds: (ahead / slots.count.max(1)).saturating_add(1) });
+    }
+
+    pub fn give_back(&mut self) {
+        self.in_flight = self.in_flight.saturating_sub(1);
+    }
+
+    pub fn note_success(&mut self, Success { sent_at, answered_at, was_in_burst }: Success) {
+        self.counter.note(answered_at);
+        // The logins of a burst wait for each other at the directory. If their times counted, one burst would cause the next.
+        if !was_in_burst {
+            self.times.note(answered_at.since(sent_at));
+        }
+        // A login from before a change may be answered after the first one that has failed because of that change.
+        if self.refused_at < Some(sent_at) {
+            self.succeeded_at = Some(answered_at);
+        }
+    }
+
+    /// Notes that the directory has refused a login that had a slot.
+    pub fn note_refusal(&mut self, now: ProcessTick) {
+        (self.succeeded_at, self.refused_at) = (None, Some(now));
+    }
+
+    /// Takes a slot for the bind that has waited longest, if one is free.
+    pub fn next_in_order(&mut self) -> Option<W> {
+        self.first_waiting().filter(|slots| self.in_flight < slots.count)?;
+        self.in_flight += 1;
+        self.waiting.pop_front().map(|first| first.waiter)
+    }
+
+    /// Takes slots beyond the limit for all that wait, if a login has just succeeded and they would wait too long.
+    pub fn take_burst(&mut self, now: ProcessTick) -> Option<Vec<W>> {
+        let last = self.waiting.back()?;
+        self.succeeded_at.filter(|at| now.since(*at) <= SUCCESS_VOUCHES_FOR)?;
+        // The usual speed decides, not the time that has really passed. A directory may pause just because it writes the new
+        // password, and that is the worst moment for a burst.
+        self.times.median().filter(|usual| usual.saturating_mul(last.rounds) > MAX_PLANNED_WAIT)?;
+        self.waiting.retain(|waiting| !waiting.waiter.has_given_up());
+        // A password that is not good waits here after a change, until the logins with the former one have ended.
+        if self.waiting.iter().any(|waiting| !waiting.slots.is_for_good_password) {
+            return None;
+        }
+        self.in_flight = self.in_flight.saturating_add(u32::try_from(self.waiting.len()).unwrap_or(u32::MAX));
+        Some(self.waiting.drain(..).map(|waiting| waiting.waiter).collect())
+    }
+
+    #[must_use]
+    pub fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    #[must_use]
+    pub fn rate(&self, now: ProcessTick) -> LoginRate {
+        self.counter.rate(now)
+    }
+
+    /// Returns true if nothing would be lost with this queue.
+    #[must_use]
+    pub fn is_idle(&self, now: ProcessTick) -> bool {
+        self.in_flight == 0 && self.counter.has_rested(now)
+    }
+
+    /// Returns what the bind asks for that has waited longest and not given up.
+    fn first_waiting(&mut self) -> Option<Slots> {
+        while self.waiting.front()?.waiter.has_given_up() {
+            self.waiting.pop_front();
+        }
+        self.waiting.front().map(|first| first.slots)
+    }
+}
