@@ -1,6 +1,7 @@
 //! Checks the promises of the soft lockout in every order of what may happen in a small world, with the product's flow.
 //!
-//! * **A.** Nothing that passes a member locks the account, unless the member says that it cannot be sure.
+//! * **A.** Nothing that passes a member locks the account, unless the member says that it cannot be sure, for a cause
+//!   that the manual lists.
 //! * **B1.** A good password always passes.
 //! * **B2, B3.** While an attempt is left, a new password passes at the first try from a source that has not been
 //!   failing, and at the second try from any.

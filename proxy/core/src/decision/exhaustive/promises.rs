@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::directory::{Distortion, ModelDirectory, Password};
 use super::site::{ModelLogin, ModelSite, Sent};
+use crate::decision::unprotected::UnprotectedAttempt;
 
 /// Longer than a read is used, and than a person needs to type a password again.
 pub(super) const PAUSE: Duration = Duration::from_secs(3);
@@ -40,7 +41,7 @@ pub(super) struct History {
     failing: BTreeSet<(u8, Password)>,
     /// True if a change or a flush has come that no login and no failure beyond the budget has followed.
     has_extra_attempt: bool,
-    /// True once a member has said that it may lock the account.
+    /// True if a member has said that the last failure may lock the account, for a cause that the manual lists.
     was_unprotected: bool,
     /// The same as `has_extra_attempt`, for a change alone.
     has_attempt_of_change: bool,
@@ -50,6 +51,12 @@ pub(super) struct History {
     own_failures: u32,
     /// The password of the last login, while nothing else has come to a member since.
     undisturbed_login: Option<Password>,
+    /// True from a change until the next pause.
+    is_change_fresh: bool,
+    /// An unread login that came well after the same password was set again.
+    confirming_login: Option<ModelLogin>,
+    /// How often each new password was held back since the last login or change, up to twice.
+    held_back: BTreeMap<Password, u32>,
     has_failed_elsewhere: bool,
     /// True if the last failure was that of [`Self::is_sent_unread`].
     was_sent_unread: bool,
@@ -113,6 +120,18 @@ impl History {
         matches!(self.standing(password), ExpectedStanding::Good | ExpectedStanding::Former | ExpectedStanding::Stale)
     }
 
+    pub(super) fn was_unprotected(&self) -> bool {
+        self.was_unprotected
+    }
+
+    /// The manual lists two causes that the model has: a good password that was changed unnoticed, and a wrong clock that no
+    /// failure has shown yet.
+    fn is_listed_cause(&self, Sent { login, unprotected, .. }: Sent, site: &ModelSite) -> bool {
+        let was_good = matches!(self.standing(login.password), ExpectedStanding::Former | ExpectedStanding::Doubtful);
+        unprotected == Some(UnprotectedAttempt::LastAttempt)
+            && (was_good || site.directory.distortion == Distortion::ClockBehind)
+    }
+
     pub(super) fn failed_elsewhere(&mut self) {
         self.has_failed_elsewhere = true;
     }
@@ -138,6 +157,14 @@ impl History {
 
     /// A try that is answered from memory leaves no trace of the side of a change on which it came.
     pub(super) fn not_sent(&mut self, login: ModelLogin, threshold: u32) {
+        if self.standing(login.password) == ExpectedStanding::New
+            && !self.wrong_at_unread_change.contains(&login.password)
+        {
+            // It was held back, and from then on the members read the account before a good password too.
+            self.undisturbed_login = None;
+            let times = self.held_back.entry(login.password).or_default();
+            *times = 2.min(*times + 1);
+        }
         let tries: u32 = self.tries.iter().filter(|((of, ..), _)| *of == login.password).map(|(_, tries)| tries).sum();
         if self.wrong_at_unread_change.contains(&login.password)
             && tries >= threshold
@@ -149,16 +176,23 @@ impl History {
 
     pub(super) fn paused(&mut self) {
         self.wrong_at_unread_change.clear();
+        self.is_change_fresh = false;
     }
 
     pub(super) fn sent(&mut self, sent: Sent, site: &ModelSite) {
-        let Sent { login, is_right, is_unprotected } = sent;
+        let Sent { login, is_right, unprotected: _ } = sent;
         self.wrong_at_unread_change.remove(&login.password);
-        self.was_unprotected = !is_right && (self.was_unprotected || is_unprotected);
+        self.was_unprotected = !is_right && self.is_listed_cause(sent, site);
         self.was_sent_unread = !is_right && self.is_sent_unread(login.password);
-        // The usual login causes no read, so the members cannot be sure that it came after the same password was set again.
+        // The usual login causes no read. If the same password was set again just before it, it cannot be told from the
+        // last login with a former password. The manual lists that, and `broken_b` checks what is promised after such a login.
         let is_unconfirmed = self.undisturbed_login == Some(login.password) && self.may_be_stale(login.password);
         self.undisturbed_login = is_right.then_some(login.password);
+        if is_right {
+            self.confirming_login = (is_unconfirmed && !self.is_change_fresh).then_some(login);
+            self.held_back.clear();
+        }
+        self.held_back.remove(&login.password);
         self.own_failures = if is_right { 0 } else { site.directory.threshold.min(self.own_failures + 1) };
         self.is_after_flush = false;
         if is_right {
@@ -184,6 +218,8 @@ impl History {
         let wrong = self.standings.iter().filter(|(_, standing)| **standing == ExpectedStanding::Wrong);
         self.wrong_at_unread_change.extend(wrong.map(|(password, _)| *password));
         self.second_chance(directory.threshold, ExpectedStanding::Stale);
+        (self.is_change_fresh, self.confirming_login) = (true, None);
+        self.held_back.clear();
         (self.has_attempt_of_change, self.is_after_flush) = (self.has_extra_attempt, false);
         if !directory.kind.keeps_failures_after_change() {
             self.own_failures = 0;
@@ -239,6 +275,10 @@ impl History {
         let (password, member) = (site.directory.right, site.members.len() - 1);
         let from = |source| ModelLogin { member, name: 1, source, password };
         let gets_in = |site: &mut ModelSite, source| site.bind(from(source)).is_some();
+        let would_lock = site.directory.failures(site.now) + 1 >= site.directory.threshold;
+        if self.confirming_login.is_some_and(|login| !would_lock && site.clone().bind(login).is_none()) {
+            return Some("B1, after the same password was set again");
+        }
         let failing = self.failing.first().map(|(source, _)| *source);
         match self.standing(password) {
             ExpectedStanding::Good if !gets_in(&mut site, failing.unwrap_or(FRESH_SOURCE)) => Some("B1"),
@@ -266,9 +306,11 @@ impl History {
         let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
         let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.standing(login.password) {
-            // A flush gives its attempt to whichever of them comes first.
+            // A flush gives its attempt to whichever of them comes first, unless a new password is waiting for it.
             ExpectedStanding::Former | ExpectedStanding::Stale => {
-                !self.is_after_flush && !self.is_sent_unread(login.password)
+                let is_new_one_waiting =
+                    self.held_back.iter().any(|(it, times)| *times > 1 && self.standing(*it) == ExpectedStanding::New);
+                (!self.is_after_flush || is_new_one_waiting) && !self.is_sent_unread(login.password)
             }
             ExpectedStanding::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
             ExpectedStanding::Good | ExpectedStanding::Wrong | ExpectedStanding::Doubtful => false,

@@ -16,6 +16,7 @@ use crate::decision::flow::{Begun, Flow};
 use crate::decision::judge::{AccountView, Outlook};
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{Driver, Happened, Output, Protection, Request, SlotResult, Step};
+use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::record::RecordKey;
 use crate::store::{
     BindCache, Credential, FlushScope, LdapVersion, NameKey, NameQuery, Origin, Release, Source, StoreEffect, fixture,
@@ -41,8 +42,8 @@ pub(super) struct ModelLogin {
 pub(super) struct Sent {
     pub(super) login: ModelLogin,
     pub(super) is_right: bool,
-    /// True if the member has said that it may lock the account.
-    pub(super) is_unprotected: bool,
+    /// Set if the member has said that it may lock the account.
+    pub(super) unprotected: Option<UnprotectedAttempt>,
 }
 
 #[derive(Clone)]
@@ -263,7 +264,7 @@ impl ModelSite {
             }
             Step::Send { unprotected } => {
                 let (outcome, is_right) = self.directory.bind(bind.login.member, bind.login.password, self.now);
-                sent = Some(Sent { login: bind.login, is_right, is_unprotected: unprotected.is_some() });
+                sent = Some(Sent { login: bind.login, is_right, unprotected });
                 Happened::Answered(outcome)
             }
             Step::PassAnswer(_) | Step::Refuse { .. } | Step::Fail(_) => return None,

@@ -257,7 +257,7 @@ impl StoryState {
             let has_harmed = was_open && site.directory.is_locked && is_kept_back_there && !may_be_new;
             return (has_harmed || (is_untried && sent.is_none())).then_some("D");
         }
-        let has_failed = sent.is_some_and(|sent| !sent.is_right && !sent.is_unprotected);
+        let has_failed = sent.is_some_and(|sent| !sent.is_right) && !history.was_unprotected();
         (must_leave_attempt && has_failed && !sends_new_password(site)).then_some("C")
     }
 
