@@ -78,13 +78,13 @@ impl Auditor {
     fn attempts(&self, attempts: &mut Attempts, audit: &Audit, is_last: bool) -> Vec<Event> {
         let ranking = offenders::merge(&self.shared.gate.offenders(), MAX_DEVICES);
         let interval = if is_last { Duration::ZERO } else { audit.interval_seconds.duration() };
-        let (now, tick) = (self.now(), self.shared.gate.time.now());
+        let (now, tick) = (self.now(), self.shared.gate.time().now());
         let of = |attempted| Event::Attempts { attempted, now, tick };
         attempts.read(&ranking.pairs, tick, interval).into_iter().map(of).collect()
     }
 
     fn spraying(&self) -> impl Iterator<Item = Event> {
-        let (news, lost) = self.shared.gate.sprays.with(Sprays::take_events).unwrap_or_default();
+        let (news, lost) = self.shared.gate.sprays().with(Sprays::take_events).unwrap_or_default();
         self.shared.metrics.audited(AuditResult::Dropped, lost);
         let (now, tick) = (self.now(), self.shared.clock.now());
         news.into_iter().map(move |news| {

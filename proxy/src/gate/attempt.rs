@@ -41,6 +41,14 @@ pub struct Attempt {
     report: Option<Box<Report>>,
 }
 
+/// What the store says about a bind at first sight.
+pub enum Lookup {
+    /// The same password has failed for this name, and this was the answer.
+    Remembered(Arc<Verdict>),
+    /// The attempt, with its first step.
+    Open(Attempt, Step),
+}
+
 impl Driver for Presented<'_> {
     type Waiter = Waiter;
     type Ticket = Ticket;
@@ -80,26 +88,18 @@ impl Driver for Presented<'_> {
 }
 
 impl Presented<'_> {
-    /// Returns the attempt with its first step.
-    ///
-    /// # Errors
-    /// The same wrong password for this name was rejected before, and this is the answer.
-    pub fn begin(
-        &self,
-        credential: &Credential,
-        source: Source,
-        protection: Protection,
-    ) -> Result<(Attempt, Step), Arc<Verdict>> {
+    #[must_use]
+    pub fn begin(&self, credential: &Credential, source: Source, protection: Protection) -> Lookup {
         let mut out = Output::default();
         match Flow::begin(self, credential, source, protection, &mut out) {
             Begun::Remembered(verdict) => {
                 self.gate.learned(out.effects);
-                Err(verdict)
+                Lookup::Remembered(verdict)
             }
             Begun::Open(flow, step) => {
                 let mut attempt = Attempt { gate: Arc::clone(self.gate), flow, step_began: self.now, report: None };
                 attempt.pass_on(out);
-                Ok((attempt, step))
+                Lookup::Open(attempt, step)
             }
         }
     }

@@ -57,7 +57,6 @@ impl Default for LoginSlots {
 }
 
 impl LoginSlots {
-    /// Begins [`super::Step::TakeSlot`].
     #[must_use]
     pub fn request(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
         self.request_by((slots.account, None), slots, now)

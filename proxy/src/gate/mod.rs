@@ -20,13 +20,17 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::store::{BindCache, FlushScope, Flushed, Outcome, Release, StoreEffect, UnknownChanges};
+use bindproxy_core::decision::login_queue::{LoginRate, Success};
+use bindproxy_core::decision::step::Slots;
+use bindproxy_core::store::record::RecordKey;
+use bindproxy_core::store::{BindCache, FlushScope, Flushed, NameKey, Outcome, Release, StoreEffect, UnknownChanges};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
-pub use self::attempt::{Attempt, Presented, Step, await_equal};
+pub use self::attempt::{Attempt, Lookup, Presented, Step, await_equal};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Event, RecordedEvent};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
@@ -40,14 +44,12 @@ use crate::cluster::waiter::Waiter;
 use crate::metrics::Metrics;
 
 pub struct Gate {
-    /// The failed-bind store.
-    pub cache: Arc<BindCache<Waiter>>,
-    /// The clock of the cluster, used by the cache and the offenders report.
-    pub time: Arc<ClusterClock>,
+    cache: Arc<BindCache<Waiter>>,
+    time: Arc<ClusterClock>,
     /// The states of accounts that were read lately.
-    pub accounts: Accounts,
-    pub login_slots: LoginSlots,
-    pub sprays: SprayWatch,
+    accounts: Accounts,
+    login_slots: LoginSlots,
+    sprays: SprayWatch,
     unknown_changes: Mutex<UnknownChanges>,
     has_news: AtomicBool,
     clock: Clock,
@@ -78,6 +80,40 @@ impl Gate {
             cluster: OnceLock::new(),
             failure_stats: FailureStats::new(workers, clock),
         })
+    }
+
+    /// Returns the store of failed binds.
+    #[must_use]
+    pub fn cache(&self) -> &Arc<BindCache<Waiter>> {
+        &self.cache
+    }
+
+    /// Returns the clock of the cluster, by which the store and the reports count.
+    #[must_use]
+    pub fn time(&self) -> &Arc<ClusterClock> {
+        &self.time
+    }
+
+    #[must_use]
+    pub fn sprays(&self) -> &SprayWatch {
+        &self.sprays
+    }
+
+    /// Returns the names under which clients have lately tried these accounts.
+    #[must_use]
+    pub fn names_of(&self, accounts: &[AccountId]) -> Vec<(AccountId, NameKey)> {
+        self.accounts.names_of(accounts)
+    }
+
+    /// Begins [`Step::TakeSlot`].
+    #[must_use]
+    pub fn request_slot(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {
+        self.login_slots.request(slots, now)
+    }
+
+    /// Lets the logins that wait for a slot of this account follow one that has succeeded without a slot.
+    pub fn note_success_without_slot(&self, account: RecordKey, success: Success) {
+        self.login_slots.note_success(account, success);
     }
 
     /// Connects the gate to the cluster. Called once.

@@ -43,8 +43,8 @@ mod tests {
     fn begin(gate: &Arc<Gate>, is_shadow: bool) -> Option<Attempt> {
         let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"old");
         let protection = Protection { is_shadow, ..Protection::default() };
-        let (attempt, step) =
-            gate.present(b"uid=alice", b"old").begin(&credential, Source::local(), protection).ok()?;
+        let lookup = gate.present(b"uid=alice", b"old").begin(&credential, Source::local(), protection);
+        let crate::gate::Lookup::Open(attempt, step) = lookup else { return None };
         assert!(matches!(step, Step::Send { .. }), "{step:?}");
         Some(attempt)
     }

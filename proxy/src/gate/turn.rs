@@ -8,7 +8,7 @@ use bindproxy_core::decision::step::{FlowError, Protection, Request};
 use bindproxy_core::store::{LdapVersion, Source, Verdict};
 
 use super::Gate;
-use super::attempt::{Attempt, Presented, Step, await_equal};
+use super::attempt::{Attempt, Lookup, Presented, Step, await_equal};
 
 /// The reason why an attempt does not get its turn.
 pub(super) enum NoTurn {
@@ -32,7 +32,10 @@ impl Gate {
     ) -> Result<Attempt, NoTurn> {
         let credential = self.cache.credential(LdapVersion::V3, name, password);
         let begun = self.present(name, password).begin(&credential, Source::local(), Protection::default());
-        let (mut attempt, mut step) = begun.map_err(NoTurn::Refused)?;
+        let (mut attempt, mut step) = match begun {
+            Lookup::Remembered(verdict) => return Err(NoTurn::Refused(verdict)),
+            Lookup::Open(attempt, step) => (attempt, step),
+        };
         loop {
             let happened = match step {
                 Step::AwaitEqual(ticket) => await_equal(ticket, limit).await,
@@ -60,11 +63,11 @@ mod tests {
         let gate = &worker().shared.gate;
         let credential = gate.cache.credential(LdapVersion::V3, b"uid=alice", b"secret");
         let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());
-        let Ok((first, Step::Send { .. })) = begin() else { panic!("the first one goes") };
+        let Lookup::Open(first, Step::Send { .. }) = begin() else { panic!("the first one goes") };
         for _ in 0..100_000 {
-            assert!(matches!(begin(), Ok((_, Step::AwaitEqual(_)))), "dropped, as by a client that gave up");
+            assert!(matches!(begin(), Lookup::Open(_, Step::AwaitEqual(_))), "dropped, as by a client that gave up");
         }
         drop(first);
-        assert!(matches!(begin(), Ok((_, Step::Send { .. }))), "nobody is left before it");
+        assert!(matches!(begin(), Lookup::Open(_, Step::Send { .. })), "nobody is left before it");
     }
 }

@@ -113,12 +113,12 @@ async fn sweep_store(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         heartbeat.beat(shared.clock.now());
-        shared.gate.cache.sweep(shared.gate.time.now(), SWEEP_SLOTS);
+        shared.gate.cache().sweep(shared.gate.time().now(), SWEEP_SLOTS);
         next_answer = shared.searches.sweep(next_answer);
         if let Some(config) = &settings.load().server_tls {
             crate::tls::erase_old_ticket_keys(config);
         }
-        let stats = shared.gate.cache.stats();
+        let stats = shared.gate.cache().stats();
         cache.removed(Removal::Expired, stats.expired - before.expired);
         cache.removed(Removal::Capacity, stats.evicted - before.evicted);
         if stats.leases_lost > before.leases_lost {
@@ -137,10 +137,10 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
         let targets = settings.load().targets.clone();
         let is_any_well = targets.has_well_server();
         for target in targets.iter() {
-            let is_distrusted = gate.cache.distrusts(&target.name);
+            let is_distrusted = gate.cache().distrusts(&target.name);
             for address in target.state.addresses.all() {
                 if let Some(failures) = target.sweep(&address, is_distrusted, is_any_well, shared.clock.now()) {
-                    gate.learned(gate.cache.withdraw_failures(&target.name, failures, gate.time.now()));
+                    gate.learned(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
                     shared.searches.flush_all();
                 }
             }

@@ -100,7 +100,7 @@ impl Server {
         let shared = Shared::new(clock, cache, ClusterClock::seeded(clock), metrics, workers);
         coordinate_reader(&first, &shared);
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
-        shared.gate.sprays.configure(&loaded.config);
+        shared.gate.sprays().configure(&loaded.config);
         let state_file = StateFile::open(&loaded.config.cache, shared.gate.clone(), shared.status.clone());
         let settings = Arc::new(ArcSwap::from(first));
         let reloader =
@@ -192,9 +192,9 @@ fn random_key() -> Result<HashKey, StartError> {
 /// Starts the cluster's thread, whose port is bound already.
 fn join_cluster(shared: &Arc<Shared>, bound: Bound, loaded: &Loaded) -> Result<JoinHandle<()>, ClusterError> {
     let process = Process {
-        cache: shared.gate.cache.clone(),
+        cache: shared.gate.cache().clone(),
         clock: shared.clock,
-        time: shared.gate.time.clone(),
+        time: shared.gate.time().clone(),
         metrics: shared.metrics.clone(),
         host: Box::new(ClusterHost(shared.clone())),
     };
@@ -216,7 +216,7 @@ impl Host for ClusterHost {
             .iter()
             .any(|effect| matches!(effect, StoreEffect::Purged { name: None, cause: PurgeCause::Flush, .. }))
         {
-            self.0.gate.sprays.with(Sprays::forget_passwords);
+            self.0.gate.sprays().with(Sprays::forget_passwords);
         }
     }
 

@@ -228,14 +228,14 @@ impl Reloader {
             // They may be another directory.
             self.shared.searches.flush_all();
         }
-        self.shared.gate.cache.set_policy(policy);
-        self.shared.gate.cache.set_max_entries(loaded.config.cache.max_entries);
+        self.shared.gate.cache().set_policy(policy);
+        self.shared.gate.cache().set_max_entries(loaded.config.cache.max_entries);
         if let (Some(cluster), Some(config), Some(tls)) =
             (self.shared.gate.cluster(), &loaded.config.cluster, &loaded.material.cluster)
         {
-            cluster.rotate(tls.clone(), key_ids(&self.shared.gate.cache), config.coordination);
+            cluster.rotate(tls.clone(), key_ids(self.shared.gate.cache()), config.coordination);
         }
-        self.shared.gate.sprays.configure(&loaded.config);
+        self.shared.gate.sprays().configure(&loaded.config);
         self.relays.adopt(relays, &self.shared.metrics);
         self.activate(&next);
         let kept: Vec<String> = loaded.config.upstreams.iter().map(|upstream| upstream.name.clone()).collect();
@@ -261,7 +261,7 @@ impl Reloader {
         self.settings.store(next.clone());
         self.shared.order_all(&Order::UseSettings(next.clone()));
         let is_kept = |server: &str| next.targets.iter().any(|target| *target.name == *server);
-        self.shared.gate.cache.retain_servers(is_kept);
+        self.shared.gate.cache().retain_servers(is_kept);
         if let Some(reader) = &next.targets.reader {
             reader.retain_servers(is_kept);
         }

@@ -2,6 +2,7 @@
 //! the session is left on it.
 
 use std::task::Context;
+use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
@@ -168,6 +169,25 @@ impl Session {
     /// Returns whether the directory may keep something for the session's next request on its present connection.
     pub(super) fn is_tied_to_connection(&self) -> bool {
         self.paging.is_open() || self.attached.as_ref().is_some_and(Attachment::has_lasting_traces)
+    }
+
+    /// Makes the session anonymous, which every bind does first (RFC 4513 section 4). A connection that still has the
+    /// old login is given back before the client gets an answer.
+    pub(super) fn become_anonymous(&mut self) {
+        self.login = Login::Anonymous;
+        if self.attached.as_ref().is_some_and(|attached| !attached.is_anonymous()) {
+            self.detach();
+        }
+    }
+
+    /// Gives the connection back, because the bind whose turn it is may need it. Returns the time limit for waiting.
+    pub(super) fn prepare_to_wait(&mut self) -> Duration {
+        self.account_for_requests();
+        // One with an unfinished search would only be closed, and the client may go on with that search after its bind.
+        if !self.attached.as_ref().is_some_and(Attachment::has_lasting_traces) {
+            self.become_anonymous();
+        }
+        self.worker.with_settings(|settings| settings.request_timeout)
     }
 
     pub(super) fn share_last(&mut self) {

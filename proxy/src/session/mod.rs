@@ -1,23 +1,18 @@
 //! Serves one client.
 //!
 //! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
-//! wait is a [`Step`] with a file of its own: a bind ([`bind_plan`], [`bind`], [`forward_bind`], [`sasl`]), StartTLS
-//! ([`start_tls`]), an upstream connection ([`attach`]), a SASL security layer ([`carry`]), the end ([`close`]).
+//! wait is a [`Step`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), an upstream connection
+//! ([`attach`]), a SASL security layer ([`carry`]), the end ([`close`]).
 
-mod account;
 pub mod attach;
 pub mod bind;
-mod bind_controls;
-pub mod bind_plan;
 pub mod carry;
 mod client_address;
 mod client_side;
 pub mod close;
-mod decide;
 mod dedicated;
 mod fail_back;
 mod follow_server;
-pub mod forward_bind;
 mod large_request;
 pub mod listener;
 pub mod outstanding;
@@ -26,10 +21,8 @@ mod paging;
 pub mod pump;
 pub mod requests;
 pub mod responses;
-pub mod sasl;
 mod searches;
 mod sharing;
-mod simple_bind;
 pub mod start_tls;
 pub mod state;
 mod write_barrier;
@@ -43,7 +36,7 @@ use std::sync::Arc;
 use bindproxy_core::store::Source;
 use tokio::sync::oneshot;
 
-use self::bind_plan::BindPlan;
+use self::bind::{BindExchange, BindPlan};
 use self::client_address::ClientAddress;
 use self::client_side::ClientSide;
 use self::dedicated::Dedicated;
@@ -59,7 +52,6 @@ use crate::net::stream::Transport;
 use crate::refusal::{Client, End, ErrorAnswer};
 use crate::session::listener::ListenerContext;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::select::affinity::NameHash;
 use crate::upstream::server::TargetState;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
@@ -85,8 +77,6 @@ pub struct Session {
     dedicated: Option<Box<Dedicated>>,
     /// The server of the connection that the session gave up last.
     last_server: Option<Arc<TargetState>>,
-    /// Set during a bind that must go to the one server that counts the failures of its account.
-    counted_at: Option<NameHash>,
     paging: Paging,
     large_request: Option<Box<LargeRequest>>,
     /// True once the client has done something that a shared connection serves badly.
@@ -157,7 +147,6 @@ impl Session {
             attached: None,
             dedicated: (!reuses).then(Box::default),
             last_server: None,
-            counted_at: None,
             paging: Paging::default(),
             large_request: None,
             shares_last: false,
@@ -197,7 +186,10 @@ impl Session {
             Step::Malformed(end) => Flow::Dismiss(end),
             Step::FinishOutstanding => self.finish_outstanding().await,
             Step::AwaitEqualSearch(ended) => self.await_equal_search(ended).await,
-            Step::Bind(bind, plan) => self.exchange_bind(bind, plan).await,
+            Step::Bind(bind, plan) => {
+                BindExchange::new(self, &bind).run(plan).await;
+                Flow::Continue
+            }
             Step::StartTls { message_id } => self.start_tls(message_id).await,
             Step::Attach(request, class) => self.attach_for(&request, class).await,
             Step::Carry => self.carry().await,

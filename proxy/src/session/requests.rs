@@ -2,7 +2,7 @@
 
 use bindproxy_core::time::ProcessTick;
 
-use super::bind_plan::BindPlan;
+use super::bind::{BindPlan, BindReport};
 use super::sharing::Class;
 use super::state::{Login, Outstanding};
 use super::write_effects::OnSuccess;
@@ -169,7 +169,7 @@ impl Session {
         }
         let answer = ErrorAnswer::from(Refusal::TlsRequired).to_request(peek.message_id, peek.op, self.as_refused())?;
         if peek.op == op::BIND_REQUEST {
-            self.count_bind(BindDecision::LocalRefusal, BindResult::Other);
+            BindReport::new(self).count(BindDecision::LocalRefusal, BindResult::Other);
         } else {
             self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         }
@@ -188,13 +188,13 @@ impl Session {
             return Handled::Needs(Step::FinishOutstanding);
         }
         let parsed = bind_request::parse(request, peek).ok();
-        match (self.plan_bind(parsed.as_ref(), now), parsed) {
+        match (BindPlan::of(self, parsed.as_ref(), now), parsed) {
             (BindPlan::Answer { verdict, name, password }, Some(parsed))
                 if self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
             {
                 self.become_anonymous();
                 verdict.write_response(to_client, peek.message_id, parsed.asks_for_password_policy());
-                self.record_suppressed(name, parsed.name, password, BindDecision::CacheRejected, now);
+                BindReport::new(self).suppressed(name, parsed.name, password, BindDecision::CacheRejected, now);
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }

@@ -53,7 +53,7 @@ impl Session {
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
         let coalescing = if has_time { Coalescing::Allowed } else { Coalescing::TimedOut };
         let lookup = if self.may_use_cache(peek.message_id) {
-            wanted.look_up(&shared.searches, coalescing, shared.gate.time.of(now))
+            wanted.look_up(&shared.searches, coalescing, shared.gate.time().of(now))
         } else {
             Lookup::Bypass
         };
@@ -86,7 +86,7 @@ impl Session {
     pub(super) fn note_bind_for_searches(&mut self) {
         let asks = self.worker.with_settings(|settings| settings.config.cache.request_password_policy);
         self.searches.login_is_unchecked = asks == RequestPasswordPolicy::Never;
-        self.searches.logged_in = self.worker.shared.gate.time.now();
+        self.searches.logged_in = self.worker.shared.gate.time().now();
     }
 
     fn identity(&self) -> Identity<'_> {
@@ -162,7 +162,7 @@ impl Session {
     ) {
         match watched {
             Watched::Search(_) if self.attached.as_ref().is_some_and(|it| it.address().lacks_entries()) => {}
-            Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time.of(now)),
+            Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time().of(now)),
             Watched::Write(write) => {
                 if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {
                     self.hold_answers();

@@ -146,7 +146,7 @@ impl Shared {
 
 impl Surroundings for Arc<Gate> {
     fn now(&self) -> Tick {
-        self.time.now()
+        self.time().now()
     }
 
     fn clocks_apart(&self) -> Duration {

@@ -54,8 +54,8 @@ impl Member {
 
     /// The directory refuses this password; then it is presented so often again.
     fn refused(&self, name: &str, password: &str, again: u64) {
-        let now = self.shared.gate.time.now();
-        let cache = &self.shared.gate.cache;
+        let now = self.shared.gate.time().now();
+        let cache = self.shared.gate.cache();
         let credential = cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let source = Source::from(IpAddr::from([10, 0, 0, 7]));
         let decide = || cache.decide(&credential, source, now, || unreachable!("nobody else asks"));
@@ -71,8 +71,8 @@ impl Member {
 
     /// The directory accepts a password.
     fn logs_in(&self, name: &str) {
-        let now = self.shared.gate.time.now();
-        let cache = &self.shared.gate.cache;
+        let now = self.shared.gate.time().now();
+        let cache = self.shared.gate.cache();
         let credential = cache.credential(LdapVersion::V3, name.as_bytes(), b"right");
         let Decision::Lead(lease) = cache.decide(&credential, Source::local(), now, || unreachable!("nobody asks"))
         else {
@@ -82,11 +82,11 @@ impl Member {
     }
 
     fn failures(&self) -> usize {
-        self.shared.gate.cache.stats().live
+        self.shared.gate.cache().stats().live
     }
 
     fn short(&self, name: &str) -> String {
-        ShortHash(self.shared.gate.cache.name_key(name.as_bytes()).short()).to_string()
+        ShortHash(self.shared.gate.cache().name_key(name.as_bytes()).short()).to_string()
     }
 }
 

@@ -138,7 +138,7 @@ fn hello(shared: &Shared) -> Hello {
         cluster: CLUSTER.to_owned(),
         node: NodeId(u64::MAX),
         name: "mute".to_owned(),
-        keys: key_ids(&shared.gate.cache),
+        keys: key_ids(shared.gate.cache()),
         now: Tick(1),
         standing: MemberPhase::Joining,
         entries: 0,
@@ -150,10 +150,10 @@ fn hello(shared: &Shared) -> Hello {
 /// As a session does whose bind the directory refuses.
 fn learn(shared: &Arc<Shared>, number: usize) {
     let name = format!("uid=user{number},dc=example,dc=org");
-    let credential = shared.gate.cache.credential(LdapVersion::V3, name.as_bytes(), b"stale");
-    let now = shared.gate.time.now();
+    let credential = shared.gate.cache().credential(LdapVersion::V3, name.as_bytes(), b"stale");
+    let now = shared.gate.time().now();
     let unexpected = || -> Waiter { panic!("nobody else binds") };
-    let Decision::Lead(lease) = shared.gate.cache.decide(&credential, Source::local(), now, unexpected) else {
+    let Decision::Lead(lease) = shared.gate.cache().decide(&credential, Source::local(), now, unexpected) else {
         panic!("a new name")
     };
     // As Active Directory says it, at length.
@@ -162,7 +162,7 @@ fn learn(shared: &Arc<Shared>, number: usize) {
     let response = build::bind_response(1, 49, &diagnostic);
     let peek = frame::peek(&response, 10_000).unwrap().unwrap();
     let verdict = Verdict::from_response(&response, &peek).unwrap();
-    let settled = shared.gate.cache.settle(lease, Outcome::Verdict { verdict, upstream: "dc1".into() }, now);
+    let settled = shared.gate.cache().settle(lease, Outcome::Verdict { verdict, upstream: "dc1".into() }, now);
     assert!(settled.released.is_empty() && settled.effects.len() == 1, "{:?}", settled.class);
     shared.gate.cluster().expect("a cluster").publish(settled.effects);
 }

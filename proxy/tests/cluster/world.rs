@@ -86,7 +86,7 @@ impl Member {
     }
 
     pub(crate) fn entries(&self) -> usize {
-        self.server.shared.gate.cache.stats().live
+        self.server.shared.gate.cache().stats().live
     }
 
     pub(crate) fn is_open(&self) -> bool {

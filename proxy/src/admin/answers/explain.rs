@@ -83,7 +83,7 @@ impl Api {
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
         // The name of a device may be cut or escaped, and is then another one.
-        let is_whole = |name: &&String| self.shared.gate.cache.name_key(name.as_bytes()).short() == short.0;
+        let is_whole = |name: &&String| self.shared.gate.cache().name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
                 Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, was_searched }) => {
@@ -144,7 +144,7 @@ impl Api {
     }
 
     fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
-        self.shared.gate.cache.explain(query, self.shared.gate.time.now())
+        self.shared.gate.cache().explain(query, self.shared.gate.time().now())
     }
 
     /// Returns what the proxy does with the passwords of an account. Listeners in shadow mode refuse none.
@@ -156,11 +156,11 @@ impl Api {
         Protection::of(&AccountView {
             state,
             server: ServerTags::of_read(server, Some(state)),
-            record: &gate.cache.record(RecordKey::Account(state.account)),
+            record: &gate.cache().record(RecordKey::Account(state.account)),
             reserve: config.soft_lockout.as_ref().map(|soft_lockout| soft_lockout.reserve),
-            flushed_all: gate.cache.flushed_all().tick(),
+            flushed_all: gate.cache().flushed_all().tick(),
             last_login,
-            now: gate.time.now(),
+            now: gate.time().now(),
         })
     }
 
@@ -168,9 +168,9 @@ impl Api {
     /// earlier version read only a few.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
-        let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache.name_keys(name.as_bytes())).collect();
-        let record = id.map(|id| gate.cache.record(RecordKey::Account(id))).unwrap_or_default();
-        let aliases = gate.accounts.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
+        let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache().name_keys(name.as_bytes())).collect();
+        let record = id.map(|id| gate.cache().record(RecordKey::Account(id))).unwrap_or_default();
+        let aliases = gate.names_of(id.as_slice()).into_iter().map(|(_, key)| key).chain(record.names());
         let mut known = HashSet::new();
         let all = keys.iter().map(|keys| keys.current).chain(keys.iter().flat_map(|keys| keys.all())).chain(aliases);
         Sought { keys: all.filter(|key| known.insert(*key)).take(MAX_KEYS).collect(), id }

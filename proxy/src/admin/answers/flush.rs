@@ -133,7 +133,7 @@ pub(super) fn here(shared: &Arc<Shared>, scope: FlushScope<'_>) -> Flushed {
         FlushScope::All | FlushScope::Short(_) => shared.searches.flush_all(),
     }
     if matches!(scope, FlushScope::All) {
-        shared.gate.sprays.with(Sprays::forget_passwords);
+        shared.gate.sprays().with(Sprays::forget_passwords);
     }
     let flushed = shared.gate.flush(scope);
     tracing::info!(removed = flushed.removed, "failed binds flushed by the admin API");

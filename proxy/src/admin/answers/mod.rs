@@ -118,12 +118,12 @@ impl Api {
         let own = offenders_view(&self.shared, merge_offenders::MAX_PAIRS);
         let query = Query::Offenders { limit: merge_offenders::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
-        merge_offenders::merged(&views, missing, |name| self.shared.gate.cache.name_key(name), limit)
+        merge_offenders::merged(&views, missing, |name| self.shared.gate.cache().name_key(name), limit)
     }
 
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
-        let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
         self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {
@@ -177,9 +177,9 @@ pub fn answer_member(shared: &Arc<Shared>, query: &[u8]) -> Vec<u8> {
 
 fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
     let short = |text: String| text.parse::<ShortHash>().map_err(|_| QueryError::Malformed);
-    let now = shared.gate.time.now();
+    let now = shared.gate.time().now();
     let explained = |query| {
-        let known = shared.gate.cache.explain(query, now);
+        let known = shared.gate.cache().explain(query, now);
         query::encoded(&merge_explain::View::of(known.as_ref()).bounded())
     };
     Ok(match query {
@@ -206,7 +206,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
 }
 
 fn offenders_view(shared: &Shared, limit: usize) -> merge_offenders::View {
-    merge_offenders::View::of(&offenders::merge(&shared.gate.offenders(), limit), shared.gate.time.now())
+    merge_offenders::View::of(&offenders::merge(&shared.gate.offenders(), limit), shared.gate.time().now())
 }
 
 /// An account of Active Directory has several names, and each name has two keys while the hashing key is rotated.
@@ -215,7 +215,7 @@ const MAX_KEYS: usize = 64;
 impl AdminApi for Api {
     fn status(&self) -> StatusReport {
         let settings = self.settings.load();
-        let stats = self.shared.gate.cache.stats();
+        let stats = self.shared.gate.cache().stats();
         let config = self.shared.status.config();
         StatusReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -324,9 +324,9 @@ impl AdminApi for Api {
     }
 
     fn before_scrape(&self) {
-        let live = self.shared.gate.cache.stats().live;
+        let live = self.shared.gate.cache().stats().live;
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
-        let sprayed = self.shared.gate.sprays.with(|tables| tables.sprayed(self.shared.clock.now()).count());
+        let sprayed = self.shared.gate.sprays().with(|tables| tables.sprayed(self.shared.clock.now()).count());
         self.shared.metrics.spraying.passwords.set(i64::try_from(sprayed.unwrap_or(0)).unwrap_or(i64::MAX));
         let targets = &self.settings.load().targets;
         for upstream in targets.upstreams() {

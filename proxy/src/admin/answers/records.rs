@@ -51,7 +51,7 @@ impl Api {
         let own = view(&self.shared, &wanted);
         let Answers { views, missing } =
             self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.cache.name_key(name);
+        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
         let devices = merge_offenders::merged(&views, Vec::new(), key_of, usize::MAX).offenders;
         Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
     }
@@ -79,8 +79,8 @@ impl Found {
 /// Returns this member's part of the answer.
 pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     let Wanted { names, accounts, containing } = wanted;
-    let (gate, now) = (&shared.gate, shared.gate.time.now());
-    let aliases = gate.accounts.names_of(&accounts.iter().map(|id| AccountId(id.0)).collect::<Vec<_>>());
+    let (gate, now) = (&shared.gate, shared.gate.time().now());
+    let aliases = gate.names_of(&accounts.iter().map(|id| AccountId(id.0)).collect::<Vec<_>>());
     let sketches = gate.offenders();
     let mut ranking = offenders::merge(&sketches, usize::MAX);
     ranking.pairs.retain(|pair| {

@@ -76,7 +76,7 @@ impl Api {
 
     /// Returns whom a directory has named as the owner earlier, or else a person with only this name.
     pub(super) fn owner_of_failed(&self, name: &str) -> Person {
-        let remembered = self.owners.remembered(&self.shared.gate.cache.name_key(name.as_bytes()));
+        let remembered = self.owners.remembered(&self.shared.gate.cache().name_key(name.as_bytes()));
         remembered.unwrap_or_else(|| unknown_person(name))
     }
 }

@@ -44,10 +44,10 @@ impl Api {
     /// next password pass.
     pub(super) async fn spray_refusal(&self, keys: &[NameKey]) -> Option<Duration> {
         let gate = &self.shared.gate;
-        if !gate.sprays.is_on() {
+        if !gate.sprays().is_on() {
             return None;
         }
-        let barred = keys.iter().filter(|key| !gate.cache.is_after_flush(key, gate.time.now()));
+        let barred = keys.iter().filter(|key| !gate.cache().is_after_flush(key, gate.time().now()));
         let names: Vec<u32> = barred.map(NameKey::short).collect();
         let own = refused_seconds_ago(&self.shared, &names);
         let Answers { views, missing: _ } = self.ask_all(&Query::SprayRefusal { names }, own).await;
@@ -57,14 +57,14 @@ impl Api {
 
 pub(super) fn refused_seconds_ago(shared: &Shared, names: &[u32]) -> Option<u64> {
     let now = shared.clock.now();
-    let ago = shared.gate.sprays.with(|tables| names.iter().filter_map(|name| tables.refused_ago(*name, now)).min());
+    let ago = shared.gate.sprays().with(|tables| names.iter().filter_map(|name| tables.refused_ago(*name, now)).min());
     ago.flatten().map(|ago| ago.as_secs())
 }
 
 /// Returns this member's part of the report.
 pub(super) fn view(shared: &Shared) -> SprayReport {
     let now = shared.clock.now();
-    let copied = shared.gate.sprays.with(|tables| {
+    let copied = shared.gate.sprays().with(|tables| {
         (tables.mode(), tables.sprayed(now).collect::<Vec<_>>(), tables.hits().cloned().collect::<Vec<_>>())
     });
     let Some((mode, sprayed, hits)) = copied else { return SprayReport::default() };

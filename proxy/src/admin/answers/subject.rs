@@ -164,12 +164,12 @@ impl Api {
 
     fn is_cached(&self, name: &str) -> bool {
         let gate = &self.shared.gate;
-        gate.cache.explain(NameQuery::Name(name.as_bytes()), gate.time.now()).is_some()
+        gate.cache().explain(NameQuery::Name(name.as_bytes()), gate.time().now()).is_some()
     }
 
     fn distinct(&self, names: impl IntoIterator<Item = String>) -> Vec<String> {
         let mut keys = HashSet::new();
-        names.into_iter().filter(|name| keys.insert(self.shared.gate.cache.name_key(name.as_bytes()))).collect()
+        names.into_iter().filter(|name| keys.insert(self.shared.gate.cache().name_key(name.as_bytes()))).collect()
     }
 }
 

@@ -91,5 +91,5 @@ pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoint
     }
     let end = upstream.iter().filter_map(|target| targets.certificate_end(target)).min();
     metrics.certificate_not_after(&upstream.configured.name, end);
-    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.cache.distrusts(&target.name))));
+    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.cache().distrusts(&target.name))));
 }

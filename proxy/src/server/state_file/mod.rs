@@ -87,9 +87,9 @@ impl StateFile {
                 self.update(&settings.config.cache);
                 continue;
             }
-            let began = self.gate.time.now();
+            let began = self.gate.time().now();
             let _ = tokio::task::spawn_blocking(move || file.update(&settings.config.cache)).await;
-            pause = INTERVAL.max(self.gate.time.now().since(began) * SHARE);
+            pause = INTERVAL.max(self.gate.time().now().since(began) * SHARE);
         }
     }
 
@@ -155,7 +155,7 @@ impl StateFile {
     }
 
     fn restore(&self, file: &Path, keys: &[&[u8; 32]]) -> Result<(), ReadError> {
-        let (cache, now) = (&self.gate.cache, self.gate.time.now());
+        let (cache, now) = (self.gate.cache(), self.gate.time().now());
         let facts = format::open(&std::fs::read(file)?, keys, now)?;
         for fact in &facts {
             cache.merge(fact, now);
@@ -166,10 +166,10 @@ impl StateFile {
     }
 
     fn write(&self, taken: &mut TakenOver, key_file: &Path) -> Result<(), WriteError> {
-        let (key, now) = (read_key(key_file)?, self.gate.time.now());
+        let (key, now) = (read_key(key_file)?, self.gate.time().now());
         let (mut facts, mut cursor) = (Vec::new(), Some(0));
         while let Some(from) = cursor {
-            let export = self.gate.cache.export(from, CHUNK, now);
+            let export = self.gate.cache().export(from, CHUNK, now);
             facts.extend(export.facts);
             cursor = export.next;
         }

@@ -119,12 +119,13 @@ impl Fleet {
     pub(crate) fn fail(&self, server: &Server, credential: &Credential, tells: bool) -> Result<bool> {
         let shared = &server.shared;
         let source = Source::from(IpAddr::V4(Ipv4Addr::from_bits(credential.name.short())));
-        let Decision::Lead(lease) = shared.gate.cache.decide(credential, source, shared.gate.time.now(), nobody_waits)
+        let Decision::Lead(lease) =
+            shared.gate.cache().decide(credential, source, shared.gate.time().now(), nobody_waits)
         else {
             return Ok(false);
         };
         let outcome = Outcome::Verdict { verdict: self.verdict.clone(), upstream: "dc1".into() };
-        let settled = shared.gate.cache.settle(lease, outcome, shared.gate.time.now());
+        let settled = shared.gate.cache().settle(lease, outcome, shared.gate.time().now());
         if tells {
             handle(server)?.publish(settled.effects);
         }
@@ -148,17 +149,17 @@ pub(crate) fn handle(server: &Server) -> Result<&Arc<ClusterHandle>> {
 /// Returns true if the member has the failure. Reads the store directly, not as a bind does.
 pub(crate) fn knows(server: &Server, credential: &Credential) -> bool {
     let shared = &server.shared;
-    shared.gate.cache.failure(&credential.name, &credential.digest, shared.gate.time.now()).is_some()
+    shared.gate.cache().failure(&credential.name, &credential.digest, shared.gate.time().now()).is_some()
 }
 
 /// Returns true if the member would answer this bind from its cache.
 pub(crate) fn answers(server: &Server, credential: &Credential) -> bool {
     let shared = &server.shared;
-    match shared.gate.cache.decide(credential, Source::local(), shared.gate.time.now(), nobody_waits) {
+    match shared.gate.cache().decide(credential, Source::local(), shared.gate.time().now(), nobody_waits) {
         Decision::Answer(_) => true,
         Decision::Wait => false,
         Decision::Lead(lease) => {
-            let _ = shared.gate.cache.settle(lease, Outcome::Fault, shared.gate.time.now());
+            let _ = shared.gate.cache().settle(lease, Outcome::Fault, shared.gate.time().now());
             false
         }
     }
@@ -166,7 +167,7 @@ pub(crate) fn answers(server: &Server, credential: &Credential) -> bool {
 
 /// Returns the number of failures that the member holds.
 pub(crate) fn live(server: &Server) -> usize {
-    server.shared.gate.cache.stats().live
+    server.shared.gate.cache().stats().live
 }
 
 /// Returns the value of a metric, given with its labels, or 0 if it does not exist.

@@ -8,10 +8,10 @@ use bindproxy_core::store::{LdapVersion, NameKey};
 use bindproxy_core::time::ProcessTick;
 use zeroize::Zeroizing;
 
-use super::Session;
-use super::bind_controls::password_with_controls;
+use super::controls::password_with_controls;
 use crate::codec::bind_request::{Authentication, BindRequest};
 use crate::gate::Presented;
+use crate::session::Session;
 
 /// A bind with a name, a password and a version that the proxy knows.
 pub(super) struct SimpleBind<'a> {
@@ -41,47 +41,38 @@ impl<'a> SimpleBind<'a> {
         let secret = with_controls.as_deref().map_or_else(|| without_reserved(name, password), Vec::as_slice);
         Request { version, name, password, secret }
     }
-}
 
-impl SprayCheck for Sprayed<'_> {
-    fn may_refuse(&self) -> bool {
-        self.session.worker.shared.gate.sprays.may_refuse(self.now)
-    }
-
-    fn refuses(&self, name: NameKey, account: Option<AccountId>) -> bool {
-        let Self { session, bind, now } = *self;
-        session.worker.shared.gate.sprays.refuse(bind.password, &session.login_of(bind, name, account), now)
-    }
-}
-
-impl Session {
     /// Calls `then` with the bind as it stands at the gate.
-    pub(super) fn present<R>(
-        &self,
-        bind: &SimpleBind<'_>,
-        now: ProcessTick,
-        then: impl FnOnce(&Presented<'_>) -> R,
-    ) -> R {
-        let (gate, sprayed) = (&self.worker.shared.gate, Sprayed { session: self, bind, now });
-        let sprays = gate.sprays.is_on().then_some::<&dyn SprayCheck>(&sprayed);
-        then(&Presented { gate, request: bind.request(), now, sprays })
+    pub(super) fn present<R>(&self, session: &Session, now: ProcessTick, then: impl FnOnce(&Presented<'_>) -> R) -> R {
+        let (gate, sprayed) = (&session.worker.shared.gate, Sprayed { session, bind: self, now });
+        let sprays = gate.sprays().is_on().then_some::<&dyn SprayCheck>(&sprayed);
+        then(&Presented { gate, request: self.request(), now, sprays })
     }
 
-    /// Tells `spraying` what a bind has shown about its password.
-    pub(super) fn note_spray_evidence(&self, bind: &SimpleBind<'_>, key: NameKey, evidence: Option<SprayEvidence>) {
-        let sprays = &self.worker.shared.gate.sprays;
+    /// Tells `spraying` what the bind has shown about its password.
+    pub(super) fn note_spray_evidence(&self, session: &Session, key: NameKey, evidence: Option<SprayEvidence>) {
+        let (sprays, worker) = (session.worker.shared.gate.sprays(), &session.worker);
         match evidence {
             Some(SprayEvidence::Guess(account)) => {
-                sprays.failed(bind.password, &self.login_of(bind, key, account), self.worker.now());
+                sprays.failed(self.password, &self.login(session, key, account), worker.now());
             }
-            Some(SprayEvidence::Right) => {
-                sprays.accepted(bind.password, &self.login_of(bind, key, None), self.worker.now());
-            }
+            Some(SprayEvidence::Right) => sprays.accepted(self.password, &self.login(session, key, None), worker.now()),
             None => {}
         }
     }
 
-    fn login_of<'a>(&'a self, bind: &SimpleBind<'a>, key: NameKey, account: Option<AccountId>) -> Login<'a> {
-        Login { name: bind.name, key, account, source: self.source, listener: &self.listener.name }
+    fn login<'s>(&'s self, session: &'s Session, key: NameKey, account: Option<AccountId>) -> Login<'s> {
+        Login { name: self.name, key, account, source: session.source, listener: &session.listener.name }
+    }
+}
+
+impl SprayCheck for Sprayed<'_> {
+    fn may_refuse(&self) -> bool {
+        self.session.worker.shared.gate.sprays().may_refuse(self.now)
+    }
+
+    fn refuses(&self, name: NameKey, account: Option<AccountId>) -> bool {
+        let Self { session, bind, now } = *self;
+        session.worker.shared.gate.sprays().refuse(bind.password, &bind.login(session, name, account), now)
     }
 }

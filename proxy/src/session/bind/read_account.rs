@@ -8,8 +8,7 @@ use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
 
-use super::Session;
-use crate::codec::bind::Bind;
+use super::BindExchange;
 use crate::refusal::ErrorAnswer;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
@@ -23,7 +22,7 @@ use crate::upstream::server::addresses::Address;
 /// Time limit for a read. A bind goes on without it, unless the soft lockout needs it.
 const LIMIT: Duration = Duration::from_millis(500);
 
-impl Session {
+impl BindExchange<'_> {
     /// Reads the account that the bind names.
     ///
     /// Afterwards the connection belongs to the proxy's reading account, until the bind is sent or the session becomes
@@ -36,24 +35,23 @@ impl Session {
     /// There is no connection to a directory.
     pub(super) async fn read_account(
         &mut self,
-        bind: &Bind,
         is_needed: bool,
         refused_at: Option<&Arc<Address>>,
     ) -> Result<Read, ErrorAnswer> {
-        let worker = self.worker.clone();
+        let worker = self.session.worker.clone();
         let (reader, timeout, written) = worker.with_settings(|settings| {
             let written = settings.config.lockout_policy.as_ref().map(Lockout::from);
             (settings.targets.reader.clone(), settings.request_timeout, written)
         });
         let Some(reader) = reader else {
             // A reload has removed `directory` since the bind began.
-            let server = ServerTags::of_read(&self.attach_for_bind(bind, Need::SimpleBind).await?.target().name, None);
+            let server = ServerTags::of_read(&self.attach(Need::SimpleBind).await?.target().name, None);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: written });
         };
         let (began, mut pause) = (worker.now(), Duration::ZERO);
         loop {
             let limit = if is_needed { timeout } else { LIMIT };
-            let (server, read) = self.read_once(bind, &reader, limit, refused_at).await?;
+            let (server, read) = self.read_once(&reader, limit, refused_at).await?;
             let tags = ServerTags::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
@@ -75,38 +73,39 @@ impl Session {
 
     /// Tells the reader what a failure has shown about the clock of the server that has just answered.
     pub(super) fn measure_clock(&self, sample: ClockSample) {
-        let reader = self.worker.with_settings(|settings| settings.targets.reader.clone());
-        if let Some((reader, attached)) = reader.zip(self.attached.as_ref()) {
+        let reader = self.session.worker.with_settings(|settings| settings.targets.reader.clone());
+        if let Some((reader, attached)) = reader.zip(self.session.attached.as_ref()) {
             reader.measure_clock(&attached.target().name, sample);
         }
     }
 
     /// The client's last login is on the connection that it has kept, and that of the reading account takes a round trip.
     fn leave_slower_connection(&mut self) {
-        if matches!(&self.attached, Some(Attachment::Own(own, _)) if self.worker.pool.reads_faster_than(own)) {
-            self.prepare_to_wait();
+        if matches!(&self.session.attached, Some(Attachment::Own(own, _)) if self.session.worker.pool.reads_faster_than(own))
+        {
+            self.session.prepare_to_wait();
         }
     }
 
     async fn read_once(
         &mut self,
-        bind: &Bind,
         reader: &Reader,
         limit: Duration,
         refused_at: Option<&Arc<Address>>,
     ) -> Result<(Arc<str>, Result<AccountState, ReadError>), ErrorAnswer> {
-        let (worker, is_dedicated) = (self.worker.clone(), self.dedicated.is_some());
+        let bind = self.request;
+        let (worker, is_dedicated) = (self.session.worker.clone(), self.session.dedicated.is_some());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
         if refused_at.is_none() && !is_dedicated {
             self.leave_slower_connection();
         }
         // The refusal may have been the one for which its server is passed over.
         let has_refusing_one =
-            matches!(&self.attached, Some(Attachment::Own(own, _)) if refused_at.is_some() && own.is_in_step());
+            matches!(&self.session.attached, Some(Attachment::Own(own, _)) if refused_at.is_some() && own.is_in_step());
         if !has_refusing_one {
-            self.attach_for_bind(bind, Need::Read).await?;
+            self.attach(Need::Read).await?;
         }
-        let attached = self.attached.as_mut().and_then(Attachment::own).ok_or(CheckoutError::Unavailable)?;
+        let attached = self.session.attached.as_mut().and_then(Attachment::own).ok_or(CheckoutError::Unavailable)?;
         let server = attached.target().name.clone();
         if is_other(attached) {
             return Ok((server, Err(ReadError::OtherServer)));
@@ -139,7 +138,7 @@ impl Session {
             Ok(_) | Err(_) => {}
         }
         if matches!(read, Err(ReadError::Exchange(_))) {
-            self.attached = None;
+            self.session.attached = None;
         }
         Ok((server, read))
     }

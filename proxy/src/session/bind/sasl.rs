@@ -6,26 +6,27 @@ use std::time::Duration;
 
 use bindproxy_core::store::Verdict;
 
-use super::Session;
-use super::bind_plan::Layer;
-use super::state::Login;
+use super::BindExchange;
+use super::plan::Layer;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::bind_request::Authentication;
 use crate::codec::code;
 use crate::log_throttle::LogThrottle;
 use crate::metrics::{BindDecision, BindResult};
+use crate::session::state::Login;
 use crate::upstream::pool::CheckoutError;
 
 /// The authentication choices of an NTLM login to Active Directory before the last one ([MS-ADTS] 5.1.1.1.3). Their
 /// success does not log the client in.
 const NTLM_BEGINS: [u8; 2] = [0x89, 0x8A];
 
-impl Session {
+impl BindExchange<'_> {
     /// Forwards one step of a login.
-    pub(super) async fn pass_opaque(&mut self, bind: &Bind, layer: Layer) {
-        let answer = match self.send_bind(bind).await {
+    pub(super) async fn pass_opaque(&mut self, layer: Layer) {
+        let bind = self.request;
+        let answer = match self.send().await {
             Ok(answer) => answer,
-            Err(error) => return self.answer_unavailable(bind, error),
+            Err(error) => return self.answer_unavailable(error),
         };
         let result = answer.verdict.as_ref().map(Verdict::code);
         let is_within_tls = answer.refused_at.as_ref().is_some_and(|(target, _)| target.tls.is_some());
@@ -33,8 +34,8 @@ impl Session {
             self.log_sealing_within_tls();
         }
         let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
-        self.has_sasl_name = result == Some(code::SUCCESS) && names_somebody(bind);
-        self.login = match (result, layer) {
+        self.session.has_sasl_name = result == Some(code::SUCCESS) && names_somebody(bind);
+        self.session.login = match (result, layer) {
             (Some(code::SASL_BIND_IN_PROGRESS), _) => Login::SaslUnderWay,
             (Some(code::SUCCESS), _) if begins_ntlm => Login::SaslUnderWay,
             (Some(code::SUCCESS) | None, Layer::Never) => Login::Opaque,
@@ -42,23 +43,23 @@ impl Session {
             (Some(_), _) => Login::Anonymous,
         };
         if let Err(held) = self.keep_or_detach(None).await {
-            if self.login != Login::Opaque {
+            if self.session.login != Login::Opaque {
                 // The next step, or the security layer, needs this very connection.
-                return self.answer_unavailable(bind, CheckoutError::from(held));
+                return self.answer_unavailable(CheckoutError::from(held));
             }
-            self.login = Login::Unattached(held);
+            self.session.login = Login::Unattached(held);
         }
         let outcome = if result == Some(code::SUCCESS) { BindResult::Success } else { BindResult::Other };
-        self.count_bind(BindDecision::Sasl, outcome);
-        self.client.queue().extend_from_slice(&answer.message);
+        self.report().count(BindDecision::Sasl, outcome);
+        self.session.client.queue().extend_from_slice(&answer.message);
     }
 
     fn log_sealing_within_tls(&self) {
         static LOG: LogThrottle = LogThrottle::every(Duration::from_secs(60));
-        if LOG.is_due(self.worker.now()) {
+        if LOG.is_due(self.session.worker.now()) {
             tracing::info!(
-                source = %self.source,
-                listener = %self.listener.name,
+                source = %self.session.source,
+                listener = %self.session.listener.name,
                 "the directory refuses a SASL or NTLM login with result 53; Active Directory allows no signing or sealing within \
                  the upstream's TLS, so leave such clients at the domain controllers"
             );

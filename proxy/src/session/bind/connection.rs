@@ -1,0 +1,153 @@
+//! Finds the connection on which a bind is sent, and keeps it afterwards if the client has logged in on it.
+
+use std::sync::Arc;
+
+use super::BindExchange;
+use crate::metrics::OwnReason;
+use crate::net::stream::Liveness;
+use crate::refusal::{ErrorAnswer, Refusal};
+use crate::session::state::Login;
+use crate::upstream::attachment::Attachment;
+use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::select::affinity::NameHash;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::server::session_slots::HeldByClients;
+use crate::upstream::shared::membership::Membership;
+
+impl BindExchange<'_> {
+    /// Returns a connection on which the bind may be sent. `simple` is the need of a simple bind.
+    pub(super) async fn attach(
+        &mut self,
+        simple: fn(Option<NameHash>) -> Need,
+    ) -> Result<&mut ExclusiveConnection, ErrorAnswer> {
+        let worker = self.session.worker.clone();
+        self.leave_unfit_connection()?;
+        if !self.continues_login()
+            && let Some(attached) = self.session.attached.as_mut().and_then(Attachment::own)
+            && !worker.pool.is_alive(attached).await
+        {
+            self.session.attached = None;
+            self.session.login = Login::Anonymous;
+        }
+        if self.session.attached.is_none() {
+            let need = match self.need() {
+                Need::SimpleBind(name) => simple(name),
+                other => other,
+            };
+            if let Some(avoided) = worker.pool.address_to_avoid(self.request) {
+                Box::pin(self.attach_avoiding(&avoided, need)).await;
+            }
+            if self.session.attached.is_none() {
+                self.session.attached = Some(match self.session.take_dedicated(need).await? {
+                    Some(dedicated) => dedicated,
+                    None => {
+                        Attachment::Own(worker.pool.checkout(need, self.session.last_server.as_deref()).await?, None)
+                    }
+                });
+            }
+        }
+        self.session.attached.as_mut().and_then(Attachment::own).ok_or_else(|| CheckoutError::Unavailable.into())
+    }
+
+    /// Takes a connection to another address, if there is one and the session is free to choose.
+    async fn attach_avoiding(&mut self, avoided: &Arc<Address>, need: Need) {
+        let pool = &self.session.worker.pool;
+        match &mut self.session.dedicated {
+            None => {
+                self.session.attached =
+                    pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None))
+            }
+            Some(dedicated) if dedicated.is_opened() => {}
+            Some(dedicated) => {
+                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name())).await {
+                    dedicated.park(own);
+                }
+            }
+        }
+    }
+
+    /// Returns true if the bind would be sent on the connection that the session has.
+    pub(super) fn has_connection(&self) -> bool {
+        let Some(Attachment::Own(own, _)) = &self.session.attached else { return false };
+        own.is_in_step()
+            && match self.session.worker.pool.address_to_avoid(self.request) {
+                Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().is_well(),
+                None => self.session.worker.pool.is_right_server(own, self.need()),
+            }
+    }
+
+    fn need(&self) -> Need {
+        self.counted_at
+            .map_or_else(|| self.session.worker.pool.need_of(self.request), |account| Need::SimpleBind(Some(account)))
+    }
+
+    /// All steps of a SASL or NTLM login must use the same connection.
+    fn continues_login(&self) -> bool {
+        !self.request.is_simple()
+            && matches!(self.session.login, Login::SaslUnderWay | Login::Opaque | Login::OpaqueMaybeWrapped)
+    }
+
+    /// Gives the attached connection up if the bind must not be sent on it.
+    fn leave_unfit_connection(&mut self) -> Result<(), ErrorAnswer> {
+        self.session.account_for_requests();
+        if self.session.dedicated.is_some() {
+            self.session.detach();
+        }
+        let Some(attached) = &self.session.attached else { return Ok(()) };
+        let continues = self.continues_login();
+        // No bind is sent on a connection that others use.
+        let is_fit = continues || self.has_connection();
+        // The server may have just closed the connection. Check before the write, because a bind is never sent twice.
+        let gone = match attached.liveness() {
+            Liveness::Quiet => false,
+            // Late answers to an abandoned operation do not end an exchange.
+            Liveness::Readable => !continues,
+            Liveness::Closed => true,
+        };
+        if gone {
+            self.session.attached = None;
+            if continues && self.session.login == Login::SaslUnderWay {
+                return Err(Refusal::ConnectionLost.into());
+            }
+        } else if !is_fit {
+            // The connection may still deliver late answers to abandoned operations under any message ID. Also, 389 DS
+            // refuses the controls of a bind that follows one of version 2, and another server may count the failures
+            // of this name.
+            self.session.login = Login::Anonymous;
+            self.session.detach();
+        }
+        Ok(())
+    }
+
+    /// Keeps the connection if the client has logged in on it.
+    ///
+    /// After a bind, an anonymous session keeps no connection: the one that carried the bind may still have an earlier
+    /// identity. The pool makes it anonymous before it lends it for anything but a simple bind.
+    ///
+    /// # Errors
+    /// The login has no connection, because the next bind of another client needs it.
+    pub(super) async fn keep_or_detach(&mut self, membership: Option<Membership>) -> Result<(), HeldByClients> {
+        let worker = self.session.worker.clone();
+        let never_shares = match self.session.login {
+            Login::Anonymous => {
+                self.session.detach();
+                return Ok(());
+            }
+            Login::Restricted(_) => Some(OwnReason::Restricted),
+            Login::Opaque | Login::OpaqueMaybeWrapped => Some(OwnReason::Sasl),
+            Login::Bound(_) | Login::Unattached(_) | Login::SaslUnderWay => None,
+        };
+        if let Some(reason) = never_shares {
+            worker.shared.metrics.sharing.own_connection(reason);
+        }
+        if let Some(Attachment::Own(own, _)) = self.session.attached.take() {
+            self.session.last_server = Some(own.target().state.clone());
+            self.session.attached = Some(worker.groups.keep(own, membership).await?);
+            if self.session.shares_last {
+                self.session.share_last();
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,230 @@
+//! Performs the steps that the core's flow asks for, from a bind that the store could not answer to the client's answer.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use bindproxy_core::decision::account_lock::AccountLock;
+use bindproxy_core::decision::login_queue::Success;
+use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, SLOT_WAIT, Settlement, SlotResult};
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::{DoubtfulFailure, Outcome, Verdict};
+use bindproxy_core::time::ProcessTick;
+
+use super::BindExchange;
+use super::forward::Answer;
+use super::simple::SimpleBind;
+use crate::codec::code;
+use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Step, await_equal, await_slot};
+use crate::metrics::{BindDecision, BindResult};
+use crate::refusal::{ErrorAnswer, Refusal};
+use crate::upstream::health::address::Observation;
+use crate::upstream::select::affinity::NameHash;
+
+/// Another member grants a lock that is free within this time.
+const FREE_LOCK: Duration = Duration::from_millis(10);
+
+/// A bind on its way through the flow, with all that it holds meanwhile.
+pub(super) struct Decision<'e, 'a> {
+    exchange: &'e mut BindExchange<'a>,
+    attempt: Attempt,
+    lock: Option<AccountGuard>,
+    slot: Option<SlotGuard>,
+    has_read: bool,
+    /// The directory's answer, and when the bind was sent.
+    answer: Option<(Answer, ProcessTick)>,
+    /// The reason why the last read or bind reached no directory.
+    unanswered: Option<ErrorAnswer>,
+    /// Set if the directory has refused the password without showing that it has the account.
+    doubtful: Option<DoubtfulFailure>,
+}
+
+impl<'e, 'a> Decision<'e, 'a> {
+    pub(super) fn new(exchange: &'e mut BindExchange<'a>, attempt: Attempt) -> Self {
+        Self {
+            exchange,
+            attempt,
+            lock: None,
+            slot: None,
+            has_read: false,
+            answer: None,
+            unanswered: None,
+            doubtful: None,
+        }
+    }
+
+    pub(super) async fn run(&mut self, mut step: Step) {
+        let request = self.exchange.request;
+        let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) else { return };
+        loop {
+            let worker = &self.exchange.session.worker;
+            let counts_apart = |_: &_| worker.with_settings(|settings| settings.targets.counts_apart());
+            self.exchange.counted_at =
+                self.attempt.flow.counted_account().filter(counts_apart).map(NameHash::of_account);
+            // The rare steps are boxed, because they would enlarge the state of every login.
+            let happened = match step {
+                Step::AwaitEqual(ticket) => {
+                    Box::pin(await_equal(ticket, self.exchange.session.prepare_to_wait())).await
+                }
+                Step::AskOwner => Box::pin(self.attempt.ask_owner(self.exchange.session.prepare_to_wait())).await,
+                Step::Lock { lock, after } => Box::pin(self.lock_account(lock, after)).await,
+                Step::TakeSlot(slots) => {
+                    self.slot = None;
+                    let (slot, rate) = worker.shared.gate.request_slot(slots, self.attempt.step_began);
+                    self.slot = match slot {
+                        SlotRequest::Granted(slot) => Some(slot),
+                        SlotRequest::Queued(queued) => {
+                            self.exchange.session.prepare_to_wait();
+                            Box::pin(await_slot(queued, SLOT_WAIT)).await
+                        }
+                    };
+                    Happened::Slot(self.slot.as_ref().map_or(SlotResult::Missed, SlotGuard::result), rate)
+                }
+                Step::Read { after, is_needed } => Box::pin(self.read(after, is_needed)).await,
+                Step::Send { unprotected } => {
+                    if let Some(reason) = unprotected {
+                        self.exchange.report().unprotected(request, reason);
+                    }
+                    let answer = self.exchange.ask_directory().await;
+                    Happened::Answered(self.take_answer(answer))
+                }
+                Step::PassAnswer(settlement) => {
+                    self.settle(&simple, &settlement);
+                    return match self.answer.take() {
+                        Some((answer, _)) => self.exchange.pass_answer(answer).await,
+                        None => self.answer_error(FlowError::NoDirectory),
+                    };
+                }
+                Step::Refuse { verdict, reason } => return Box::pin(self.refuse(&simple, &verdict, reason)).await,
+                Step::Fail(error) => return self.answer_error(error),
+            };
+            let session = &*self.exchange.session;
+            (step, self.doubtful) =
+                simple.present(session, session.worker.now(), |presented| self.attempt.advance(presented, happened));
+        }
+    }
+
+    async fn lock_account(&mut self, wanted: AccountLock, after: Duration) -> Happened {
+        (self.lock, self.slot) = (None, None);
+        let may_keep_read = self.has_read && after.is_zero() && self.exchange.has_connection();
+        let (session, held) = (&mut *self.exchange.session, &mut self.lock);
+        let (gate, source) = (session.worker.shared.gate.clone(), session.source);
+        let limit = session.worker.with_settings(|settings| settings.request_timeout);
+        let mut locking = pin!(async { gate.lock_account(wanted, source, limit).await.map(|lock| *held = Some(lock)) });
+        if may_keep_read && let Ok(locked) = tokio::time::timeout(FREE_LOCK, &mut locking).await {
+            return if locked.is_ok() { Happened::LockedAtOnce } else { Happened::Locked(locked) };
+        }
+        // A session that waits must not keep a connection, because the one that has the lock needs one.
+        session.become_anonymous();
+        session.detach();
+        if !after.is_zero() {
+            tokio::time::sleep(after).await;
+        }
+        Happened::Locked(locking.await)
+    }
+
+    async fn read(&mut self, after: Duration, is_needed: bool) -> Happened {
+        self.pass_refusal_ahead().await;
+        if !after.is_zero() {
+            tokio::time::sleep(after).await;
+        }
+        let refused_at = self.answer.as_ref().and_then(|(answer, _)| Some(&answer.refused_at.as_ref()?.1));
+        let read = self.exchange.read_account(is_needed, refused_at).await;
+        self.has_read = true;
+        Happened::Read(read.map_err(|error| self.unanswered = Some(error)).ok())
+    }
+
+    /// Answers before the read that follows a refusal, if that takes long. The next attempt for the account waits for it.
+    async fn pass_refusal_ahead(&mut self) {
+        let Some((answer, _)) = &mut self.answer else { return };
+        if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.is_far()) {
+            let client = &mut self.exchange.session.client;
+            client.queue().extend_from_slice(&std::mem::take(&mut answer.message));
+            // What the socket does not take now is sent after the read.
+            let _ = poll_fn(|cx| Poll::Ready(client.poll_flush(cx))).await;
+        }
+    }
+
+    fn take_answer(&mut self, answer: Result<Answer, ErrorAnswer>) -> Outcome {
+        let Ok(answer) = answer.map_err(|error| self.unanswered = Some(error)) else { return Outcome::Fault };
+        // The flow learns of a refusal only after another read. No burst may begin meanwhile.
+        if let Some(slot) = self.slot.as_ref().filter(|_| answer.refused_at.is_some()) {
+            slot.refused(self.exchange.session.worker.now());
+        }
+        self.answer.insert((answer, self.attempt.step_began)).0.take_outcome()
+    }
+
+    /// Lets the next binds of the account go on, and reports what the directory's answer has shown.
+    fn settle(&mut self, simple: &SimpleBind<'_>, settlement: &Settlement) {
+        self.lock = None;
+        if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (settlement.answer, &self.answer) {
+            self.let_others_follow(*sent_at);
+        }
+        self.slot = None;
+        let (exchange, flow) = (&*self.exchange, &self.attempt.flow);
+        simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
+        exchange.report().settled(exchange.request, flow.credential(), settlement);
+        if let Some(sample) = settlement.clock_sample {
+            exchange.measure_clock(sample);
+        }
+        self.tell_health_of_refusal();
+    }
+
+    fn let_others_follow(&mut self, sent_at: ProcessTick) {
+        let answered_at = self.attempt.step_began;
+        if let Some(slot) = self.slot.take() {
+            slot.succeeded(sent_at, answered_at);
+        } else if let Some(account) = self.attempt.flow.limited_account() {
+            let success = Success { sent_at, answered_at, was_in_burst: false };
+            self.exchange.session.worker.shared.gate.note_success_without_slot(account, success);
+        }
+    }
+
+    fn tell_health_of_refusal(&mut self) {
+        let Some((target, address)) = self.answer.as_ref().and_then(|(answer, _)| answer.refused_at.as_ref()) else {
+            return;
+        };
+        if let Some(failure) = self.doubtful.take() {
+            target.observe(address, Observation::DoubtfulFailure(failure));
+        }
+        let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
+        let cache = worker.shared.gate.cache();
+        if cache.was_right(self.attempt.flow.credential()) {
+            worker.pool.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
+        }
+    }
+
+    async fn refuse(&mut self, simple: &SimpleBind<'_>, verdict: &Arc<Verdict>, reason: RefusalReason) {
+        (self.lock, self.slot) = (None, None);
+        let (exchange, flow) = (&mut *self.exchange, &self.attempt.flow);
+        simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
+        exchange.report().refused(exchange.request, reason);
+        let password = PasswordCounter::one(&flow.credential().digest);
+        let (decision, password) = match reason {
+            RefusalReason::StillWrong => (BindDecision::CacheRejected, password),
+            RefusalReason::Sprayed => (BindDecision::SprayRefused, password),
+            RefusalReason::NoAccount | RefusalReason::HeldBack { .. } => (BindDecision::LockoutRefused, password),
+            RefusalReason::Coalesced if verdict.code() == code::INVALID_CREDENTIALS => {
+                (BindDecision::Coalesced, PasswordCounter::default())
+            }
+            RefusalReason::Coalesced => {
+                exchange.session.become_anonymous();
+                exchange.write_verdict(verdict);
+                return exchange.report().count(BindDecision::Coalesced, BindResult::Other);
+            }
+        };
+        exchange.answer_locally(verdict, decision, password).await;
+    }
+
+    fn answer_error(&mut self, error: FlowError) {
+        let answer = match error {
+            FlowError::OwnerUnreachable => Refusal::OwnerUnreachable.into(),
+            FlowError::TimedOut => Refusal::TimedOut.into(),
+            FlowError::FailuresUnknown => Refusal::FailuresUnknown.into(),
+            FlowError::NoDirectory => self.unanswered.take().unwrap_or_else(|| Refusal::NoServer.into()),
+        };
+        self.exchange.answer_unavailable(answer);
+    }
+}

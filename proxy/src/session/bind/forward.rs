@@ -1,0 +1,120 @@
+//! Sends one bind to the directory, at most once.
+
+use std::sync::Arc;
+
+use bindproxy_core::store::{Outcome, Verdict};
+
+use super::BindExchange;
+use crate::codec::{code, edit};
+use crate::metrics::{Operation, UpstreamResult};
+use crate::refusal::{ErrorAnswer, Refusal};
+use crate::upstream::attachment::Attachment;
+use crate::upstream::connection::ExchangeError;
+use crate::upstream::health::view::BindAnswer;
+use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::server::Target;
+use crate::upstream::server::addresses::Address;
+use crate::upstream::shared::queue::Serial;
+
+pub(super) struct Answer {
+    pub(super) message: Vec<u8>,
+    /// `None` if the answer is not a readable LDAPResult.
+    pub(super) verdict: Option<Verdict>,
+    /// The configured name of the server that answered.
+    pub(super) upstream: Arc<str>,
+    /// Another server with whose outage this refusal belongs. It is remembered as briefly as one of that server.
+    distrusted: Option<Arc<str>>,
+    /// `None` for a success.
+    pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
+    /// Taken before the bind was sent.
+    pub(super) serial: Serial,
+}
+
+impl Answer {
+    pub(super) fn take_outcome(&mut self) -> Outcome {
+        let upstream = self.distrusted.as_ref().unwrap_or(&self.upstream).clone();
+        self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
+    }
+}
+
+impl BindExchange<'_> {
+    /// Sends the bind to a directory, at most once, and returns the answer.
+    pub(super) async fn send(&mut self) -> Result<Answer, ErrorAnswer> {
+        let bind = self.request;
+        let worker = self.session.worker.clone();
+        let serial = worker.groups.next_serial();
+        worker.with_settings(|settings| settings.targets.note_request(|| Some(bind.name()), || worker.now()));
+        // Boxed, because these rare steps would enlarge the state of every login.
+        let is_retrial = worker.pool.has_suspect() && Box::pin(self.session.attach_for_retrial(bind)).await;
+        if !is_retrial {
+            self.attach(Need::SimpleBind).await?;
+        }
+        if let Some(dedicated) = &mut self.session.dedicated {
+            dedicated.note_sent_bind();
+        }
+        let addressed = self.session.bind_with_client_address(bind);
+        let Some(attached) = self.session.attached.as_mut().and_then(Attachment::own) else {
+            return Err(CheckoutError::Unavailable.into());
+        };
+        let bind = addressed.as_ref().unwrap_or(bind);
+        let (adds, timeout) = worker.with_settings(|settings| {
+            (settings.targets.adds_password_policy(attached.target()), settings.request_timeout)
+        });
+        let extended = if adds { bind.with_password_policy() } else { None };
+        let (started, answers) = (worker.shared.clock.precise(), attached.target().state.answers());
+        let exchanged = attached.bind(extended.as_ref().unwrap_or(bind), timeout).await;
+        let metrics = &attached.target().metrics;
+        match exchanged {
+            Ok((message, answer)) => {
+                let taken = started.elapsed();
+                metrics.duration(Operation::Bind, taken);
+                worker.shared.metrics.request_forwarded(Operation::Bind, taken);
+                let verdict = Verdict::from_response(&message, &answer).ok();
+                metrics.request(Operation::Bind, upstream_result(verdict.as_ref()));
+                let code = verdict.as_ref().map(Verdict::code);
+                attached.target().bind_answered(attached.address(), bind, code);
+                let is_news = worker.pool.watches_logins() && code.map(BindAnswer::of) == Some(BindAnswer::Checked);
+                let distrusted = is_news
+                    .then(|| worker.pool.report_login(attached.address(), bind, code == Some(code::SUCCESS)))
+                    .flatten();
+                let refused_at =
+                    (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
+                let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
+                let upstream = attached.target().name.clone();
+                // If the server is empty after all, its refusal says nothing about the password.
+                if is_retrial
+                    && (code != Some(code::SUCCESS) || !Box::pin(worker.pool.finish_retrial(attached, bind)).await)
+                {
+                    self.session.attached = None;
+                    return Err(Refusal::RetrialFailed.into());
+                }
+                Ok(Answer { message: stripped.unwrap_or(message), verdict, upstream, distrusted, refused_at, serial })
+            }
+            Err(error) => {
+                let (result, refusal) = match error {
+                    ExchangeError::Timeout(limit) => {
+                        attached.address().suspect(bind, BindAnswer::none_within(limit));
+                        worker.pool.report_timeout(attached, bind, answers, limit);
+                        (UpstreamResult::Timeout, Refusal::TimedOut)
+                    }
+                    ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
+                        attached.address().suspect(bind, BindAnswer::DROPPED);
+                        (UpstreamResult::ConnectionLost, Refusal::ConnectionLost)
+                    }
+                };
+                metrics.request(Operation::Bind, result);
+                if is_retrial {
+                    worker.pool.cancel_retrial(attached.target());
+                }
+                attached.address().note_loss(worker.now());
+                tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
+                (self.session.attached, self.session.last_server) = (None, None);
+                Err(refusal.into())
+            }
+        }
+    }
+}
+
+fn upstream_result(verdict: Option<&Verdict>) -> UpstreamResult {
+    verdict.map_or(UpstreamResult::Other, |verdict| UpstreamResult::from_code(verdict.code()))
+}

@@ -1,0 +1,121 @@
+//! Serves one bind: answers it from the cache, takes it through the decision ([`decide`]), or forwards it.
+//!
+//! Three guarantees: the session is anonymous before the client gets an answer, a bind is sent to a directory at most
+//! once, and the directory's verdict is recorded even if the client has disconnected.
+
+mod connection;
+mod controls;
+mod decide;
+mod forward;
+mod plan;
+mod read_account;
+mod report;
+mod sasl;
+mod simple;
+
+use std::sync::Arc;
+
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::Verdict;
+use rand::RngExt;
+
+use self::decide::Decision;
+use self::forward::Answer;
+pub use self::plan::BindPlan;
+pub(super) use self::report::BindReport;
+use super::Session;
+use super::state::Login;
+use crate::codec::bind::Bind;
+use crate::codec::op;
+use crate::metrics::{BindDecision, BindResult};
+use crate::refusal::{ErrorAnswer, Refusal};
+use crate::upstream::select::affinity::NameHash;
+
+/// One bind, from its plan to the client's answer. The session does nothing else meanwhile.
+pub(super) struct BindExchange<'a> {
+    session: &'a mut Session,
+    request: &'a Bind,
+    /// Set if the bind must go to the one server that counts the failures of its account.
+    counted_at: Option<NameHash>,
+}
+
+impl<'a> BindExchange<'a> {
+    pub(super) fn new(session: &'a mut Session, request: &'a Bind) -> Self {
+        Self { session, request, counted_at: None }
+    }
+
+    pub(super) async fn run(&mut self, plan: BindPlan) {
+        match plan {
+            BindPlan::Answer { verdict, name: _, password } => {
+                self.answer_locally(&verdict, BindDecision::CacheRejected, password).await;
+            }
+            BindPlan::Decide(attempt, step) => Decision::new(self, attempt).run(*step).await,
+            BindPlan::Forward => match Box::pin(self.ask_directory()).await {
+                Ok(answer) => Box::pin(self.pass_answer(answer)).await,
+                Err(error) => self.answer_unavailable(error),
+            },
+            BindPlan::ForwardOpaque(layer) => self.pass_opaque(layer).await,
+            BindPlan::Refuse(refusal) => self.refuse(refusal),
+        }
+    }
+
+    fn report(&self) -> BindReport<'_> {
+        BindReport::new(self.session)
+    }
+
+    /// Sends the bind, and gives the session the login that follows from the answer.
+    async fn ask_directory(&mut self) -> Result<Answer, ErrorAnswer> {
+        self.session.note_bind_for_searches();
+        let answer = self.send().await?;
+        self.session.login = Login::after(self.request, answer.verdict.as_ref());
+        self.report().answered_by_directory(self.request, &answer);
+        Ok(answer)
+    }
+
+    /// Gives the client the directory's answer.
+    async fn pass_answer(&mut self, answer: Answer) {
+        let has_logged_in = matches!(self.session.login, Login::Bound(_));
+        let membership = has_logged_in.then(|| self.session.worker.groups.admit(self.request, answer.serial)).flatten();
+        if let Err(held) = self.keep_or_detach(membership).await {
+            self.session.login = Login::Unattached(held);
+        }
+        self.session.client.queue().extend_from_slice(&answer.message);
+    }
+
+    /// Answers with a known verdict, after the configured delay. `password` is for the report about devices, and may be
+    /// missing.
+    async fn answer_locally(&mut self, verdict: &Arc<Verdict>, decision: BindDecision, password: PasswordCounter) {
+        self.session.become_anonymous();
+        let delay = self.session.worker.with_settings(|settings| settings.answer_delay);
+        if !delay.is_zero() {
+            // The delay varies by up to a quarter, so that it does not reveal a cached answer.
+            let jitter = rand::rng().random_range(0.75..1.25);
+            tokio::time::sleep(delay.mul_f64(jitter)).await;
+        }
+        self.write_verdict(verdict);
+        let (worker, name) = (&self.session.worker, self.request.name());
+        let key = worker.shared.gate.cache().name_key(name);
+        self.report().suppressed(key, name, password, decision, worker.now());
+    }
+
+    fn write_verdict(&mut self, verdict: &Verdict) {
+        let request = self.request;
+        verdict.write_response(self.session.client.queue(), request.message_id(), request.asks_for_password_policy());
+    }
+
+    fn answer_unavailable(&mut self, error: impl Into<ErrorAnswer>) {
+        self.answer_with_error(error);
+        self.report().count(BindDecision::Unavailable, BindResult::Error);
+    }
+
+    fn refuse(&mut self, refusal: Refusal) {
+        self.answer_with_error(refusal);
+        self.report().count(BindDecision::LocalRefusal, BindResult::Other);
+    }
+
+    fn answer_with_error(&mut self, error: impl Into<ErrorAnswer>) {
+        self.session.become_anonymous();
+        let answer = self.session.error_for(self.request.message_id(), op::BIND_REQUEST, error);
+        self.session.client.queue().extend_from_slice(&answer);
+    }
+}

@@ -1,0 +1,137 @@
+//! Tells the metrics, the log and the reports about devices what has become of a bind.
+
+use bindproxy_core::decision::step::{RefusalReason, Settlement};
+use bindproxy_core::stats::{Device, Failed, PasswordCounter};
+use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict};
+use bindproxy_core::time::ProcessTick;
+
+use super::forward::Answer;
+use crate::codec::bind::{Bind, Method};
+use crate::codec::code;
+use crate::logged_name::LoggedName;
+use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
+use crate::refusal::Denial;
+use crate::session::Session;
+
+/// How Active Directory and FreeIPA say that an account is locked.
+const LOCKED: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
+
+#[derive(Clone, Copy)]
+pub(in crate::session) struct BindReport<'a> {
+    session: &'a Session,
+}
+
+impl<'a> BindReport<'a> {
+    pub(in crate::session) fn new(session: &'a Session) -> Self {
+        Self { session }
+    }
+
+    /// Counts an answered bind. The metrics include it in the requests, so it must not be counted there again.
+    pub(in crate::session) fn count(self, decision: BindDecision, result: BindResult) {
+        self.session.worker.shared.metrics.bind(decision, result);
+        if let Some(dedicated) = &self.session.dedicated {
+            dedicated.note_answered_bind();
+        }
+    }
+
+    /// Counts a bind that was answered from the cache. The directory would have counted it as another failed attempt.
+    pub(in crate::session) fn suppressed(
+        self,
+        key: NameKey,
+        name: &[u8],
+        password: PasswordCounter,
+        decision: BindDecision,
+        now: ProcessTick,
+    ) {
+        self.count(decision, BindResult::InvalidCredentials);
+        self.session.worker.shared.metrics.lockout_attempt_prevented();
+        self.wrong_password(key, name, Failed::Here(password), now);
+    }
+
+    pub(super) fn answered_by_directory(self, bind: &Bind, answer: &Answer) {
+        let anonymous = bind.method() == Method::NoPassword;
+        let decision = if anonymous { BindDecision::Anonymous } else { BindDecision::Upstream };
+        let verdict = answer.verdict.as_ref();
+        let result = verdict.map_or(BindResult::Other, |verdict| BindResult::from_code(verdict.code()));
+        if verdict.is_some_and(shows_lock) {
+            self.session.worker.shared.metrics.upstream_lockout_seen();
+        }
+        self.count(decision, result);
+        if tracing::enabled!(tracing::Level::DEBUG) && bind.method() != Method::Unreadable {
+            tracing::debug!(
+                name = %self.logged_name(bind),
+                source = %self.session.source,
+                listener = %self.session.listener.name,
+                upstream = %answer.upstream,
+                result = verdict.map(Verdict::code),
+                "bind answered by the directory"
+            );
+        }
+    }
+
+    /// Reports what the decision has made of the directory's answer.
+    pub(super) fn settled(self, bind: &Bind, credential: &Credential, settlement: &Settlement) {
+        if let Some(reason) = settlement.unprotected {
+            self.unprotected(bind, reason);
+        }
+        let Some((code::INVALID_CREDENTIALS, _)) = settlement.answer else { return };
+        let passwords = PasswordCounter::one(&credential.digest);
+        let failed = match settlement.would_be_refused {
+            None => Failed::Forwarded(passwords),
+            Some(avoidable) => Failed::InShadow { passwords, avoidable },
+        };
+        self.wrong_password(credential.name, bind.name(), failed, self.session.worker.now());
+        if settlement.would_be_refused.is_some() && settlement.has_locked {
+            self.session.worker.shared.gate.record_lockout(credential.name);
+        }
+    }
+
+    /// Logs a password that the decision has kept from the directory.
+    pub(super) fn refused(self, bind: &Bind, reason: RefusalReason) {
+        if let Some(denial) = Denial::of_bind(reason) {
+            denial.log(self.session.as_refused(), || self.logged_name(bind));
+        }
+        if let RefusalReason::HeldBack { began_at: Some(failures) } = reason {
+            tracing::warn!(
+                name = %self.logged_name(bind),
+                source = %self.session.source,
+                failures,
+                "new and stale passwords are held back, because more failures would lock the account"
+            );
+        }
+    }
+
+    pub(super) fn unprotected(self, bind: &Bind, reason: UnprotectedAttempt) {
+        let worker = &self.session.worker;
+        worker.shared.metrics.unprotected_attempt(reason);
+        let reader = worker.with_settings(|settings| settings.targets.reader.clone());
+        if reason != UnprotectedAttempt::TooManyLogins || reader.is_none_or(|reader| !reader.note_too_many_logins()) {
+            return;
+        }
+        worker.shared.metrics.lockout_safe(false);
+        tracing::warn!(
+            name = %self.logged_name(bind),
+            "an account logs in so often that a change of its password could lock it; exempt it from the lockout policy"
+        );
+    }
+
+    fn wrong_password(self, key: NameKey, name: &[u8], failed: Failed, now: ProcessTick) {
+        let Session { worker, listener, source, .. } = self.session;
+        let device = Device { key, name, source: *source, listener: &listener.name };
+        worker.shared.gate.record_failure(worker.id, &device, failed, now);
+    }
+
+    /// The name is redacted unless the configuration says otherwise.
+    fn logged_name(self, bind: &Bind) -> LoggedName<'_> {
+        let worker = &self.session.worker;
+        let key = worker.shared.gate.cache().name_key(bind.name());
+        LoggedName::new(bind.name(), key.short(), worker.with_settings(|it| it.config.logging.redact_names))
+    }
+}
+
+/// Returns whether the answer says that the account is locked, in any of the forms that directories use.
+fn shows_lock(verdict: &Verdict) -> bool {
+    verdict.password_policy_error() == Some(PolicyError::AccountLocked)
+        || verdict.code() == code::CONSTRAINT_VIOLATION
+        || LOCKED.iter().any(|words| verdict.diagnostic().windows(words.len()).any(|window| window == *words))
+}
