@@ -41,6 +41,11 @@ fn explain_tells_of_a_password_that_is_held_back_in_the_millisecond_of_a_login()
 }
 
 #[test]
+fn a_password_that_is_set_again_may_be_held_back_until_a_replica_has_caught_up() {
+    run(20_261_229_089_740, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -9,6 +9,7 @@ use bindproxy_core::decision::account_lock::{AccountLock, until_slice};
 use bindproxy_core::decision::ask_owner::Permit;
 use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{Driver, Happened, Output, Protection, RefusalReason, Request, SlotResult, Step};
+use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::decision::{Accounts, Found, Read};
 use bindproxy_core::store::{BindCache, Credential, Outcome, Release, StoreEffect};
 use bindproxy_core::time::{ProcessTick, Tick};
@@ -135,7 +136,7 @@ impl World {
                     Happened::Read(Some(read))
                 }
                 Step::Send { unprotected } => {
-                    let checked = self.send(login, server, unprotected.is_some(), was_read).await;
+                    let checked = self.send(login, server, unprotected, was_read).await;
                     let verdict = verdict(self.servers.borrow()[server].words(checked));
                     check = Some(checked);
                     Happened::Answered(Outcome::Verdict { verdict, upstream: Self::server_name(server).into() })
@@ -159,10 +160,10 @@ impl World {
         turn
     }
 
-    async fn send(&self, login: Login, server: usize, is_unprotected: bool, was_read: Option<bool>) -> Check {
+    async fn send(&self, login: Login, server: usize, unprotected: Option<UnprotectedAttempt>, was_read: Option<bool>) -> Check {
         let way = Duration::from_micros(200)..Duration::from_millis(5);
         self.time.sleep(self.pick_time(way.clone())).await;
-        let (check, has_locked) = self.receive(login, server, is_unprotected, was_read);
+        let (check, has_locked) = self.receive(login, server, unprotected, was_read);
         self.time.sleep(self.pick_time(way)).await;
         if has_locked || self.report.borrow().received.is_multiple_of(ASKED_EVERY) {
             self.must_be_explained(login.member, server, login.name.account);

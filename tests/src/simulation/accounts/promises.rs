@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_core::account::decide::Retention;
+use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::store::StoreEffect;
 use bindproxy_core::time::Tick;
 
@@ -41,7 +42,7 @@ impl World {
         &self,
         login: Login,
         server: usize,
-        is_unprotected: bool,
+        unprotected: Option<UnprotectedAttempt>,
         was_read: Option<bool>,
     ) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
@@ -62,7 +63,9 @@ impl World {
             let mut histories = self.histories.borrow_mut();
             let history = histories.entry((server, name.account)).or_default();
             history.former = if check == Check::Right { 0 } else { history.former + u32::from(was_right) };
-            history.was_unprotected |= is_unprotected;
+            // The manual's other causes for a report are all failures of a former password, which are counted above.
+            let was_unread = unprotected == Some(UnprotectedAttempt::Unreadable) && self.plan.reads_fail;
+            history.was_unprotected = check != Check::Right && (history.was_unprotected || was_unread);
             *history
         };
         self.record_for_explain(server, name.account, password, check);
@@ -186,7 +189,14 @@ impl World {
             failures.is_some_and(|failures| failures > 0 && failures + u32::from(self.plan.reserve.is_some()) >= budget)
         };
         let has_failed = self.were_wrong.borrow().contains(&(account, login.password));
+        // Every server has this password, so one that shows another version has yet to hear that it was set again.
+        let lags_with_failures = |server: usize| {
+            let [newest, here] = [0, server].map(|server| servers[server].read(account, self.now()));
+            here.password_version != newest.password_version && here.failures > Some(0)
+        };
         let is_unfair = match (told, tried) {
+            // Versions have no order, so the replica's older one looks like another change. The manual lists this.
+            (Told::HeldBack, _) if (1..servers.len()).any(lags_with_failures) => false,
             // The same password may have been set again, and nobody can know that without the risk of a lock.
             (Told::HeldBack, _) if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) => {
                 false

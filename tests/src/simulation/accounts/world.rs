@@ -81,7 +81,7 @@ pub(super) struct History {
     pub(super) failed_here: Tick,
     /// Failures of former passwords since a success.
     pub(super) former: u32,
-    /// True once a member has said that it cannot protect the account.
+    /// True if a member has said, since the last success, that it has sent a password without having read the account.
     pub(super) was_unprotected: bool,
 }
 
