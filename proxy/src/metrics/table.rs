@@ -188,7 +188,7 @@ families! {
     UNPROTECTED_ATTEMPTS = Kind::Counter, "bindproxy_unprotected_attempts_total", [closed("reason", UnprotectedAttempt::LABELS)],
         "Forwarded passwords for which the soft lockout could not make sure that they lock nobody, by reason.";
     LOCKOUT_SAFE = Kind::Gauge, "bindproxy_lockout_safe", [],
-        "1 if one old password cannot lock its owner's account. 0 if it can, if the directory's lockout policy is not known, or for a minute or two after an account had too many logins in flight.";
+        "1 if one old password cannot lock its owner's account. 0 if it can, if the directory's lockout policy is not known, or while an account has too many logins in flight and for a minute after.";
     QUEUE_WAITING = Kind::Gauge, "bindproxy_upstream_queue_waiting", [],
         "Sessions that wait for an upstream connection because all are in use.";
     QUEUE_TIMEOUTS = Kind::Counter, "bindproxy_upstream_queue_timeouts_total", [],

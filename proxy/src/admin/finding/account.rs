@@ -1,7 +1,7 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Lock, PasswordChange};
-use bindproxy_core::decision::judge::{AccountView, Forecast, KnownPassword, Outlook, PasswordClass, Reason, Ruling};
+use bindproxy_core::decision::judge::{AccountView, Forecast, Outlook, Reason, Ruling};
 use bindproxy_core::store::record::Record;
 
 use crate::admin::api::{AccountReport, HeldBack, Refusals, Remedy};
@@ -156,10 +156,9 @@ fn refusals(forecast: &Forecast, record: &Record) -> Refusals {
         let alike = forecast.refused_candidates().filter(|it| it.has_failed_since_change == has_failed);
         alike.map(|it| remedy(it.outlook)).max()
     };
-    let is_refused = |it: &&KnownPassword| it.outlook.class != PasswordClass::New && it.outlook.now != Ruling::Send;
     let last_login = forecast.known.first().filter(|_| record.last_success().is_some());
     Refusals {
-        known: u32::try_from(forecast.known.iter().filter(is_refused).count()).unwrap_or(u32::MAX),
+        known: u32::try_from(forecast.known.iter().filter(|it| it.is_refused()).count()).unwrap_or(u32::MAX),
         is_last_login_refused: last_login.is_some_and(|it| it.outlook.now != Ruling::Send),
         unknown: (!forecast.unknown.now.is_sent_by_second_try()).then(|| remedy(forecast.unknown)),
         unrefuted: candidates(false),

@@ -126,7 +126,7 @@ impl Diagnosis<'_> {
                     "If {who} has kept the same password, or has tried the new one before it was set, {}.",
                     advice(*remedy)
                 ),
-                "Otherwise it comes from a device that was not updated, and a new password is not held back."
+                "Otherwise it comes from a device that was not updated, and a new password gets in by its second try."
                     .to_owned(),
             ],
             Case::SprayRefused => vec![format!(

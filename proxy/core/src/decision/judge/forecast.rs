@@ -131,12 +131,18 @@ impl<'a> AccountView<'a> {
     }
 }
 
+impl KnownPassword {
+    /// Returns true if it is refused for what is known about it. A new one fares like [`Forecast::unknown`].
+    #[must_use]
+    pub fn is_refused(&self) -> bool {
+        self.outlook.class != PasswordClass::New && self.outlook.now != Ruling::Send
+    }
+}
+
 impl Forecast {
     /// Returns the passwords that are refused although one of them may be the right one, because no other is known to be.
-    /// New ones are left out: they fare like [`Self::unknown`].
     pub fn refused_candidates(&self) -> impl Iterator<Item = &KnownPassword> {
         let has_good_one = self.known.iter().any(|it| it.outlook.class == PasswordClass::Good);
-        let is_refused = |it: &&KnownPassword| it.outlook.class != PasswordClass::New && it.outlook.now != Ruling::Send;
-        self.known.iter().filter(is_refused).filter(move |_| !has_good_one)
+        self.known.iter().filter(move |it| it.is_refused() && !has_good_one)
     }
 }
