@@ -160,7 +160,13 @@ impl World {
         turn
     }
 
-    async fn send(&self, login: Login, server: usize, unprotected: Option<UnprotectedAttempt>, was_read: Option<bool>) -> Check {
+    async fn send(
+        &self,
+        login: Login,
+        server: usize,
+        unprotected: Option<UnprotectedAttempt>,
+        was_read: Option<bool>,
+    ) -> Check {
         let way = Duration::from_micros(200)..Duration::from_millis(5);
         self.time.sleep(self.pick_time(way.clone())).await;
         let (check, has_locked) = self.receive(login, server, unprotected, was_read);
