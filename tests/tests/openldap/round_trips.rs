@@ -82,6 +82,9 @@ mod slow {
     use bindproxy_tests::balancer::{Balancer, Forgotten};
     use bindproxy_tests::ldap::Endpoint;
     use bindproxy_tests::long_line::LongLine;
+    use bindproxy_tests::proxy::Proxy;
+    use bindproxy_tests::request;
+    use rustix::process::Signal;
 
     use super::*;
 
@@ -92,6 +95,104 @@ mod slow {
         let probes = || slapd.logged("SRCH attr=1.1");
         let before = probes();
         wait::until_true("health checks", 2 * PATIENCE, || probes() >= before + count);
+    }
+
+    /// Returns the results of logins that may each make only so many round trips.
+    ///
+    /// The proxy is stopped until all are sent. So each takes a connection that was idle before, and none on which the proxy
+    /// has spent some of the round trips in the background.
+    fn at_once<const N: usize>(
+        proxy: &Proxy,
+        line: &LongLine,
+        round_trips: u32,
+        logins: [(&str, &str); N],
+    ) -> [u32; N] {
+        let mut clients = logins.map(|_| proxy.endpoint().connect());
+        proxy.process().signal(Signal::STOP);
+        for (client, (dn, password)) in clients.iter_mut().zip(logins) {
+            client.send(&request::message(1, &request::bind(dn, password)));
+        }
+        line.within(round_trips, || {
+            proxy.process().signal(Signal::CONT);
+            clients.map(|mut client| client.frame().code())
+        })
+    }
+
+    /// Starts a proxy for which no health check vouches, so that [`REST`] is too long for every connection. With checks, that
+    /// takes a pause that is longer than all before it.
+    fn without_checks(line: &LongLine, reuses_connections: bool) -> Reading {
+        let configuration = Configuration::in_front_of(&Endpoint::tcp(line.address));
+        let policy = format!("healthCheck: {{enabled: false}}, reuseConnections: {reuses_connections}");
+        let reading = with_soft_lockout(configuration.section("upstreamPolicy", &policy));
+        wait_for_stock(&reading.proxy);
+        reading
+    }
+
+    fn wait_for_stock(proxy: &Proxy) {
+        proxy.wait_for_metric("bindproxy_upstream_connections", &[("state", "idle")], 4.0);
+        proxy.wait_for_gauge("bindproxy_upstream_connections", &[("state", "busy")], 0.0);
+    }
+
+    /// The three logins use the top of the stock of the reading account's connections, and the typing errors reach below it.
+    #[test]
+    fn typing_errors_after_some_logins_take_two_round_trips() {
+        let Some(slapd) = slapd() else { return };
+        let accounts = ["a", "b", "c"].map(|user| slapd.add_user(user, "right"));
+        let line = LongLine::start(slapd.endpoint().socket_address(), ROUND_TRIP);
+        let reading = with_soft_lockout(Configuration::in_front_of(&Endpoint::tcp(line.address)));
+        wait_for_stock(&reading.proxy);
+        for dn in &accounts {
+            assert_eq!(login(&reading.proxy.endpoint(), dn, "right"), 0);
+            sleep(Duration::from_secs(4));
+        }
+        let typing_errors = accounts.each_ref().map(|dn| (dn.as_str(), "wrong"));
+        assert_eq!(at_once(&reading.proxy, &line, 2, typing_errors), [49; 3], "within two round trips");
+        assert_eq!(accounts.map(|dn| slapd.failures(&dn)), [1; 3]);
+    }
+
+    #[test]
+    fn no_pause_adds_a_round_trip_to_a_login_that_reads_its_account() {
+        let Some(slapd) = slapd() else { return };
+        let [usual, mistyping, new] = ["usual", "mistyping", "new"].map(|user| slapd.add_user(user, "right"));
+        let line = LongLine::start(slapd.endpoint().socket_address(), ROUND_TRIP);
+        let reading = without_checks(&line, true);
+        let proxy = &reading.proxy;
+        for dn in [&usual, &mistyping] {
+            assert_eq!(login(&proxy.endpoint(), dn, "right"), 0);
+        }
+        sleep(REST);
+        assert_eq!(at_once(proxy, &line, 2, [(&mistyping, "wrong")]), [49], "a typing error");
+        wait_for_stock(proxy);
+        assert_eq!(
+            at_once(proxy, &line, 1, [(&usual, "right")]),
+            [0],
+            "the usual password, on a connection of the stock"
+        );
+        sleep(REST);
+        let logins = [(mistyping.as_str(), "right"), (&new, "right")];
+        assert_eq!(at_once(proxy, &line, 2, logins), [0; 2], "the usual password after a failure, and a first login");
+    }
+
+    #[test]
+    fn a_read_on_a_connection_that_a_firewall_has_forgotten_is_repeated_and_its_bind_is_sent_once() {
+        for (forgotten, reuses_connections) in
+            [(Forgotten::Dropped, true), (Forgotten::Reset, true), (Forgotten::Dropped, false)]
+        {
+            let Some(slapd) = slapd() else { return };
+            let logins = [("wrong", 49), ("right", 0)]
+                .map(|(password, code)| (slapd.add_user(password, "right"), password, code));
+            let firewall = Balancer::start(slapd.endpoint().socket_address());
+            firewall.forget_after(Duration::from_secs(3), forgotten);
+            let line = LongLine::start(firewall.address(), ROUND_TRIP);
+            let reading = without_checks(&line, reuses_connections);
+            for (dn, password, code) in logins {
+                sleep(Duration::from_secs(4));
+                let result = login(&reading.proxy.endpoint(), &dn, password);
+                assert_eq!((result, slapd.binds(&dn)), (code, 1), "{forgotten:?}, {reuses_connections}");
+            }
+            let failed_reads = reading.proxy.metric("bindproxy_account_reads_total", &[("result", "failed")]);
+            assert!(failed_reads > 0.0, "otherwise this test shows nothing");
+        }
     }
 
     #[test]

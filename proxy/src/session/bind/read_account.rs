@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{AccountState, ClockSample, Lockout};
+use bindproxy_core::account::{ClockSample, Lockout};
 use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
@@ -15,6 +15,7 @@ use crate::upstream::connection::ExchangeError;
 use crate::upstream::health::sickness::Sickness;
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::exclusive::ExclusiveConnection;
+use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::addresses::Address;
@@ -48,10 +49,17 @@ impl BindExchange<'_> {
             let server = ServerTags::of_read(&self.attach(Need::SimpleBind).await?.target().name, None);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: written });
         };
-        let (began, mut pause) = (worker.now(), Duration::ZERO);
+        let (began, mut pause, mut failed_probe) = (worker.now(), Duration::ZERO, None);
         loop {
             let limit = if is_needed { timeout } else { LIMIT };
-            let (server, read) = self.read_once(&reader, limit, refused_at).await?;
+            let (server, read) = self.read_once(&reader, limit, refused_at, failed_probe.take()).await?;
+            let read = match read {
+                Ok(read) => read,
+                Err(failed) => {
+                    failed_probe = Some(failed);
+                    continue;
+                }
+            };
             let tags = ServerTags::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
@@ -87,12 +95,14 @@ impl BindExchange<'_> {
         }
     }
 
+    /// Returns the name of the server too. `failed_probe` is that of the try before.
     async fn read_once(
         &mut self,
         reader: &Reader,
         limit: Duration,
         refused_at: Option<&Arc<Address>>,
-    ) -> Result<(Arc<str>, Result<AccountState, ReadError>), ErrorAnswer> {
+        failed_probe: Option<FailedProbe>,
+    ) -> Result<(Arc<str>, ProbedRead), ErrorAnswer> {
         let bind = self.request;
         let (worker, is_dedicated) = (self.session.worker.clone(), self.session.dedicated.is_some());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
@@ -108,19 +118,22 @@ impl BindExchange<'_> {
         let attached = self.session.attached.as_mut().and_then(Attachment::own).ok_or(CheckoutError::Unavailable)?;
         let server = attached.target().name.clone();
         if is_other(attached) {
-            return Ok((server, Err(ReadError::OtherServer)));
+            return Ok((server, Ok(Err(ReadError::OtherServer))));
         }
+        let read_on = async |own: &mut ExclusiveConnection| {
+            if let Some(failed) = &failed_probe {
+                worker.pool.note_replacement(failed, own);
+            }
+            worker.pool.read_account(own, reader, bind.name(), limit).await
+        };
+        let is_broken = |read: &ProbedRead| matches!(read, Err(_) | Ok(Err(ReadError::Exchange(_))));
         if is_dedicated {
             // The login of the reading account must not be among the binds of the client's connection.
             let Some(mut other) = worker.pool.checkout_for_reading(attached.target(), limit).await else {
-                return Ok((server, Err(ReadError::Busy)));
+                return Ok((server, Ok(Err(ReadError::Busy))));
             };
-            let read = if is_other(&other) {
-                Err(ReadError::OtherServer)
-            } else {
-                other.read_account(reader, bind.name(), limit).await
-            };
-            if !matches!(read, Err(ReadError::Exchange(_))) {
+            let read = if is_other(&other) { Ok(Err(ReadError::OtherServer)) } else { read_on(&mut other).await };
+            if !is_broken(&read) {
                 worker.pool.give_back(*other);
             }
             return Ok((server, read));
@@ -128,16 +141,18 @@ impl BindExchange<'_> {
         if refused_at.is_none() {
             worker.pool.replace_reader(attached);
         }
-        let read = attached.read_account(reader, bind.name(), limit).await;
+        let read = read_on(attached).await;
         // The soft lockout sends no bind after such a read, so no bind would show the fault.
         match read {
-            Err(ReadError::Failed(code)) => {
+            Ok(Err(ReadError::Failed(code))) => {
                 attached.address().suspect(bind, BindAnswer::Errs(Sickness::BindsFail(code)))
             }
-            Err(ReadError::Exchange(ExchangeError::Lost(_))) => attached.address().suspect(bind, BindAnswer::DROPPED),
+            Ok(Err(ReadError::Exchange(ExchangeError::Lost(_)))) => {
+                attached.address().suspect(bind, BindAnswer::DROPPED)
+            }
             Ok(_) | Err(_) => {}
         }
-        if matches!(read, Err(ReadError::Exchange(_))) {
+        if is_broken(&read) {
             self.session.attached = None;
         }
         Ok((server, read))

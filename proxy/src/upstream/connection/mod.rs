@@ -3,6 +3,7 @@
 pub(crate) mod bound_as;
 pub(crate) mod connect;
 pub(crate) mod implicit_login;
+mod probe;
 pub(crate) mod race;
 
 use std::future::poll_fn;
@@ -19,7 +20,6 @@ use tokio::io::AsyncWriteExt;
 use self::bound_as::{BoundAs, ReaderId};
 use super::server::Target;
 use super::server::addresses::Address;
-use super::server::distance::SafeRest;
 use super::server::permits::Permit;
 use super::server::session_slots::SessionSlot;
 use crate::clock::Clock;
@@ -80,6 +80,8 @@ pub struct UpstreamConnection {
     pub(super) server_state: ServerState,
     /// The name of the domain controller at the other end, once it was asked.
     pub(super) controller: Option<Arc<str>>,
+    /// The time limit of a probe that is sent together with the next search.
+    pub(super) probe_with_next_search: Option<Duration>,
     clock: Clock,
     last_answer: ProcessTick,
     state: PoolState,
@@ -105,6 +107,7 @@ impl UpstreamConnection {
             opened: clock.now(),
             unread: Vec::new(),
             controller: None,
+            probe_with_next_search: None,
             slot: None,
             bound_as,
             server_state: ServerState::None,
@@ -225,20 +228,9 @@ impl UpstreamConnection {
         received
     }
 
-    /// Finds out whether the connection still leads to the directory. Any result proves that.
-    pub(super) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
-        let rest = self.idle_for(self.clock.now());
-        let probed = self.read_root(limit).await.map(drop);
-        match probed {
-            Ok(()) => self.address.safe_rest.lock().survived(rest),
-            Err(_) => *self.address.safe_rest.lock() = SafeRest::default(),
-        }
-        probed
-    }
-
     /// Reads the rootDSE without any attribute, and returns the result code if it is readable.
     pub(super) async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
-        self.search(&build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0), OWN_MESSAGE_ID, limit, |_| {}).await
+        self.search(&probe::root_search(), OWN_MESSAGE_ID, limit, |_| {}).await
     }
 
     /// Returns whether the identity of the connection can find this entry. No attribute is read.
@@ -260,6 +252,11 @@ impl UpstreamConnection {
         limit: Duration,
         mut on_entry: impl FnMut(&[u8]),
     ) -> Result<Option<u32>, ExchangeError> {
+        if let Some(probe_limit) = self.probe_with_next_search.take() {
+            // Boxed, because this rare step would enlarge the state of every search.
+            let answered = Box::pin(self.search_with_probe(request, message_id, probe_limit, limit, on_entry)).await;
+            return answered.inspect_err(|_| self.taint());
+        }
         let answering = async {
             let (mut message, mut peek) = self.exchange(request, message_id, limit).await?;
             while op::is_intermediate(peek.op) {

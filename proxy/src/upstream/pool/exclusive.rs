@@ -3,14 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::AccountState;
-
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::SlotKind;
@@ -83,20 +80,6 @@ impl ExclusiveConnection {
     /// The connection cannot be used any more.
     pub async fn become_anonymous(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
         self.connection.become_anonymous(limit).await
-    }
-
-    /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:
-    /// a bind must follow, or the connection must be given back.
-    ///
-    /// # Errors
-    /// After [`ReadError::Exchange`] the connection cannot be used any more.
-    pub async fn read_account(
-        &mut self,
-        reader: &Reader,
-        name: &[u8],
-        limit: Duration,
-    ) -> Result<AccountState, ReadError> {
-        reader.read(&mut self.connection, name, limit).await
     }
 
     /// Returns the stream, for octets that are not LDAP messages.

@@ -144,20 +144,29 @@ impl Pool {
     }
 
     pub(super) fn take_idle(&self, target: &Arc<Target>, need: Need, now: ProcessTick) -> Option<UpstreamConnection> {
+        self.take_chosen(target, now, |idle| {
+            let best = match need {
+                Need::SimpleBind(_) => self.best_far_for_bind(idle, now),
+                Need::Read(_) => self.freshest_far(idle, true),
+                Need::Unused | Need::Dedicated(_) => return None,
+                Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
+            };
+            best.or(idle.len().checked_sub(1))
+        })
+    }
+
+    /// Takes the idle connection whose place `choose` returns, and chooses again if that one has ended.
+    pub(super) fn take_chosen(
+        &self,
+        target: &Arc<Target>,
+        now: ProcessTick,
+        choose: impl Fn(&[UpstreamConnection]) -> Option<usize>,
+    ) -> Option<UpstreamConnection> {
         loop {
             let mut connection = {
                 let mut idle = self.idle.borrow_mut();
                 let idle = idle.get_mut(&target.name)?;
-                let best = match need {
-                    Need::SimpleBind(_) => self.latest_far(idle, false),
-                    Need::Read(_) => self.latest_far(idle, true),
-                    Need::Unused | Need::Dedicated(_) => return None,
-                    Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
-                };
-                match best {
-                    Some(index) => idle.remove(index),
-                    None => idle.pop()?,
-                }
+                idle.remove(choose(idle)?)
             };
             match connection.transport.liveness() {
                 Liveness::Quiet if Arc::ptr_eq(&connection.target, target) && connection.is_reusable() => {

@@ -16,7 +16,7 @@ use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Grant, Permit};
 use crate::upstream::server::session_slots::SessionSlot;
 
-const LONGEST_PROBE: Duration = Duration::from_secs(1);
+pub(super) const LONGEST_PROBE: Duration = Duration::from_secs(1);
 
 /// How long a request waits for a server.
 #[derive(Clone, Copy, Debug)]
@@ -55,9 +55,10 @@ impl Pool {
         let began = self.now();
         let left = || patience.left(self.now());
         let mut silent = None;
+        let is_probed_later = |idle: &_| matches!(need, Need::Read(_)) && self.probes_with_read(idle);
         // If the directory refuses anonymous binds, a new connection still works.
         if let Some(mut idle) = self.take_idle(target, need, self.now())
-            && self.answers(&mut idle, patience.head_start, &mut silent).await
+            && (is_probed_later(&idle) || self.answers(&mut idle, patience.head_start, &mut silent).await)
             && let Some(mut connection) = self.prepared(idle, need, left()).await
         {
             connection.slot = slot;

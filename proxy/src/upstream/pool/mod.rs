@@ -5,6 +5,7 @@ pub(crate) mod exclusive;
 mod failover;
 mod idle;
 mod lend;
+pub(crate) mod probing_read;
 mod readers;
 mod retrial;
 mod slots;
@@ -39,7 +40,7 @@ pub enum Need {
     /// A simple bind is sent first, so the connection may have any identity before it. If the strategy sends all binds
     /// of one name to one server, this is the name.
     SimpleBind(Option<NameHash>),
-    /// The same, after a read of its account.
+    /// The same, after [`Pool::read_account`], which may still have to probe the connection.
     Read(Option<NameHash>),
     /// A bind of several steps. Between the steps, Samba serves the client as the previous user, so the connection must
     /// be anonymous.

@@ -5,9 +5,11 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use bindproxy_core::time::ProcessTick;
+
+use super::Pool;
 use super::exclusive::ExclusiveConnection;
 use super::lend::Patience;
-use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::reader::Reader;
 use crate::upstream::server::Target;
@@ -16,13 +18,23 @@ use crate::upstream::server::Target;
 const STOCK: usize = 4;
 
 impl Pool {
-    /// Returns the place of the idle connection to a far server that came back last, among those that can or cannot read.
-    pub(super) fn latest_far(&self, idle: &[UpstreamConnection], can_read: bool) -> Option<usize> {
+    /// Returns the place of the idle connection to a far server that has answered last, among those that can or cannot read.
+    pub(super) fn freshest_far(&self, idle: &[UpstreamConnection], can_read: bool) -> Option<usize> {
         if !idle.last()?.address.distance.is_far() {
             return None;
         }
         let reader = self.targets.borrow().reader.as_ref()?.id();
-        idle.iter().rposition(|connection| connection.can_read(reader) == can_read)
+        freshest(idle, self.now(), |_, connection| connection.can_read(reader) == can_read)
+    }
+
+    /// Returns the place of the idle connection to a far server for a bind without a read.
+    ///
+    /// That leaves the stock alone, unless it saves a probe. After some typing errors, the only connections that have
+    /// answered lately are those on which the accounts were read again.
+    pub(super) fn best_far_for_bind(&self, idle: &[UpstreamConnection], now: ProcessTick) -> Option<usize> {
+        let is_ready = |place: &usize| !idle[*place].has_rested_too_long(now);
+        let other = self.freshest_far(idle, false);
+        other.filter(is_ready).or_else(|| self.freshest_far(idle, true).filter(is_ready)).or(other)
     }
 
     /// Returns true if a read would be faster on a connection of the pool than on this one.
@@ -72,9 +84,11 @@ impl Pool {
 
     async fn log_reader_in(&self, target: &Arc<Target>, reader: &Reader) -> Option<()> {
         let limit = self.targets().policy.connect_timeout_seconds.duration();
-        // The last one stays, or the usual login would take a connection of the stock.
-        let others = self.idle.borrow().get(&target.name).map_or(0, Vec::len) - self.idle_readers(target, reader);
-        let idle = (others > 1).then(|| self.take_idle(target, Need::SimpleBind(None), self.now())).flatten();
+        // The freshest one stays, or the usual login would need a probe or a connection of the stock.
+        let idle = self.take_chosen(target, self.now(), |idle| {
+            let stays = self.freshest_far(idle, false)?;
+            freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(reader.id()))
+        });
         let mut connection = match idle {
             Some(mut idle) => self.answers(&mut idle, limit, &mut None).await.then_some(idle)?,
             None => self
@@ -86,4 +100,16 @@ impl Pool {
         self.take_back(connection);
         Some(())
     }
+}
+
+/// Returns the place of the candidate that has answered last.
+fn freshest(
+    idle: &[UpstreamConnection],
+    now: ProcessTick,
+    is_candidate: impl Fn(usize, &UpstreamConnection) -> bool,
+) -> Option<usize> {
+    (0..idle.len())
+        .rev()
+        .filter(|&place| is_candidate(place, &idle[place]))
+        .min_by_key(|&place| idle[place].idle_for(now))
 }

@@ -1,0 +1,92 @@
+//! Lets the read of an account carry the probe of a rested connection, at a server that is far away.
+//!
+//! A firewall may have forgotten a connection that has rested, so it is probed before it gets a bind, which cannot be sent
+//! twice. A read can, and need not wait for the probe. Otherwise a typing error would take a third round trip whenever it
+//! met a connection of the reading account that had been idle for long, as those at the bottom of the stock always have.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::account::AccountState;
+use bindproxy_core::time::ProcessTick;
+
+use super::Pool;
+use super::exclusive::ExclusiveConnection;
+use super::lend::LONGEST_PROBE;
+use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::upstream::reader::{ReadError, Reader};
+use crate::upstream::server::Target;
+
+/// The result of a read, unless its connection turned out to be dead.
+pub type ProbedRead = Result<Result<AccountState, ReadError>, FailedProbe>;
+
+/// A rested connection that has answered neither the probe nor the read. The read may be repeated on another.
+pub struct FailedProbe {
+    target: Arc<Target>,
+    /// For how long the connection had rested, if it was silent and not reset.
+    silent_after: Option<Duration>,
+    at: ProcessTick,
+}
+
+impl Pool {
+    /// Returns whether the connection needs a probe, and a read on it would carry that.
+    pub(super) fn probes_with_read(&self, connection: &UpstreamConnection) -> bool {
+        connection.address.distance.is_far()
+            && self.targets.borrow().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
+            && connection.has_rested_too_long(self.now())
+            && !connection.has_seen_loss()
+    }
+
+    /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:
+    /// a bind must follow, or the connection must be given back.
+    ///
+    /// # Errors
+    /// After [`FailedProbe`] or [`ReadError::Exchange`] the connection cannot be used any more.
+    pub async fn read_account(
+        &self,
+        ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
+        reader: &Reader,
+        name: &[u8],
+        limit: Duration,
+    ) -> ProbedRead {
+        if !self.probes_with_read(connection) {
+            return Ok(reader.read(connection, name, limit).await);
+        }
+        let (began, connect_timeout) = (self.now(), self.targets().policy.connect_timeout_seconds.duration());
+        let rest = connection.idle_for(began);
+        connection.probe_with_next_search = Some(LONGEST_PROBE.min(connect_timeout / 2));
+        let read = reader.read(connection, name, limit).await;
+        connection.probe_with_next_search = None;
+        match read {
+            Err(ReadError::Exchange(error)) if connection.idle_for(began) == rest => {
+                Err(self.note_failed_probe(connection, rest, &error))
+            }
+            read => Ok(read),
+        }
+    }
+
+    /// After the loss, no other connection to this address is lent before it has answered, so a read is repeated only once.
+    fn note_failed_probe(&self, connection: &UpstreamConnection, rest: Duration, error: &ExchangeError) -> FailedProbe {
+        let (target, now) = (connection.target.clone(), self.now());
+        tracing::debug!(upstream = %target.name, rested = ?rest, "a connection that had rested does not answer");
+        connection.address.note_loss(now);
+        self.close_rested(&target, PROBE_AFTER_IDLE);
+        let is_silent = matches!(error, ExchangeError::Timeout(_));
+        if !is_silent {
+            target.state.observe_idle_close(rest, now);
+        }
+        FailedProbe { target, silent_after: is_silent.then_some(rest), at: now }
+    }
+
+    /// Learns from the connection that has taken the place of a silent one. If the same server has answered it at once, that
+    /// server has not paused: something on the way drops idle connections.
+    pub fn note_replacement(&self, failed: &FailedProbe, replacement: &ExclusiveConnection) {
+        let (state, now) = (&failed.target.state, self.now());
+        if let Some(rest) = failed.silent_after
+            && Arc::ptr_eq(state, &replacement.target().state)
+            && now.since(failed.at) < LONGEST_PROBE
+        {
+            state.observe_idle_close(rest, now);
+        }
+    }
+}
