@@ -14,9 +14,11 @@ mod crowd;
 mod devices;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod exempt;
 mod first_check;
 mod first_sentence;
 mod hanging;
+mod hashing_key;
 mod help_desk;
 mod key_exchange;
 mod late_changes;

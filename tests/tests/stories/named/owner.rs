@@ -6,8 +6,10 @@ use std::thread::sleep;
 use bindproxy_tests::front;
 use bindproxy_tests::process;
 use bindproxy_tests::proxy::binary;
+use bindproxy_tests::slapd::Settings;
 
 use super::{GUESSER, OWNER, fixture};
+use crate::directory::openldap;
 use crate::fixture::{FIRST_PASSWORD, Fixture, Place};
 use crate::play::PAUSE;
 use crate::setup::{Kind, Policy, Setup};
@@ -37,8 +39,9 @@ fn failures_that_have_passed_no_proxy_cost_an_unknown_owner_a_second_try() {
     for kind in [Kind::OpenLdap, Kind::Samba] {
         let Some(fixture) = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5))) else { return };
         fixture.fail_elsewhere(3);
-        assert!(fixture.explain().contains("may need two tries"), "{}", fixture.explain());
+        let text = fixture.explain();
         assert_eq!((fixture.try_twice(OWNER, FIRST_PASSWORD), fixture.counter().failures), (0, 0));
+        assert!(text.contains("may need two tries"), "{text}");
     }
 }
 
@@ -75,6 +78,21 @@ fn a_password_that_was_set_again_is_explained_as_held_back_and_freed_by_a_flush(
 }
 
 #[test]
+fn a_flush_frees_a_new_password_that_was_tried_before_it_arrived() {
+    let Some(fixture) = fixture(Kind::OpenLdap, "tried-early", Setup::under(Policy::for_good(3))) else { return };
+    assert_eq!(
+        [FIRST_PASSWORD, "next", "next", "next"].map(|password| fixture.login(OWNER, password)),
+        [0, 49, 49, 49]
+    );
+    fixture.set_later("next");
+    assert_eq!((fixture.login(OWNER, "typing-error"), fixture.try_twice(OWNER, "next")), (49, 49));
+    let text = fixture.explain();
+    fixture.proxies.flush(0, fixture.dn());
+    assert_eq!(fixture.login(OWNER, "next"), 0);
+    assert!(text.contains("holds back a password from before the last change") && text.contains("(flush)"), "{text}");
+}
+
+#[test]
 fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
     for (reserve, failures, remedy) in [(None, 0, "(flush)"), (Some(2), 2, "reset the failure count")] {
         let (user, setup) =
@@ -85,6 +103,31 @@ fn explain_names_the_remedy_for_a_password_that_has_failed_and_may_be_right() {
         let text = fixture.explain();
         let step = text.split_once("If the password that failed is the right one");
         assert!(step.is_some_and(|(_, step)| step.contains(remedy)), "{text}");
+    }
+}
+
+/// slapd refuses a barred account as it refuses a wrong password, and counts the failure.
+#[test]
+fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred() {
+    let settings = Settings { disabled: Some("(employeeType=disabled)"), ..Settings::default() };
+    let Some(slapd) = openldap::start(settings) else { return };
+    for (user, reserve) in [("barred", None), ("barred-and-held", Some(2))] {
+        let fixture = Fixture::set(&slapd, user, Setup { reserve, ..Setup::under(Policy::for_good(5)) });
+        let set_type = |value| front::replace(&mut slapd.admin(), fixture.dn(), &[("employeeType", value)]);
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        set_type("disabled");
+        for _ in 0..3 {
+            assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 49);
+            sleep(PAUSE);
+        }
+        set_type("enabled");
+        sleep(PAUSE);
+        assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 49, "it cannot be told from an old password");
+        let text = fixture.explain();
+        let step = text.split_once("If the password that failed is the right one");
+        assert!(step.is_some_and(|(_, step)| step.contains("(flush)")), "{text}");
+        fixture.proxies.flush(0, fixture.dn());
+        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0, "{reserve:?}");
     }
 }
 

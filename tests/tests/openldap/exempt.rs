@@ -1,0 +1,99 @@
+//! The soft lockout does not limit the logins of an account whose own policy never locks, even with a written `lockoutPolicy`.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::free_ipa::time_after;
+use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::proxy::{Configuration, PATIENT};
+use bindproxy_tests::reading::Reading;
+use bindproxy_tests::request::{self, Change};
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+/// The written policy would allow three in flight.
+const LOGINS: usize = 9;
+const PASSWORD: &str = "service-password";
+
+/// Counts the logins of the service account, and holds all but the first `allowed` back from the directory.
+#[derive(Default)]
+struct HeldLogins {
+    arrived: AtomicUsize,
+    allowed: AtomicUsize,
+}
+
+impl Script for HeldLogins {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        if request.login().is_some_and(|(_, password)| password == PASSWORD) {
+            let number = self.arrived.fetch_add(1, Ordering::Relaxed);
+            while number >= self.allowed.load(Ordering::Relaxed) {
+                sleep(Duration::from_millis(5));
+            }
+        }
+        Ok(server.pass(request)?.octets())
+    }
+}
+
+impl HeldLogins {
+    fn allow(&self, more: usize) {
+        self.allowed.fetch_add(more, Ordering::Relaxed);
+    }
+
+    fn wait_for(&self, count: usize) {
+        wait::until_true(&format!("{count} logins"), PATIENCE, || self.arrived.load(Ordering::Relaxed) >= count);
+    }
+}
+
+#[test]
+fn the_logins_of_an_exempt_account_are_all_in_flight_at_once_and_the_log_does_not_advise_to_exempt_it() {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
+    let never_locks = [
+        ("objectClass", "device"),
+        ("objectClass", "pwdPolicy"),
+        ("pwdAttribute", "userPassword"),
+        ("pwdLockout", "FALSE"),
+    ];
+    front::add(&mut slapd.admin(), &policy, &never_locks);
+    let dn = slapd.add_user_with(
+        "service",
+        PASSWORD,
+        &[("pwdPolicySubentry", &policy), ("pwdChangedTime", &time_after(-3_600))],
+    );
+    let [reader, other] = ["reader", "other"].map(|user| slapd.add_user(user, "right"));
+    let logins = Arc::new(HeldLogins::default());
+    let front = Front::before(slapd.endpoint(), logins.clone());
+    let configuration = Configuration::in_front_of(&front.endpoint())
+        .section("upstreamPolicy", PATIENT)
+        .section("softLockout", "reserve: 2")
+        .section("lockoutPolicy", "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0")
+        .argument("--workers=1");
+    let reading = Reading::configured(configuration, &reader, "right");
+    reading.safety();
+    let proxy = &reading.proxy;
+    logins.allow(1);
+    assert_eq!(login(&proxy.endpoint(), &dn, PASSWORD), 0);
+
+    // Equal binds of any account wait for the first one (single-flight), so that one is let through once the others have
+    // joined it. They have when the only worker has answered a later client.
+    let mut clients = [(); LOGINS].map(|()| proxy.endpoint().connect());
+    clients.iter_mut().for_each(|client| client.send(&request::message(1, &request::bind(&dn, PASSWORD))));
+    logins.wait_for(2);
+    assert_eq!(login(&proxy.endpoint(), &other, "right"), 0);
+    logins.allow(1);
+    logins.wait_for(1 + LOGINS);
+
+    // The logins of an account that can lock would arrive too, after a wait for their slots. The proxy reports that, at the
+    // latest when they fail.
+    slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"changed"])]);
+    logins.allow(LOGINS);
+    let refused = clients.iter_mut().map(|client| client.frame().code()).filter(|code| *code == 49).count();
+    assert_eq!((refused, slapd.locked(&dn)), (LOGINS - 1, false));
+    let without_slot = proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", "too_many_logins")]);
+    let advises = proxy.log().contains("exempt it");
+    assert_eq!((without_slot, advises), (0.0, false), "logins that waited for a slot in vain, and the advice");
+}

@@ -1,0 +1,52 @@
+//! Failures that were remembered under the previous hashing key end as all others do.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use bindproxy_tests::free_ipa::time_after;
+use bindproxy_tests::lab::credentials::new_hash_key;
+use bindproxy_tests::proxy::{Configuration, PATIENT};
+use bindproxy_tests::request::Change;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::wait::{self, PATIENCE};
+
+/// Longer than `checkSeconds`.
+const PAUSE: Duration = Duration::from_millis(1_200);
+
+fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) -> Configuration) {
+    let Some(slapd) = Slapd::start(&Settings::default()) else { return };
+    let (reader, files) = (slapd.add_user("reader", "reader-password"), Scratch::new("hashing-key"));
+    // A failure just after a change would be remembered only briefly.
+    let dn = slapd.add_user_with("early", "former", &[("pwdChangedTime", &time_after(-3_600))]);
+    let password = files.write("password", "reader-password").display().to_string();
+    let [old, new] = ["old", "new"].map(|name| files.write(name, new_hash_key()).display().to_string());
+    let with_keys = |keys: String| {
+        protect(Configuration::in_front_of(&slapd.endpoint()))
+            .section("upstreamPolicy", PATIENT)
+            .section("directory", &format!("bindDN: '{reader}', passwordFile: {password}, checkSeconds: 1"))
+            .section("cache", &format!("firstTTLSeconds: 300, ttlSeconds: 300, {keys}"))
+    };
+    let proxy = with_keys(format!("keyFile: {old}")).start();
+    wait::until_true("the survey", PATIENCE, || proxy.log().contains("the state of accounts can"));
+    assert_eq!(login(&proxy.endpoint(), &dn, "next"), 49);
+
+    proxy.reconfigure(&with_keys(format!("keyFile: {new}, previousKeyFile: {old}")));
+    sleep(PAUSE);
+    assert_eq!((login(&proxy.endpoint(), &dn, "next"), slapd.binds(&dn)), (49, 1), "the failure outlives the rotation");
+
+    slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"next"])]);
+    sleep(PAUSE);
+    assert_eq!((login(&proxy.endpoint(), &dn, "next"), slapd.binds(&dn)), (0, 2), "the change ends the failure");
+}
+
+#[test]
+fn a_password_that_is_set_during_a_rotation_gets_in_although_it_had_failed() {
+    a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration);
+}
+
+#[test]
+fn a_password_that_is_set_during_a_rotation_gets_through_the_soft_lockout_although_it_had_failed() {
+    a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration.section("softLockout", ""));
+}
