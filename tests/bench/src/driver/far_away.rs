@@ -7,11 +7,11 @@ use std::{fs, io};
 use anyhow::{Result, anyhow, ensure};
 use bindproxy_testkit::ldap::{Endpoint, Security};
 use bindproxy_testkit::long_line::LongLine;
-use bindproxy_testkit::request;
 
 use super::figure::{Figure, Target};
+use super::logins;
 use super::running::Running;
-use super::systems::{self, Behind, USERS};
+use super::systems::{self, Behind, account};
 use super::works::Bench;
 use super::yard::Yard;
 
@@ -173,12 +173,10 @@ impl Way {
 impl Site {
     fn start(yard: &Yard, way: Way, round_trip: Duration) -> Result<Self> {
         let yard = Yard::new(&yard.file(&format!("far-{way:?}-{}", round_trip.as_millis())))?;
-        let slapd = systems::slapd_with_lockout(&yard)?;
+        let slapd = systems::slapd_with_lockout(&yard, "ldaps")?;
         let line = LongLine::start(slapd.address, round_trip);
         let behind = Behind { address: line.address, tls: true };
-        let (reader, password) = account(USERS - 1);
-        let file = yard.write("directory.password", &password)?;
-        let reading = format!("directory: {{bindDN: {reader:?}, passwordFile: {file:?}}}\nsoftLockout: {{}}");
+        let reading = format!("{}\nsoftLockout: {{}}", systems::reading_account(&yard)?);
         let program = match way {
             Way::Directly => None,
             Way::Haproxy => Some(systems::haproxy(&yard, true, behind)?),
@@ -192,13 +190,8 @@ impl Site {
 
     /// Returns the result code, and the time from connecting until it has come.
     fn log_in(&self, user: usize, is_right: bool) -> io::Result<(u32, Duration)> {
-        let ((name, password), began) = (account(user), Instant::now());
-        let mut client = self.front.try_connect()?;
-        client.try_send(&request::message(1, &request::bind(&name, if is_right { &password } else { "wrong" })))?;
-        let code = client.try_frame()?.ok_or(io::ErrorKind::UnexpectedEof)?.code();
-        let taken = began.elapsed();
-        client.try_send(&request::message(2, &request::unbind()))?;
-        Ok((code, taken))
+        let (name, password) = account(user);
+        logins::log_in(&self.front, &name, if is_right { &password } else { "wrong" }, Instant::now())
     }
 
     /// Returns the round trips of each of [`KINDS`].
@@ -215,18 +208,9 @@ impl Site {
         Ok(trips)
     }
 
-    /// Begins each login when it is due, whether or not the earlier ones have ended.
     fn play(&self, logins: &[Login]) -> Result<Vec<io::Result<(u32, Duration)>>> {
-        let began = Instant::now();
-        thread::scope(|scope| {
-            let start = |login: &Login| {
-                sleep(login.due.saturating_sub(began.elapsed()));
-                let Login { due: _, user, is_right } = *login;
-                scope.spawn(move || self.log_in(user, is_right))
-            };
-            let clients: Vec<_> = logins.iter().map(start).collect();
-            clients.into_iter().map(|client| client.join().map_err(|_| anyhow!("a client failed"))).collect()
-        })
+        let client = |number: usize, _| self.log_in(logins[number].user, logins[number].is_right);
+        logins::on_schedule(logins.iter().map(|login| login.due), client)
     }
 
     fn paid_for(&self, logins: &[Login], time: Duration) -> Result<Paid> {
@@ -241,8 +225,4 @@ impl Site {
             connections: count(&[" ACCEPT "]),
         })
     }
-}
-
-fn account(user: usize) -> (String, String) {
-    (format!("uid=u{user:05},ou=people,dc=example,dc=org"), format!("pw{user:05}"))
 }

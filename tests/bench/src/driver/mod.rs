@@ -4,15 +4,18 @@
 //! compared and how it is configured), [`rounds`] (interleaved windows), [`works`] (what is
 //! measured), [`figure`] (ratios and the table).
 
+mod busy_accounts;
 mod cluster;
 mod far_away;
 pub mod figure;
+mod logins;
 mod neighbours;
 mod relay;
 pub mod rounds;
 pub mod running;
 mod search_cache;
 mod sharing;
+mod slow_binds;
 mod spraying;
 mod storm;
 pub mod systems;
@@ -48,6 +51,8 @@ pub enum Work {
     Login,
     /// Logins at a directory that is far away: their round trips, what the directory pays, and a Monday morning.
     FarAway,
+    /// Many logins of one account with the soft lockout: 100 a second, and 20 at once.
+    BusyAccounts,
     /// Thousands of clients that connect and log in at once.
     Storm,
     /// Connections that do nothing.
@@ -142,6 +147,7 @@ pub fn run(settings: &Settings) -> Result<()> {
             Work::Neighbours => bench.neighbours(),
             Work::Login => bench.login(),
             Work::FarAway => bench.far_away(),
+            Work::BusyAccounts => bench.busy_accounts(),
             Work::Storm => bench.storm(*storm_clients),
             Work::Idle => bench.idle(),
             Work::Spray => bench.spray(),

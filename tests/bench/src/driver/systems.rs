@@ -1,9 +1,9 @@
 //! The systems that are compared, with their configurations.
 
 use std::fmt::Write;
-use std::fs;
 use std::net::SocketAddr;
 use std::process::Command;
+use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
@@ -161,7 +161,14 @@ pub fn members<const N: usize>(
         );
         bindproxy_with(yard, name, tls, behind, &format!("{cache}\n{cluster}\n{sections}"))
     };
-    let members = names.into_iter().zip(&addresses).map(member).collect::<Result<Vec<_>>>()?;
+    // One that starts alone waits 10 s for the others before it listens.
+    let members = thread::scope(|scope| {
+        let starting: Vec<_> = names.into_iter().zip(&addresses).map(|it| scope.spawn(move || member(it))).collect();
+        starting
+            .into_iter()
+            .map(|it| it.join().ok().context("the start of a member failed")?)
+            .collect::<Result<Vec<_>>>()
+    })?;
     members.try_into().ok().context("an address for each member")
 }
 
@@ -277,6 +284,20 @@ pub fn nginx(yard: &Yard, behind: Behind) -> Result<Running> {
 }
 
 pub const USERS: usize = 10_000;
+pub const ROOT_DN: &str = "cn=admin,dc=example,dc=org";
+pub const ROOT_PASSWORD: &str = "admin";
+
+/// Returns the name and the password of one of the [`USERS`].
+pub fn account(user: usize) -> (String, String) {
+    (format!("uid=u{user:05},ou=people,dc=example,dc=org"), format!("pw{user:05}"))
+}
+
+/// Returns the section with which a proxy reads accounts as the last of the [`USERS`].
+pub fn reading_account(yard: &Yard) -> Result<String> {
+    let (reader, password) = account(USERS - 1);
+    let file = yard.write("directory.password", &password)?;
+    Ok(format!("directory: {{bindDN: {reader:?}, passwordFile: {file:?}}}"))
+}
 
 /// OpenLDAP with [`USERS`] users and no overlay; clients reach it by `scheme`, which is `ldap` or `ldaps`.
 pub fn slapd(yard: &Yard, scheme: &str) -> Result<Running> {
@@ -288,9 +309,9 @@ pub fn slapd_for_searches(yard: &Yard) -> Result<Running> {
     start_slapd(yard, "ldap", "access to attrs=userPassword by * auth\n", false)
 }
 
-/// The same with LDAPS and a lockout after five failures. It logs every operation to `slapd.log`.
-pub fn slapd_with_lockout(yard: &Yard) -> Result<Running> {
-    start_slapd(yard, "ldaps", "access to attrs=userPassword by * auth\n", true)
+/// The same by `scheme`, with a lockout after five failures. It logs every operation to `slapd.log`.
+pub fn slapd_with_lockout(yard: &Yard, scheme: &str) -> Result<Running> {
+    start_slapd(yard, scheme, "access to attrs=userPassword by * auth\n", true)
 }
 
 const POLICY: &str = "dn: cn=policy,dc=example,dc=org\nobjectClass: device\nobjectClass: pwdPolicy\ncn: policy\n\
@@ -318,8 +339,8 @@ fn start_slapd(yard: &Yard, scheme: &str, access: &str, locks: bool) -> Result<R
              include /etc/ldap/schema/inetorgperson.schema\npidfile {pid}\nloglevel none\n\
              TLSCACertificateFile {authority}\nTLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}\n\
              TLSVerifyClient never\n\
-             database mdb\nmaxsize 1073741824\nsuffix dc=example,dc=org\nrootdn cn=admin,dc=example,dc=org\n\
-             rootpw admin\ndirectory {database}\nindex objectClass,uid eq\n{access}access to * by * read\n{overlay}",
+             database mdb\nmaxsize 1073741824\nsuffix dc=example,dc=org\nrootdn {ROOT_DN}\n\
+             rootpw {ROOT_PASSWORD}\ndirectory {database}\nindex objectClass,uid eq\n{access}access to * by * read\n{overlay}",
             pid = yard.file("slapd.pid").display(),
             authority = yard.authority().display(),
             certificate = yard.certificate().display(),
