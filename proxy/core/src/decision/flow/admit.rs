@@ -194,7 +194,7 @@ impl<D: Driver> Transition<'_, D> {
             return self.refuse(self.refusal(read.kind), RefusalReason::NoAccount);
         }
         let guard = self.guard(record_key, &record, &read);
-        let is_stale = class == PasswordClass::Stale && !matches!(guard, Guard::Nothing);
+        let is_stale = class == PasswordClass::Stale && !matches!(guard, Guard::NoLockout);
         let spent = if let Guard::SoftLockout(budget) = &guard { Some(budget.count.spent()) } else { None };
         if rule(class, &evidence, self.flow.source.tag(), &guard) == Ruling::Send {
             let unprotected = UnprotectedAttempt::of_read(&read);

@@ -49,7 +49,7 @@ impl<D: Driver> Transition<'_, D> {
     }
 
     pub(super) fn guard<'r>(&self, record_key: RecordKey, record: &'r Record, read: &'r Read) -> Guard<'r> {
-        let Some(policy) = read.policy() else { return Guard::Nothing };
+        let Some(policy) = read.policy() else { return Guard::NoLockout };
         let (count, forgotten_at) = (self.count(policy, record, read), self.flushed_at(record_key, record));
         match self.flow.protection.enforced_soft_lockout() {
             Some(soft_lockout) => Guard::SoftLockout(Budget { count, reserve: soft_lockout.reserve, forgotten_at }),

@@ -38,11 +38,12 @@ pub(in crate::decision) struct Budget<'a> {
 pub(super) enum AttemptsLeft {
     /// Every one is tried.
     Free,
-    /// One attempt, for the owner.
-    Reserved,
+    /// The last attempt of the budget, or the one that a change or a flush has added.
+    OneForOwner,
     /// The budget is spent, but not by the members alone.
     SpentElsewhere,
-    Nothing,
+    /// The members have forwarded a whole budget of failures themselves.
+    SpentByProxy,
 }
 
 impl Budget<'_> {
@@ -62,11 +63,11 @@ impl Budget<'_> {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
         };
         if has_attempt {
-            AttemptsLeft::Reserved
+            AttemptsLeft::OneForOwner
         } else if self.count.forwarded() < self.size() {
             AttemptsLeft::SpentElsewhere
         } else {
-            AttemptsLeft::Nothing
+            AttemptsLeft::SpentByProxy
         }
     }
 
@@ -182,7 +183,7 @@ impl Budget<'_> {
 
     /// Returns true if another new password of the source was held back lately, or has failed since the last success,
     /// change or flush. Stale ones do not count: a mail server sends them beside the owner's.
-    pub(super) fn is_failing(&self, password: PasswordTags, source: SourceTag) -> bool {
+    pub(super) fn is_source_guessing(&self, source: SourceTag, password: PasswordTags) -> bool {
         let FailureCount { policy, record, state, now, .. } = self.count;
         let is_other = |it: &PresentedPassword| it.source == source && !password.has(it.password);
         let is_guess = |held: HeldPassword| {

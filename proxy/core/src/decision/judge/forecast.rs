@@ -105,7 +105,7 @@ impl<'a> AccountView<'a> {
         if record.has_no_attempts_since_success() && before_read.is_good() {
             evidence = before_read;
         }
-        let guard = state.policy.limits().map_or(Guard::Nothing, |policy| {
+        let guard = state.policy.limits().map_or(Guard::NoLockout, |policy| {
             let count = FailureCount { policy, record, state: Some(state), server, now };
             let budget = Budget { count, reserve: reserve.unwrap_or(RETRY_RESERVE), forgotten_at: flushed };
             if reserve.is_some() { Guard::SoftLockout(budget) } else { Guard::Retries(budget) }

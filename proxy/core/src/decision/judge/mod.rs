@@ -22,7 +22,8 @@ use crate::store::record::SourceTag;
 pub enum PasswordClass {
     /// The directory has accepted it, and the password has not been changed since.
     Good,
-    /// The directory has accepted it, and what has happened since may have left it right.
+    /// The directory has accepted it, and no change of the password is certain since. The entry may only have got a new
+    /// telephone number, at a directory that shows all writes alike.
     ProbablyGood,
     /// The directory has refused it, and nothing has happened since that could have made it right.
     Wrong,
@@ -36,7 +37,7 @@ pub enum PasswordClass {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Guard<'a> {
     /// No policy is known that would lock it.
-    Nothing,
+    NoLockout,
     /// `directory` without `softLockout`, which only limits the second chances of passwords that have failed.
     Retries(Budget<'a>),
     SoftLockout(Budget<'a>),
@@ -53,11 +54,11 @@ pub enum Reason {
     RememberedAsWrong,
     /// One more failure would lock the account.
     WouldLock,
-    /// The password is new, and the budget has no attempt left.
+    /// The password is new, and the proxy has itself forwarded a whole budget of failures.
     BudgetSpent,
     /// The password is new, and gets the attempt that is kept for the owner when it is sent again after a pause.
     NotRepeated,
-    /// The password is stale, and its failure would leave the owner no attempt.
+    /// The password is stale, and its failure would leave no attempt for a new one.
     WouldLeaveNoAttempt,
 }
 
@@ -83,16 +84,16 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
     let password = evidence.password;
     match (class, guard) {
         (PasswordClass::Wrong, _) => Ruling::Refuse(Reason::RememberedAsWrong),
-        (PasswordClass::Good, _) | (_, Guard::Nothing) => Ruling::Send,
+        (PasswordClass::Good, _) | (_, Guard::NoLockout) => Ruling::Send,
         // A change gives the phone's old password a second chance. A proxy that reads no accounts would have kept it in the
         // cache, so it must not be the failure that locks the account.
         (PasswordClass::Stale, Guard::Retries(budget)) if evidence.has_failed() => {
             send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt)
         }
         (_, Guard::Retries(_)) => Ruling::Send,
-        // Even if it fails, an attempt is left for the owner. After a change there is room for one failure more, so that the
-        // phone's old password and one typing error do not cost her a second try. A threshold of 3 has no such room, because
-        // the attempt after that failure would lock.
+        // `Free` means that an attempt is left for the owner even if this one fails. With a budget of 3, that is so at 0 and 1
+        // failures. After a change it is so at 2 as well, or the phone's old password and one typing error would cost her a
+        // second try. The attempt that is left must not be one whose failure locks, so a threshold of 3 is free only at 0.
         (_, Guard::SoftLockout(budget)) if budget.left() == AttemptsLeft::Free => Ruling::Send,
         (PasswordClass::ProbablyGood, Guard::SoftLockout(budget)) => send_if(!budget.would_lock(), Reason::WouldLock),
         (PasswordClass::Stale, Guard::SoftLockout(budget)) if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
@@ -105,15 +106,16 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
         (PasswordClass::New, Guard::SoftLockout(budget)) => match budget.left() {
             // A guesser sends another password each time, and the owner types hers again, a second or more later. So the last
             // attempt goes to a password that is repeated, or to an address from which no other new one has failed.
-            AttemptsLeft::Free | AttemptsLeft::Reserved => {
-                send_if(budget.is_repeated(password) || !budget.is_failing(password, source), Reason::NotRepeated)
-            }
+            AttemptsLeft::Free | AttemptsLeft::OneForOwner => send_if(
+                budget.is_repeated(password) || !budget.is_source_guessing(source, password),
+                Reason::NotRepeated,
+            ),
             _ if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
             // A mapped drive has used up the budget by NTLM, or a guesser has before the proxies restarted. Directly, the
             // owner's login would now reset the counter, so she gets an attempt. Her first try looks like a guess, and her
             // second does not.
             AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
-            AttemptsLeft::Nothing => Ruling::Refuse(Reason::BudgetSpent),
+            AttemptsLeft::SpentByProxy => Ruling::Refuse(Reason::BudgetSpent),
         },
     }
 }
