@@ -2,6 +2,7 @@
 
 mod budget;
 mod bursts;
+mod forecast;
 mod owner;
 mod parallel;
 mod site;

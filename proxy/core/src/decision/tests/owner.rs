@@ -3,6 +3,8 @@
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, FreeIpa, OpenLdap};
 use crate::decision::judge::{PasswordClass, Reason, Ruling};
+use crate::store::record::{EventKind, PresentedPassword, RecordKey, SourceTag};
+use crate::store::{FlushScope, PasswordTag};
 
 const OWNER: u8 = 1;
 const GUESSER: u8 = 2;
@@ -78,8 +80,8 @@ fn a_flush_frees_a_right_password_that_is_stale_and_the_end_of_the_lock_time_doe
 fn the_attempt_of_a_flush_for_a_stale_password_ends_with_time_or_a_change_and_yields_to_a_new_password() {
     type Happening = fn(&mut Site);
     let happenings: [(Happening, bool); 4] = [
-        (|site| site.wait(599.0), true),
-        (|site| site.wait(601.0), false),
+        (|site| site.wait(599.889), true),
+        (|site| site.wait(599.89), false),
         (|site| site.change("right"), false),
         (|site| drop(site.cache.password_set(b"a", site.now)), false),
     ];
@@ -106,7 +108,116 @@ fn a_change_through_the_proxy_gives_the_phone_no_attempt_and_a_flush_right_after
     site.change_just_now("new");
     drop(site.cache.password_set(b"a", site.now));
     site.wait(0.1);
-    assert!(!site.sends(OWNER, "right"));
+    assert!(!site.sends(OWNER, "right") && !site.sends(OWNER, "right"));
     site.flush();
     assert!(site.sends(OWNER, "right"));
+
+    let mut site = set_again();
+    assert!(!site.sends(OWNER, "right"));
+    site.change_just_now("new");
+    drop(site.cache.password_set(b"a", site.now));
+    site.wait(0.1);
+    assert!(!site.sends(OWNER, "right"), "its refusal before the change says nothing");
+}
+
+#[test]
+fn a_flush_gives_no_stale_password_an_attempt_whose_failure_would_lock() {
+    let mut site = set_again();
+    site.fail_elsewhere(1);
+    site.flush();
+    assert_eq!(site.forecast().known[0].outlook.now, Ruling::Refuse(Reason::WouldLock));
+    assert!(!site.sends(OWNER, "right"));
+}
+
+#[test]
+fn a_flush_counts_as_one_only_if_it_clearly_follows_the_last_failure_and_the_change() {
+    let flush_now = |site: &mut Site| drop(site.cache.flush(FlushScope::Name(b"a"), site.now));
+    for (after_failure, is_sent) in [(0.0, false), (0.001, true)] {
+        let mut site = set_again();
+        site.wait(after_failure);
+        flush_now(&mut site);
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{after_failure}");
+    }
+    for (after_change, is_sent) in [(2.0, false), (2.001, true)] {
+        let mut site = set_again();
+        site.change_just_now("right");
+        site.wait(after_change);
+        flush_now(&mut site);
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{after_change}");
+    }
+    // Another member has found a change that no attribute shows, just before this one refused the password or at that moment.
+    for (is_same_moment, is_sent) in [(true, false), (false, true)] {
+        let mut site = set_again();
+        let before = site.now.next();
+        assert!(!site.sends(OWNER, "right"));
+        let (account, unseen) = (RecordKey::Account(site.state.account), site.state.password_version);
+        site.cache.add_event(account, EventKind::ChangedUnseen(unseen), if is_same_moment { site.now } else { before });
+        site.flush();
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_same_moment}");
+    }
+}
+
+#[test]
+fn a_new_password_that_was_held_back_before_the_last_login_does_not_wait_for_the_attempt_of_a_flush() {
+    for (is_after_login, is_sent) in [(false, true), (true, false)] {
+        let mut site = set_again();
+        let login = site.record().last_success().unwrap();
+        let presented =
+            PresentedPassword { password: PasswordTag(7), source: SourceTag(7), version: None, is_stale: false };
+        let (held, at) =
+            (EventKind::HeldBack { presented, tries: 2 }, if is_after_login { login.next() } else { login });
+        site.cache.add_event(RecordKey::Account(site.state.account), held, at);
+        site.flush();
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_after_login}");
+    }
+}
+
+#[test]
+fn a_change_makes_room_for_the_phone_only_within_the_budget_and_while_its_attempt_is_unused() {
+    for (failures, is_sent) in [(5, true), (6, false)] {
+        let mut site = Site::soft(OpenLdap, 10);
+        site.protection.soft_lockout.as_mut().unwrap().reserve = 4;
+        site.sends(OWNER, "right");
+        site.change("new");
+        site.sends(GUESSER, "guess");
+        site.fail_elsewhere(failures - 1);
+        assert_eq!(site.sends(OWNER, "right"), is_sent, "{failures}");
+    }
+    let mut site = Site::soft(OpenLdap, 5);
+    site.sends(OWNER, "right");
+    site.change("new");
+    assert_eq!(site.scattered_guesses(), 4);
+    site.unlock();
+    site.fail_elsewhere(2);
+    assert!(!site.sends(OWNER, "right"));
+}
+
+/// Returns a site whose budget is spent, and at which this password was then held back so many times.
+fn held_back(password: &str, times: u32) -> Site {
+    let mut site = Site::soft(FreeIpa, 5);
+    site.scattered_guesses();
+    (0..times).for_each(|_| assert!(!site.sends(OWNER, password)));
+    site
+}
+
+#[test]
+fn a_device_that_was_held_back_before_a_change_is_no_guesser_and_stays_a_device_when_it_fails() {
+    for (times, is_sent) in [(4, false), (5, true)] {
+        let mut site = held_back("old", times);
+        site.change("new");
+        assert_eq!(site.sends(OWNER, "new"), is_sent, "{times}");
+    }
+    let mut site = held_back("old", 5);
+    site.change("new");
+    site.unlock();
+    assert!(site.sends(OWNER, "old"));
+    assert!(site.record().failures().next_back().unwrap().1.presented.is_stale);
+}
+
+#[test]
+fn a_try_before_a_change_does_not_make_the_one_after_it_a_repetition() {
+    let mut site = held_back("new", 1);
+    assert!(!site.sends(OWNER, "guess"));
+    site.change("new");
+    assert_eq!(tries(&mut site, "new"), [false, true]);
 }

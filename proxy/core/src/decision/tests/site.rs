@@ -153,6 +153,10 @@ impl Site {
     }
 
     pub(super) fn forecast(&self) -> Forecast {
+        self.forecast_after_login(None)
+    }
+
+    pub(super) fn forecast_after_login(&self, last_login: Option<Duration>) -> Forecast {
         let reserve = self.protection.soft_lockout.as_ref().map(|it| it.reserve);
         let (server, flushed_all) = (self.read().server, self.cache.flushed_all().tick());
         AccountView {
@@ -161,7 +165,7 @@ impl Site {
             record: &self.record(),
             reserve,
             flushed_all,
-            last_login: None,
+            last_login,
             now: self.now,
         }
         .forecast()

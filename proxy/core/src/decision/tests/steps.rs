@@ -6,6 +6,7 @@ use bindproxy_config::{SoftLockout, UnresolvedNames};
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
+use crate::account::decide::Retention;
 use crate::account::{AccountId, AccountPolicy, AccountState, Lock, Lockout, PasswordChange};
 use crate::decision::Found;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult};
@@ -402,5 +403,13 @@ fn a_good_password_stays_good_when_the_record_has_it_under_a_key_that_is_gone() 
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
     site.bind("a", "right");
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, None, true), ..fixture::policy() });
-    assert_eq!((site.scattered_guesses(), site.sends(1, "right")), (3, true));
+    assert_eq!((site.scattered_guesses(), site.bind("a", "right").as_str()), (3, "password slot/1 glance send"));
+}
+
+#[test]
+fn a_failure_that_has_waited_out_a_change_holds_until_the_next_one() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.change_just_now("new");
+    assert!(site.bind("a", "guess").contains("wait"));
+    assert_eq!(site.last.settlement.unwrap().retention, Retention::UntilChange(site.state.password_version));
 }

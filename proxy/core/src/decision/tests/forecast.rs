@@ -1,0 +1,95 @@
+//! What `explain` is told about the passwords of an account.
+
+use std::time::Duration;
+
+use super::site::Site;
+use crate::account::Kind::{FreeIpa, OpenLdap};
+use crate::account::PasswordChange;
+use crate::decision::judge::PasswordClass::{self, Good, New, ProbablyGood, Stale, Wrong};
+use crate::decision::judge::{Reason, Ruling};
+
+const OWNER: u8 = 1;
+const GUESSER: u8 = 2;
+
+fn classes(site: &Site) -> Vec<PasswordClass> {
+    site.forecast().known.iter().map(|known| known.outlook.class).collect()
+}
+
+#[test]
+fn each_password_is_listed_once_and_judged_from_the_address_that_sent_it() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.sends(OWNER, "right");
+    site.sends(OWNER + 10, "one");
+    assert!(!site.forecast().has_failing_source, "any address is still served at once");
+    assert!(site.sends(GUESSER, "two") && !site.sends(GUESSER, "three") && !site.sends(GUESSER, "three"));
+    assert_eq!(classes(&site), [Good, New, Wrong, Wrong]);
+    assert!(site.forecast().has_failing_source);
+    assert_eq!(site.forecast().known[1].outlook.now, Ruling::Refuse(Reason::NotRepeated));
+}
+
+#[test]
+fn a_new_password_that_is_held_back_is_judged_from_its_own_address() {
+    let mut site = Site::soft(FreeIpa, 5);
+    site.scattered_guesses();
+    site.wait(11.0);
+    site.sends(GUESSER, "one");
+    site.sends(GUESSER, "two");
+    site.sends(OWNER, "three");
+    site.change_just_now("right");
+    let rulings: Vec<_> = site.forecast().known.iter().take(2).map(|known| known.outlook.now).collect();
+    assert_eq!(rulings, [Ruling::Send, Ruling::Refuse(Reason::NotRepeated)]);
+}
+
+#[test]
+fn a_login_that_causes_no_read_is_foretold_without_what_a_read_would_show() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.sends(GUESSER, "old");
+    site.sends(OWNER, "right");
+    assert_eq!(classes(&site), [Good, Wrong]);
+    site.change("new");
+    assert_eq!(classes(&site)[0], Good);
+    assert!(site.bind("a", "right").ends_with("slot/3 send"));
+
+    // The password was changed where no attribute shows it, and only another name has used the new one.
+    let mut site = Site::soft(OpenLdap, 5);
+    site.bind("a", "right");
+    site.right = "new";
+    site.bind("b", "new");
+    site.fail_elsewhere(4);
+    assert_eq!(classes(&site), [Good, Good]);
+    assert!(site.bind("a", "right").ends_with("slot/3 send"));
+}
+
+#[test]
+fn a_login_after_the_same_password_was_set_again_makes_it_probably_good() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.sends(OWNER, "right");
+    site.change_just_now("right");
+    site.wait(9.98);
+    site.sends(OWNER, "typing error");
+    // The change is 10 s old, and its first two seconds are in doubt.
+    let class = |ago| site.forecast_after_login(Some(Duration::from_millis(ago))).known[0].outlook.class;
+    assert_eq!([7_999, 8_000, 8_001].map(class), [ProbablyGood, Stale, Stale]);
+}
+
+#[test]
+fn a_password_is_wrong_until_the_end_of_its_time_and_then_stale() {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.state.changed = PasswordChange::Hidden;
+    site.sends(GUESSER, "old");
+    let (_, failed) = site.record().failures().next().unwrap();
+    site.wait(site.now.until(failed.until).as_secs_f64() - 0.001);
+    assert_eq!(classes(&site), [Wrong]);
+    site.wait(0.001);
+    assert_eq!(classes(&site), [Stale]);
+}
+
+#[test]
+fn only_refused_passwords_that_are_not_new_may_be_the_right_one_and_only_without_a_good_one() {
+    let mut site = Site::soft(OpenLdap, 5);
+    assert_eq!(site.guesses(GUESSER), 2);
+    assert_eq!(site.forecast().refused_candidates().count(), 2);
+    site.sends(OWNER, "right");
+    assert_eq!(site.forecast().known.iter().filter(|known| known.is_refused()).count(), 2);
+    assert_eq!(site.forecast().refused_candidates().count(), 0);
+}
