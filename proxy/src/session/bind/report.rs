@@ -53,7 +53,7 @@ impl<'a> BindReport<'a> {
         let decision = if anonymous { BindDecision::Anonymous } else { BindDecision::Upstream };
         let verdict = answer.verdict.as_ref();
         let result = verdict.map_or(BindResult::Other, |verdict| BindResult::from_code(verdict.code()));
-        if verdict.is_some_and(shows_lock) {
+        if verdict.is_some_and(|verdict| verdict.code() != code::SUCCESS && shows_lock(verdict)) {
             self.session.worker.shared.metrics.upstream_lockout_seen();
         }
         self.count(decision, result);
@@ -131,7 +131,8 @@ impl<'a> BindReport<'a> {
 
 /// Returns whether the answer says that the account is locked, in any of the forms that directories use.
 fn shows_lock(verdict: &Verdict) -> bool {
+    let text = verdict.diagnostic();
     verdict.password_policy_error() == Some(PolicyError::AccountLocked)
         || verdict.code() == code::CONSTRAINT_VIOLATION
-        || LOCKED.iter().any(|words| verdict.diagnostic().windows(words.len()).any(|window| window == *words))
+        || LOCKED.iter().any(|words| text.windows(words.len()).any(|window| window == *words))
 }
