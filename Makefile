@@ -12,8 +12,8 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table generate e2e e2e-full cluster-up cluster-down images bench fuzz dist \
-  packages publish rehearse verify-release clean
+.PHONY: help demo check test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table directories generate e2e e2e-full cluster-up cluster-down images \
+  bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -120,6 +120,16 @@ sick-table: ## what clients suffer from each way to fail, and on ordinary days, 
 	@.ci/packages $(ALL_PACKAGES) tests/bench/packages.txt
 	@cargo build --locked --package bindproxy --bins
 	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --test-threads 1 --ignored beside_haproxy
+
+SERVERS ?= opendj apacheds glauth
+# With --workspace the dependencies have the same features as in `make test`, and are not built again.
+directories: ## Alice's story and 2,000 logins at real OpenDJ, ApacheDS and GLAuth, beside the direct path (MINUTES=10, SERVERS=glauth)
+	@.ci/need cargo cc
+	@.ci/packages tests/directories/packages.txt
+	@tests/directories/install.sh $(SERVERS)
+	@$(if $(BINDPROXY_BIN),,cargo build --locked --workspace --bin bindproxy --test other_directories)
+	@BINDPROXY_DIRECTORIES_MINUTES=$(MINUTES) \
+	  cargo test --locked --workspace --test other_directories -- --nocapture --test-threads 1 --ignored $(addsuffix ::,$(SERVERS))
 
 # By way of target/, so that a fault leaves the committed files as they are.
 generate: ## refreshes what is made of the types: the schema, the CRD in both charts, docs/configuration.md and docs/reference.md
