@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::decision::login_queue::{LoginQueue, LoginRate, SlotWaiter, Success};
+use bindproxy_core::decision::login_queue::{AcceptedLogin, LoginQueue, LoginRate, SlotWaiter};
 use bindproxy_core::decision::step::{SlotResult, Slots};
 use bindproxy_core::store::record::{RecordKey, SourceTag};
 use bindproxy_core::time::ProcessTick;
@@ -63,7 +63,7 @@ impl LoginSlots {
     }
 
     /// Notes a success of a login that had no slot, such as the first one of an account. Equal binds have waited for it.
-    pub fn note_success(&self, account: RecordKey, success: Success) {
+    pub fn note_success(&self, account: RecordKey, success: AcceptedLogin) {
         let key = (account, None);
         let shard = self.shard_of(key);
         let mut locked = shard.lock();
@@ -136,7 +136,7 @@ impl SlotGuard {
 
     /// Gives the slot back after the directory has accepted the login.
     pub fn succeeded(mut self, sent_at: ProcessTick, answered_at: ProcessTick) {
-        self.give_back(Some(Success { sent_at, answered_at, was_in_burst: self.result == SlotResult::Together }));
+        self.give_back(Some(AcceptedLogin { sent_at, answered_at, was_in_burst: self.result == SlotResult::Together }));
     }
 
     /// Notes that the directory has refused the login. The slot is kept until the other binds can know of that.
@@ -148,7 +148,7 @@ impl SlotGuard {
         }
     }
 
-    fn give_back(&mut self, success: Option<Success>) {
+    fn give_back(&mut self, success: Option<AcceptedLogin>) {
         let Some(shard) = self.shard.take() else { return };
         let mut locked = shard.lock();
         let Some(queue) = locked.queue(self.key) else { return };
@@ -258,7 +258,7 @@ mod tests {
         let slots = LoginSlots::default();
         slots.note_success(
             account(1),
-            Success { sent_at: ProcessTick(NOW.0 - 400), answered_at: NOW, was_in_burst: false },
+            AcceptedLogin { sent_at: ProcessTick(NOW.0 - 400), answered_at: NOW, was_in_burst: false },
         );
         let _first = granted(&slots, 1, 1);
         assert_eq!(queued(&slots, 1, 1).try_recv().unwrap().result(), SlotResult::Together);

@@ -22,7 +22,7 @@ use std::sync::{Arc, OnceLock};
 
 use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::login_queue::{LoginRate, Success};
+use bindproxy_core::decision::login_queue::{AcceptedLogin, LoginRate};
 use bindproxy_core::decision::step::Slots;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{BindCache, FlushScope, Flushed, NameKey, Outcome, Release, StoreEffect, UnknownChanges};
@@ -112,7 +112,7 @@ impl Gate {
     }
 
     /// Lets the logins that wait for a slot of this account follow one that has succeeded without a slot.
-    pub fn note_success_without_slot(&self, account: RecordKey, success: Success) {
+    pub fn note_success_without_slot(&self, account: RecordKey, success: AcceptedLogin) {
         self.login_slots.note_success(account, success);
     }
 

@@ -9,10 +9,10 @@ use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
 use super::ask_owner::Permit;
 use super::login_queue::LoginRate;
+pub use super::login_queue::{SlotResult, Slots};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
 use crate::account::{AccountId, ClockSample};
-use crate::store::record::RecordKey;
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, Settled, StoreEffect, Verdict,
     VerdictClass,
@@ -127,27 +127,6 @@ pub enum Step<Ticket> {
     },
     /// Answer with an error that says nothing about the password.
     Fail(FlowError),
-}
-
-/// Limits the logins with a good password that this member has in flight: after a change they would all fail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Slots {
-    pub account: RecordKey,
-    /// A slot is free while fewer than so many binds of the account have one, and none has waited longer.
-    pub count: u32,
-    /// Only such a bind may be sent in a burst.
-    pub is_for_good_password: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum SlotResult {
-    /// No other bind of the account had a slot.
-    Alone,
-    AmongOthers,
-    /// It is sent beyond the limit, in a burst with all others that were waiting when a login succeeded.
-    Together,
-    /// None became free in time.
-    Missed,
 }
 
 /// The result of a [`Step`].

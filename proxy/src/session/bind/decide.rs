@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bindproxy_core::decision::account_lock::AccountLock;
-use bindproxy_core::decision::login_queue::Success;
+use bindproxy_core::decision::login_queue::AcceptedLogin;
 use bindproxy_core::decision::step::{FlowError, Happened, RefusalReason, SLOT_WAIT, Settlement, SlotResult};
 use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::{DoubtfulFailure, Outcome, Verdict};
@@ -177,7 +177,7 @@ impl<'e, 'a> Decision<'e, 'a> {
         if let Some(slot) = self.slot.take() {
             slot.succeeded(sent_at, answered_at);
         } else if let Some(account) = self.attempt.flow.limited_account() {
-            let success = Success { sent_at, answered_at, was_in_burst: false };
+            let success = AcceptedLogin { sent_at, answered_at, was_in_burst: false };
             self.exchange.session.worker.shared.gate.note_success_without_slot(account, success);
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 pub use self::pace::LoginRate;
 use self::pace::{LoginCounter, LoginTimes};
-use super::step::{SlotResult, Slots};
+use crate::store::record::RecordKey;
 use crate::time::ProcessTick;
 
 /// The longest wait that is planned for a good password.
@@ -22,6 +22,27 @@ const MAX_PLANNED_WAIT: Duration = Duration::from_millis(150);
 /// The time for which a success speaks for the logins that arrive after it. A browser's twenty requests wait for the first
 /// one as equal binds, and reach the queue only when that has succeeded.
 const SUCCESS_VOUCHES_FOR: Duration = Duration::from_millis(50);
+
+/// Limits the logins with a good password that this member has in flight: after a change they would all fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Slots {
+    pub account: RecordKey,
+    /// A slot is free while fewer than so many binds of the account have one, and none has waited longer.
+    pub count: u32,
+    /// Only such a bind may be sent in a burst.
+    pub is_for_good_password: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SlotResult {
+    /// No other bind of the account had a slot.
+    Alone,
+    AmongOthers,
+    /// It is sent beyond the limit, in a burst with all others that were waiting when a login succeeded.
+    Together,
+    /// None became free in time.
+    Missed,
+}
 
 /// Stands for a bind while it waits.
 pub trait SlotWaiter {
@@ -46,7 +67,7 @@ struct Waiting<W> {
 
 /// A login that the directory has accepted.
 #[derive(Clone, Copy, Debug)]
-pub struct Success {
+pub struct AcceptedLogin {
     pub sent_at: ProcessTick,
     pub answered_at: ProcessTick,
     /// True after [`SlotResult::Together`].
@@ -85,7 +106,7 @@ impl<W: SlotWaiter> LoginQueue<W> {
         self.in_flight = self.in_flight.saturating_sub(1);
     }
 
-    pub fn note_success(&mut self, Success { sent_at, answered_at, was_in_burst }: Success) {
+    pub fn note_success(&mut self, AcceptedLogin { sent_at, answered_at, was_in_burst }: AcceptedLogin) {
         self.counter.note(answered_at);
         // The logins of a burst wait for each other at the directory. If their times counted, one burst would cause the next.
         if !was_in_burst {

@@ -3,7 +3,6 @@ use std::rc::Rc;
 
 use super::*;
 use crate::account::AccountId;
-use crate::store::record::RecordKey;
 
 const NOW: ProcessTick = ProcessTick(1_000_000);
 
@@ -32,8 +31,8 @@ fn full_queue(count: u32, waiting: usize) -> LoginQueue<Client> {
 }
 
 /// A login that is answered at [`NOW`].
-fn success_after(milliseconds: u64) -> Success {
-    Success { sent_at: ProcessTick(NOW.0 - milliseconds), answered_at: NOW, was_in_burst: false }
+fn success_after(milliseconds: u64) -> AcceptedLogin {
+    AcceptedLogin { sent_at: ProcessTick(NOW.0 - milliseconds), answered_at: NOW, was_in_burst: false }
 }
 
 fn burst(queue: &mut LoginQueue<Client>, now: ProcessTick) -> usize {
@@ -107,7 +106,7 @@ fn neither_a_pause_of_the_directory_nor_a_burst_changes_the_usual_speed() {
     let mut queue = full_queue(3, 47);
     (0..15).for_each(|_| queue.note_success(success_after(3)));
     (0..3).for_each(|_| queue.note_success(success_after(2_000)));
-    (0..50).for_each(|_| queue.note_success(Success { was_in_burst: true, ..success_after(100) }));
+    (0..50).for_each(|_| queue.note_success(AcceptedLogin { was_in_burst: true, ..success_after(100) }));
     assert_eq!(burst(&mut queue, NOW), 0);
 }
 
@@ -148,7 +147,7 @@ fn successes_make_an_account_busy() {
     let mut queue = full_queue(1, 0);
     for now in (0..100).map(|login| ProcessTick(NOW.0 + 100 * login)) {
         assert_eq!(queue.rate(now), LoginRate::Quiet);
-        queue.note_success(Success { sent_at: now, answered_at: now, was_in_burst: true });
+        queue.note_success(AcceptedLogin { sent_at: now, answered_at: now, was_in_burst: true });
     }
     assert_eq!(queue.rate(ProcessTick(NOW.0 + 10_000)), LoginRate::Busy);
 }
