@@ -193,7 +193,7 @@ impl Session {
                 if self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
             {
                 self.become_anonymous();
-                verdict.write_response(to_client, peek.message_id, parsed.asks_for_password_policy());
+                verdict.write_response_to(parsed.name, to_client, peek.message_id, parsed.asks_for_password_policy());
                 BindReport::new(self).suppressed(name, parsed.name, password, BindDecision::CacheRejected, now);
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done

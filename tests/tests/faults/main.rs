@@ -15,6 +15,7 @@ mod idle_connections;
 mod limits;
 mod malformed_answers;
 mod orphans;
+mod other_directories;
 mod outage;
 mod own_identity;
 mod proxy_protocol;

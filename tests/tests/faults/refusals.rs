@@ -154,9 +154,7 @@ fn a_certificate_of_version_1_is_named_in_each_role() {
 
 #[test]
 fn a_refusal_that_no_rule_knows_is_logged_with_a_rule_that_remembers_it() {
-    for text in
-        ["Incorrect password", &format!("INVALID_CREDENTIALS: Bind failed: ERR_229 Cannot authenticate user {ALICE}")]
-    {
+    for text in ["Wrong credentials", &format!("Bind failed: cannot authenticate user {ALICE}")] {
         let (directory, proxy) = fixture();
         directory.script(|script| {
             script.when(Match::bind().named(ALICE), Behaviour::Result(ScriptedResult::code(49).with_diagnostic(text)));

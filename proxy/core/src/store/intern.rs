@@ -1,45 +1,89 @@
 //! Stores equal answers once. Directories have few ways to say "wrong password".
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::NameKey;
 use super::effect::NotRecorded;
+use super::rules::has_built_in_text;
 use super::verdict::Verdict;
 
-/// Maximum number of different answers.
+/// Maximum number of different answers that are stored with their text.
 const CAPACITY: usize = 1024;
+/// Room for further answers without their text, which then differ only in code and controls.
+const RESERVE: usize = 64;
 /// Length in octets of the longest answer that is stored.
 const MAX_OCTETS: usize = 4096;
+
+/// The names to which a directory has given an answer through this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Recipients {
+    Unknown,
+    One(NameKey),
+    Several,
+}
+
+impl Recipients {
+    fn and(self, name: Option<NameKey>) -> Self {
+        match (self, name) {
+            (Self::Unknown, Some(name)) => Self::One(name),
+            (Self::One(first), Some(name)) if first != name => Self::Several,
+            _ => self,
+        }
+    }
+}
 
 /// Finds equal answers. The entries own them through their `Arc`s.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Interner {
-    verdicts: HashSet<Arc<Verdict>>,
+    verdicts: HashMap<Arc<Verdict>, Recipients>,
 }
 
 impl Interner {
-    /// Returns the shared copy of `verdict`, or the reason why it cannot be stored.
-    pub(super) fn intern(&mut self, verdict: &Arc<Verdict>) -> Result<Arc<Verdict>, NotRecorded> {
+    /// Returns the shared copy of the answer to `name`, or the reason why it cannot be stored. A merged fact gives no
+    /// `name`, because it may be a copy under another hash of the same one.
+    ///
+    /// A configured rule may match a text that differs for each name or each attempt. Once such texts have filled the
+    /// table, answers are stored without theirs, because a failure that is not remembered can lock its account.
+    pub(super) fn intern(
+        &mut self,
+        verdict: &Arc<Verdict>,
+        name: Option<NameKey>,
+    ) -> Result<Arc<Verdict>, NotRecorded> {
+        let verdict = verdict.without_name().map_or_else(|| Arc::clone(verdict), Arc::new);
         if verdict.len() > MAX_OCTETS {
             return Err(NotRecorded::TooLarge);
         }
-        if let Some(known) = self.verdicts.get(verdict) {
-            return Ok(Arc::clone(known));
-        }
-        if self.verdicts.len() >= CAPACITY {
-            // Drop answers that only this table still holds.
-            self.verdicts.retain(|verdict| Arc::strong_count(verdict) > 1);
-            if self.verdicts.len() >= CAPACITY {
-                return Err(NotRecorded::TooManyVerdicts);
-            }
-        }
-        self.verdicts.insert(Arc::clone(verdict));
-        Ok(Arc::clone(verdict))
+        self.share(&verdict, name, CAPACITY)
+            .or_else(|| self.share(&Arc::new(verdict.with_diagnostic(b"")), name, CAPACITY + RESERVE))
+            .ok_or(NotRecorded::TooManyVerdicts)
     }
 
-    /// Returns the same one of those that fit, in whatever order they came.
+    fn share(&mut self, verdict: &Arc<Verdict>, name: Option<NameKey>, capacity: usize) -> Option<Arc<Verdict>> {
+        if let Some((known, &recipients)) = self.verdicts.get_key_value(verdict) {
+            let known = Arc::clone(known);
+            if recipients.and(name) != recipients {
+                self.verdicts.insert(Arc::clone(&known), recipients.and(name));
+            }
+            return Some(known);
+        }
+        if self.verdicts.len() >= capacity {
+            // Drop answers that only this table still holds.
+            self.verdicts.retain(|verdict, _| Arc::strong_count(verdict) > 1);
+            if self.verdicts.len() >= capacity {
+                return None;
+            }
+        }
+        self.verdicts.insert(Arc::clone(verdict), Recipients::Unknown.and(name));
+        Some(Arc::clone(verdict))
+    }
+
+    /// Returns an answer that fits and may be given to any name: the same one, in whatever order they came.
+    ///
+    /// An unknown text that only Alice has got may contain her name, so Bob must not see it.
     pub(super) fn find(&self, fits: impl Fn(&Verdict) -> bool) -> Option<Arc<Verdict>> {
-        self.verdicts.iter().filter(|verdict| fits(verdict)).min_by_key(|verdict| verdict.octets()).cloned()
+        let general = self.verdicts.iter().filter(|(it, to)| **to == Recipients::Several || has_built_in_text(it));
+        general.map(|(verdict, _)| verdict).filter(|verdict| fits(verdict)).min_by_key(|it| it.octets()).cloned()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -52,23 +96,40 @@ mod tests {
     use super::super::verdict::tests::verdict;
     use super::*;
 
+    const ALICE: Option<NameKey> = Some(NameKey([1; 16]));
+    const BOB: Option<NameKey> = Some(NameKey([2; 16]));
+
     #[test]
     fn equal_answers_share_one_allocation() {
         let mut interner = Interner::default();
-        let first = interner.intern(&Arc::new(verdict(49, b"x"))).unwrap();
-        let second = interner.intern(&Arc::new(verdict(49, b"x"))).unwrap();
+        let first = interner.intern(&Arc::new(verdict(49, b"x")), ALICE).unwrap();
+        let second = interner.intern(&Arc::new(verdict(49, b"x")), BOB).unwrap();
         assert!(Arc::ptr_eq(&first, &second));
-        assert_eq!(interner.intern(&Arc::new(verdict(49, &[b'x'; 5000]))), Err(NotRecorded::TooLarge));
+        assert_eq!(interner.intern(&Arc::new(verdict(49, &[b'x'; 5000])), ALICE), Err(NotRecorded::TooLarge));
     }
 
     #[test]
     fn the_table_is_bounded_and_forgets_what_no_entry_uses() {
         let mut interner = Interner::default();
-        let numbered = |number: usize| Arc::new(verdict(49, number.to_string().as_bytes()));
-        let mut held: Vec<_> = (0..CAPACITY).map(|number| interner.intern(&numbered(number)).unwrap()).collect();
-        assert_eq!(interner.intern(&numbered(CAPACITY)), Err(NotRecorded::TooManyVerdicts));
+        let numbered = |code, number: usize| Arc::new(verdict(code, number.to_string().as_bytes()));
+        let mut held: Vec<_> = (0..CAPACITY).map(|it| interner.intern(&numbered(49, it), ALICE).unwrap()).collect();
+        for code in 1..=RESERVE as u8 {
+            let stored = interner.intern(&numbered(code, CAPACITY), ALICE).unwrap();
+            assert_eq!(*stored, verdict(code, b""));
+            held.push(stored);
+        }
+        assert_eq!(interner.intern(&numbered(100, CAPACITY), ALICE), Err(NotRecorded::TooManyVerdicts));
         held.truncate(10);
-        interner.intern(&numbered(CAPACITY)).unwrap();
+        interner.intern(&numbered(49, CAPACITY), ALICE).unwrap();
         assert_eq!(interner.len(), 11);
+    }
+
+    #[test]
+    fn an_unknown_text_is_given_to_others_only_after_two_names_have_got_it() {
+        let (mut interner, answer) = (Interner::default(), Arc::new(verdict(49, b"no")));
+        for (name, is_general) in [(ALICE, false), (ALICE, false), (None, false), (BOB, true), (ALICE, true)] {
+            interner.intern(&answer, name).unwrap();
+            assert_eq!(interner.find(|_| true).is_some(), is_general);
+        }
     }
 }

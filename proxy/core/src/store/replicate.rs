@@ -62,7 +62,7 @@ impl<W> BindCache<W> {
         match fact {
             Fact::Failure(fact) => {
                 // This node cannot store the answer. That is not the peer's fault, so ignore the fact.
-                let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict) else { return Merged::default() };
+                let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict, None) else { return Merged::default() };
                 let fact = FailureFact { verdict, ..*fact };
                 self.shard(&fact.name).merge_failure(&fact, &ttls, now)
             }

@@ -6,7 +6,7 @@
 use bindproxy_codec::code;
 use bindproxy_config::{VerdictAction, VerdictPreset, VerdictRule, Verdicts};
 
-use super::verdict::{PolicyError, Verdict};
+use super::verdict::{APACHE_DS_REFUSAL, PolicyError, Verdict};
 
 /// The meaning of an answer for the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +42,10 @@ enum AnswerPattern {
     AccountState,
     /// Active Directory's `data XXX` in the diagnosticMessage, with this hexadecimal value.
     AdData(&'static [u8]),
+    /// The whole diagnosticMessage.
+    Text(&'static [u8]),
+    /// The beginning of the diagnosticMessage.
+    Prefix(&'static [u8]),
     Empty,
 }
 
@@ -53,13 +57,20 @@ enum Vendors {
     ActiveDirectory,
     /// OpenLDAP, 389 DS, FreeIPA.
     Others,
+    /// ApacheDS, eDirectory and Google Secure LDAP, which only the preset `auto` covers.
+    WithoutPreset,
 }
+
+const EDIRECTORY_REFUSAL: &[u8] = b"NDS error: failed authentication (-669)";
+const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 
 /// The answers with code 49 that have a known meaning. The first match wins.
 ///
 /// Active Directory's sub-codes are the Win32 error codes 1317 (0x525), 1326 (0x52e) and so on. It sends 530 to 533 and
 /// 773 only after it has found the password right. This is not reliable for a disabled account (533), so that changes
-/// nothing.
+/// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password.
+///
+/// The texts of the other directories are matched narrowly, because similar ones mean a locked or expired account.
 #[rustfmt::skip]
 const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
     (AnswerPattern::AccountState,     Vendors::All,             VerdictClass::NotAboutPassword),
@@ -73,7 +84,12 @@ const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
     (AnswerPattern::AdData(b"533"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account disabled
     (AnswerPattern::AdData(b"701"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account expired
     (AnswerPattern::AdData(b"775"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account locked
+    (AnswerPattern::AdData(b"51f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // no logon servers
+    (AnswerPattern::AdData(b"54f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // internal error
     (AnswerPattern::Empty,            Vendors::Others,          VerdictClass::WrongPassword),
+    (AnswerPattern::Prefix(APACHE_DS_REFUSAL), Vendors::WithoutPreset, VerdictClass::WrongPassword),
+    (AnswerPattern::Text(EDIRECTORY_REFUSAL),  Vendors::WithoutPreset, VerdictClass::WrongPassword),
+    (AnswerPattern::Text(GOOGLE_REFUSAL),      Vendors::WithoutPreset, VerdictClass::WrongPassword),
 ];
 
 /// The configured rules, followed by those of the preset.
@@ -130,6 +146,11 @@ impl VerdictRules {
     }
 }
 
+/// Returns whether a stored answer has one of the built-in texts, none of which names an account.
+pub(super) fn has_built_in_text(verdict: &Verdict) -> bool {
+    TABLE.iter().any(|(sign, _, class)| class.is_wrong() && has_sign(verdict, *sign))
+}
+
 fn has_sign(verdict: &Verdict, sign: AnswerPattern) -> bool {
     match sign {
         AnswerPattern::AccountState => {
@@ -148,6 +169,8 @@ fn has_sign(verdict: &Verdict, sign: AnswerPattern) -> bool {
         AnswerPattern::AdData(data) => {
             ad_data(verdict.diagnostic()).is_some_and(|found| found.eq_ignore_ascii_case(data))
         }
+        AnswerPattern::Text(text) => verdict.diagnostic() == text,
+        AnswerPattern::Prefix(prefix) => verdict.diagnostic().starts_with(prefix),
         AnswerPattern::Empty => verdict.diagnostic().is_empty(),
     }
 }

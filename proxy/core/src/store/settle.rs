@@ -135,7 +135,7 @@ impl<W> BindCache<W> {
         let inherited = previous.map_or_else(Inherited::default, |(name, digest)| {
             self.shard(&name).take_inherited(&name, &digest, lease.sent_at, &wrong, now)
         });
-        let interned = self.verdicts.lock().intern(verdict);
+        let interned = self.verdicts.lock().intern(verdict, Some(name));
         let mut effects = match &interned {
             Err(reason) => vec![StoreEffect::NotRecorded { name, reason: *reason }],
             Ok(verdict) => self.shard(&name).learn(lease, &NewFailure { verdict, ..wrong }, inherited, now),

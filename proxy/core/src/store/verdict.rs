@@ -4,10 +4,15 @@ use std::fmt;
 
 use bindproxy_codec::element::{self, ElementError};
 use bindproxy_codec::frame::{self, Peek};
-use bindproxy_codec::{edit, oid, result};
+use bindproxy_codec::{edit, oid, op, result};
 
 /// The Netscape "password expired" control. 389 DS sends it without being asked, and so does OpenLDAP if configured.
 const NETSCAPE_PASSWORD_EXPIRED: &[u8] = b"2.16.840.1.113730.3.4.4";
+
+/// How ApacheDS begins its answer to a wrong password.
+pub(super) const APACHE_DS_REFUSAL: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229 ";
+/// The name of the bind follows, as the client wrote it.
+const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229 Cannot authenticate user ";
 
 /// success and saslBindInProgress (RFC 4511 section 4.1.9). They are never accepted from a peer, so that a faulty peer
 /// cannot log anyone in.
@@ -40,6 +45,8 @@ pub struct Verdict {
     controls_end: u32,
     code: u32,
     password_expired_control: bool,
+    /// Set if the name of the bind belongs at the end of the diagnosticMessage.
+    lacks_name: bool,
 }
 
 impl Verdict {
@@ -48,7 +55,14 @@ impl Verdict {
     pub fn invalid_credentials() -> Self {
         let octets: Box<[u8]> = Box::new([0x61, 7, 0x0A, 1, 49, 4, 0, 4, 0]);
         let end = narrow(octets.len());
-        Self { octets, operation_end: end, controls_end: end, code: 49, password_expired_control: false }
+        Self {
+            octets,
+            operation_end: end,
+            controls_end: end,
+            code: 49,
+            password_expired_control: false,
+            lacks_name: false,
+        }
     }
 
     /// Returns the answer of Active Directory and Samba to a wrong password. Clients read the sub-code in it.
@@ -58,7 +72,14 @@ impl Verdict {
         const LENGTH: u8 = TEXT.len() as u8;
         let octets: Box<[u8]> = [&[0x61, 7 + LENGTH, 0x0A, 1, 49, 4, 0, 4, LENGTH], TEXT].concat().into();
         let end = narrow(octets.len());
-        Self { octets, operation_end: end, controls_end: end, code: 49, password_expired_control: false }
+        Self {
+            octets,
+            operation_end: end,
+            controls_end: end,
+            code: 49,
+            password_expired_control: false,
+            lacks_name: false,
+        }
     }
 
     /// Reads the response in `frame`, which `peek` describes. Accepts any response that contains an LDAPResult, because
@@ -80,7 +101,39 @@ impl Verdict {
             controls_end: narrow(controls_end),
             code: response.code,
             password_expired_control: response.controls.find(NETSCAPE_PASSWORD_EXPIRED).is_some(),
+            lacks_name: response.diagnostic == APACHE_DS_BEFORE_NAME,
         })
+    }
+
+    /// Returns the answer without the name in it, if it is known to have one. [`Self::write_response_to`] puts a name back.
+    pub(super) fn without_name(&self) -> Option<Self> {
+        let kept =
+            [APACHE_DS_BEFORE_NAME, APACHE_DS_REFUSAL].into_iter().find(|it| self.diagnostic().starts_with(it))?;
+        Some(self.with_diagnostic(kept))
+    }
+
+    /// Returns an answer with the same code and controls, this diagnosticMessage, and no matchedDN.
+    pub(super) fn with_diagnostic(&self, diagnostic: &[u8]) -> Self {
+        let (operation, controls) = self.octets.split_at(self.operation_end as usize);
+        // Cannot fail: the same octets were parsed when this value was created.
+        let mut body = read_encoded_code(operation).unwrap_or_default().to_vec();
+        for text in [&[], diagnostic] {
+            element::put_header(&mut body, element::OCTET_STRING, text.len());
+            body.extend_from_slice(text);
+        }
+        let mut octets = Vec::new();
+        element::put_header(&mut octets, op::BIND_RESPONSE, body.len());
+        octets.extend_from_slice(&body);
+        let operation_end = narrow(octets.len());
+        octets.extend_from_slice(controls);
+        Self {
+            octets: octets.into_boxed_slice(),
+            operation_end,
+            controls_end: operation_end.saturating_add(self.controls_end - self.operation_end),
+            code: self.code,
+            password_expired_control: self.password_expired_control,
+            lacks_name: diagnostic == APACHE_DS_BEFORE_NAME,
+        }
     }
 
     /// Reads the result of [`Self::octets`], usually from a peer. The input is not trusted: it must be an LDAPResult
@@ -154,6 +207,21 @@ impl Verdict {
         edit::assemble_into(out, message_id, operation, std::iter::once(controls));
     }
 
+    /// Like [`Self::write_response`], with the text that the directory would send to a bind with this name.
+    #[inline]
+    pub fn write_response_to(&self, name: &[u8], out: &mut Vec<u8>, message_id: u32, wants_password_policy: bool) {
+        if self.lacks_name {
+            self.with_name(name).write_response(out, message_id, wants_password_policy);
+        } else {
+            self.write_response(out, message_id, wants_password_policy);
+        }
+    }
+
+    #[cold]
+    fn with_name(&self, name: &[u8]) -> Self {
+        self.with_diagnostic(&[self.diagnostic(), name].concat())
+    }
+
     /// Returns the error in the passwordPolicyResponse, if the answer contains one.
     #[must_use]
     pub fn password_policy_error(&self) -> Option<PolicyError> {
@@ -224,6 +292,11 @@ fn read_diagnostic(mut operation: &[u8]) -> Result<&[u8], ElementError> {
     element::expect(&mut body, element::ENUMERATED)?;
     element::expect(&mut body, element::OCTET_STRING)?;
     Ok(element::expect(&mut body, element::OCTET_STRING)?.body)
+}
+
+fn read_encoded_code(mut operation: &[u8]) -> Result<&[u8], ElementError> {
+    let mut body = element::take(&mut operation)?.body;
+    Ok(element::expect(&mut body, element::ENUMERATED)?.whole)
 }
 
 /// Never saturates, because frames are limited by `maxMessageBytes`, far below 4 GiB.

@@ -162,7 +162,7 @@ fn a_store_without_room_still_lets_identical_attempts_wait() {
 }
 
 #[test]
-fn too_many_different_answers_and_too_long_ones_are_not_kept() {
+fn too_many_different_answers_lose_their_text_and_too_long_ones_are_not_kept() {
     let policy = bindproxy_core::store::StorePolicy {
         rules: bindproxy_core::store::VerdictRules::new(&bindproxy_config::Verdicts {
             preset: bindproxy_config::VerdictPreset::Auto,
@@ -188,10 +188,12 @@ fn too_many_different_answers_and_too_long_ones_are_not_kept() {
     for number in 0..1024 {
         assert_eq!(reason(&mut world, &format!("cn={number}"), &format!("no {number}")), None);
     }
-    assert_eq!(reason(&mut world, "cn=x", "one more"), Some(NotRecorded::TooManyVerdicts));
+    // Further answers are remembered without their text, and share one place.
+    assert_eq!(reason(&mut world, "cn=w", "one more"), None);
+    assert_eq!(reason(&mut world, "cn=v", "and another"), None);
     assert_eq!(reason(&mut world, "cn=x", "no 5"), None);
     assert_eq!(reason(&mut world, "cn=y", &"long".repeat(2000)), Some(NotRecorded::TooLarge));
-    assert_eq!(world.cache.stats().verdicts, 1024);
+    assert_eq!(world.cache.stats().verdicts, 1025);
     world.cache.flush(bindproxy_core::store::FlushScope::All, world.now);
     world.tick();
     assert_eq!(reason(&mut world, "cn=x", "one more"), None);

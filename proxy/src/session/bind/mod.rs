@@ -100,7 +100,12 @@ impl<'a> BindExchange<'a> {
 
     fn write_verdict(&mut self, verdict: &Verdict) {
         let request = self.request;
-        verdict.write_response(self.session.client.queue(), request.message_id(), request.asks_for_password_policy());
+        verdict.write_response_to(
+            request.name(),
+            self.session.client.queue(),
+            request.message_id(),
+            request.asks_for_password_policy(),
+        );
     }
 
     fn answer_unavailable(&mut self, error: impl Into<ErrorAnswer>) {
