@@ -8,6 +8,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, NamedGroup, SupportedProtocolVersion};
 
+use super::p521::P521;
 use super::{Identity, MaterialError, Trust, provider};
 
 /// Sessions remembered for one upstream. A configuration dials one server, which is one entry; rustls keeps up to eight
@@ -31,6 +32,7 @@ pub fn client_config(
         let classical = [NamedGroup::X25519, NamedGroup::secp256r1, NamedGroup::secp384r1];
         Arc::make_mut(&mut provider).kx_groups.retain(|group| classical.contains(&group.name()));
     }
+    Arc::make_mut(&mut provider).kx_groups.push(&P521);
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(versions)
         .map_err(|error| setup(&error))?

@@ -12,6 +12,7 @@ mod error;
 mod fault;
 mod file;
 mod identity;
+mod p521;
 mod peer;
 mod pem;
 pub mod pins;

@@ -100,6 +100,22 @@ fn the_curve_p521_and_ecdsa_with_sha512_work_with_a_directory() {
     }
 }
 
+/// Unlike GnuTLS, OpenSSL uses its key in TLS 1.2 only if the client offers the key's curve as a group.
+#[test]
+fn a_p521_key_works_with_openssl() {
+    let site = Site::of(r#"root "$p256"; sign server root "$p521" $host"#);
+    for options in [&["-tls1_2"][..], &["-tls1_2", "-groups", "P-521"], &["-tls1_3", "-groups", "P-521"]] {
+        let (_server, port) = site.serve(options);
+        let relay = format!(
+            "listeners: [{{name: mail, address: '127.0.0.1:2525', relay: mail}}]\n\
+             relays: [{{name: mail, connectTimeoutSeconds: 60,
+               targets: [{{name: mx1, host: localhost, port: {port}, tls: {{mode: TLS, caFile: root.pem}}}}]}}]\n"
+        );
+        let (status, output) = site.check(&["--connect"], &relay);
+        assert_eq!(status, Some(0), "{options:?}: {output}");
+    }
+}
+
 #[test]
 fn a_signature_that_cannot_be_verified_is_named() {
     for (key, options, means) in [

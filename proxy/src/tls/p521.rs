@@ -1,0 +1,49 @@
+//! Key exchange on the curve P-521, which rustls does not bring.
+//!
+//! In TLS 1.2, the groups that a client offers also limit the curve of the server's key (RFC 8422 section 5.3). So
+//! OpenSSL with a P-521 key refuses a client that lacks this group, even if both would exchange keys on another.
+
+use aws_lc_rs::agreement::{self, ECDH_P521, PrivateKey, PublicKey, UnparsedPublicKey};
+use rustls::crypto::{ActiveKeyExchange, GetRandomFailed, SharedSecret, SupportedKxGroup};
+use rustls::{Error, NamedGroup, PeerMisbehaved};
+
+/// The first byte of an uncompressed point, the only form that TLS allows (RFC 8446 section 4.2.8.2).
+const UNCOMPRESSED: u8 = 4;
+
+#[derive(Debug)]
+pub(super) struct P521;
+
+struct Exchange {
+    private: PrivateKey,
+    public: PublicKey,
+}
+
+impl SupportedKxGroup for P521 {
+    fn start(&self) -> Result<Box<dyn ActiveKeyExchange>, Error> {
+        let private = PrivateKey::generate(&ECDH_P521).map_err(|_| GetRandomFailed)?;
+        let public = private.compute_public_key().map_err(|_| GetRandomFailed)?;
+        Ok(Box::new(Exchange { private, public }))
+    }
+
+    fn name(&self) -> NamedGroup {
+        NamedGroup::secp521r1
+    }
+}
+
+impl ActiveKeyExchange for Exchange {
+    fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
+        let invalid = Error::from(PeerMisbehaved::InvalidKeyShare);
+        if peer.first() != Some(&UNCOMPRESSED) {
+            return Err(invalid);
+        }
+        agreement::agree(&self.private, UnparsedPublicKey::new(&ECDH_P521, peer), invalid, |secret| Ok(secret.into()))
+    }
+
+    fn pub_key(&self) -> &[u8] {
+        self.public.as_ref()
+    }
+
+    fn group(&self) -> NamedGroup {
+        NamedGroup::secp521r1
+    }
+}
