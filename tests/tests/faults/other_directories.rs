@@ -1,9 +1,10 @@
 //! The answers of ApacheDS, eDirectory, Google Secure LDAP and Okta, as they write them.
 
+use bindproxy::codec::op;
 use bindproxy_directory::script::ScriptedResult;
 use bindproxy_directory::{Behaviour, Match, RunningDirectory};
 use bindproxy_tests::proxy::Proxy;
-use bindproxy_tests::request;
+use bindproxy_tests::request::{self, PASSWORD_POLICY};
 
 use crate::fixture::{ALICE, BOB, PATIENT, PEOPLE, fixture, fixture_with};
 
@@ -23,7 +24,7 @@ fn refuse(directory: &RunningDirectory, name: &str, text: &str) {
 fn refused(proxy: &Proxy, name: &str, password: &str) -> String {
     let answer = proxy.endpoint().connect().ask(&request::bind(name, password));
     assert_eq!(answer.code(), 49);
-    answer.diagnostic().to_string()
+    answer.diagnostic()
 }
 
 #[test]
@@ -77,5 +78,34 @@ fn a_refusal_of_the_proxy_does_not_name_somebody_else() {
         }
         assert_eq!(refused(&proxy, BOB, "Winter2026"), expected);
         assert_eq!(directory.binds(BOB), 0);
+    }
+}
+
+#[test]
+fn a_password_policy_control_without_a_value_counts_as_absent() {
+    for value in [None, Some(&b""[..])] {
+        let rules = format!("rules: [{{name: people, base: '{PEOPLE}'}}]");
+        let (directory, proxy) = fixture_with(|c| {
+            c.section("upstreamPolicy", PATIENT)
+                .section("cache", "requestPasswordPolicy: Always")
+                .section("searchCache", &rules)
+        });
+        directory.script(|script| {
+            for (password, code) in [("stale", 49), ("right", 0)] {
+                let result = ScriptedResult::code(code).with_control(request::control(PASSWORD_POLICY, false, value));
+                script.when(Match::bind().with_password(password), Behaviour::Result(result));
+            }
+        });
+        (0..3).for_each(|_| assert_eq!(refused(&proxy, ALICE, "stale"), ""));
+        assert_eq!(directory.binds(ALICE), 1);
+
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(client.bind(ALICE, "right"), 0);
+        let searches = [(); 2].map(|()| {
+            assert_eq!(client.values(ALICE, "uid"), [b"alice"]);
+            directory.log(|log| log.requests(op::SEARCH_REQUEST))
+        });
+        assert_eq!(searches[0], searches[1]);
+        assert!(!proxy.log().contains("cannot be read"), "{}", proxy.log());
     }
 }

@@ -225,16 +225,21 @@ impl Verdict {
     /// Returns the error in the passwordPolicyResponse, if the answer contains one.
     #[must_use]
     pub fn password_policy_error(&self) -> Option<PolicyError> {
-        let mut control = &self.octets[self.controls_end as usize..];
+        self.password_policy_value()?.and_then(read_policy_error).unwrap_or(Some(PolicyError::Unreadable))
+    }
+
+    /// Okta sends the control without a value. That says nothing about the account, so it counts as absent.
+    fn password_policy_value(&self) -> Option<Result<&[u8], ElementError>> {
+        let control = &self.octets[self.controls_end as usize..];
         if control.is_empty() {
             return None;
         }
-        read_policy_error(&mut control).unwrap_or(Some(PolicyError::Unreadable))
+        Some(read_control_value(control)).filter(|value| !matches!(value, Ok([])))
     }
 
     #[must_use]
     pub fn has_password_policy_control(&self) -> bool {
-        (self.controls_end as usize) < self.octets.len()
+        self.password_policy_value().is_some()
     }
 
     #[must_use]
@@ -261,14 +266,18 @@ pub enum PolicyError {
     Unreadable,
 }
 
-/// PasswordPolicyResponseValue ::= SEQUENCE { warning [0] OPTIONAL, error [1] ENUMERATED OPTIONAL }
-fn read_policy_error(control: &mut &[u8]) -> Result<Option<PolicyError>, ElementError> {
-    let mut fields = element::expect(control, element::SEQUENCE)?.body;
+/// Returns an empty value for a control that has none.
+fn read_control_value(mut control: &[u8]) -> Result<&[u8], ElementError> {
+    let mut fields = element::expect(&mut control, element::SEQUENCE)?.body;
     element::expect(&mut fields, element::OCTET_STRING)?;
     if fields.first() == Some(&element::BOOLEAN) {
         element::take(&mut fields)?;
     }
-    let mut value = element::expect(&mut fields, element::OCTET_STRING)?.body;
+    if fields.is_empty() { Ok(fields) } else { Ok(element::expect(&mut fields, element::OCTET_STRING)?.body) }
+}
+
+/// PasswordPolicyResponseValue ::= SEQUENCE { warning [0] OPTIONAL, error [1] ENUMERATED OPTIONAL }
+fn read_policy_error(mut value: &[u8]) -> Result<Option<PolicyError>, ElementError> {
     let mut components = element::expect(&mut value, element::SEQUENCE)?.body;
     while !components.is_empty() {
         let component = element::take(&mut components)?;
@@ -420,7 +429,7 @@ pub(crate) mod tests {
         // A warning alone; its inner [1] is not an error.
         assert_eq!(error(&[0x30, 5, 0xA0, 3, 0x81, 1, 5]), None);
         assert_eq!(error(&[0x30, 5, 0x81]), Some(PolicyError::Unreadable));
-        assert_eq!(error(b""), Some(PolicyError::Unreadable));
+        assert_eq!(error(b""), None);
         assert_eq!(verdict(49, b"").password_policy_error(), None);
     }
 }
