@@ -143,6 +143,7 @@ pub mod code {
     pub const OPERATIONS_ERROR: u32 = 1;
     pub const PROTOCOL_ERROR: u32 = 2;
     pub const AUTH_METHOD_NOT_SUPPORTED: u32 = 7;
+    pub const STRONGER_AUTH_REQUIRED: u32 = 8;
     pub const REFERRAL: u32 = 10;
     pub const CONFIDENTIALITY_REQUIRED: u32 = 13;
     pub const SASL_BIND_IN_PROGRESS: u32 = 14;

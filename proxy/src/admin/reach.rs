@@ -4,10 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::survey;
 use bindproxy_terminal::explanation;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
 
+use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
 use crate::config::{Config, Listener, ListenerTls, Pin};
 use crate::relay::Relays;
@@ -87,9 +89,13 @@ pub async fn reach(dialer: &Arc<Dialer>, settings: &Settings, relays: &Relays, l
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
     let is_ldaps = |listener: &Listener| listener.tls == ListenerTls::LDAPS;
     let has_ldaps_listener = settings.config.listeners.iter().any(is_ldaps);
+    let logins = Logins::of(&settings.config);
     let ask = |target: &Arc<Target>| {
         let (dialer, targets, target, named) = (dialer.clone(), targets.clone(), target.clone(), named.clone());
-        tokio::spawn(async move { upstream(&dialer, &targets, &target, &named, has_ldaps_listener, limit).await })
+        let logins = logins.clone();
+        tokio::spawn(
+            async move { upstream(&dialer, &targets, &target, &named, &logins, has_ldaps_listener, limit).await },
+        )
     };
     let asked: Vec<_> = targets.iter().map(ask).collect();
     let relayed = relays.reach(dialer, longest);
@@ -181,6 +187,7 @@ async fn upstream(
     targets: &Targets,
     target: &Arc<Target>,
     named: &NamedEntries,
+    logins: &Logins,
     has_ldaps_listener: bool,
     limit: Duration,
 ) -> Vec<Finding> {
@@ -195,6 +202,14 @@ async fn upstream(
         }
     };
     let mut findings = vec![Finding::good(place)];
+    let suffixes = root.as_ref().map(survey::suffixes).unwrap_or_default();
+    for problem in logins.check(dialer, targets, target, &suffixes, limit).await {
+        let about = format!("logins at {}", target.name);
+        findings.push(match problem {
+            LoginProblem::Failure(message) => Finding::failed(about, &message),
+            LoginProblem::Warning(message) => Finding::warning(about, &message),
+        });
+    }
     if has_ldaps_listener && !target.is_ldaps() && root.as_ref().is_some_and(check::is_domain_controller) {
         findings.push(Finding::warning(format!("referrals of {}", target.name), REFERRALS_IN_CLEAR_TEXT));
     }

@@ -19,6 +19,7 @@ use crate::tls::{self, Trust};
 use crate::upstream::check;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::select::affinity::UpstreamHash;
+use crate::upstream::server::answer_watch::AnswerWatch;
 use crate::upstream::server::mark::CheckMark;
 use crate::upstream::server::own_identity::OwnIdentityProofs;
 use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
@@ -48,6 +49,7 @@ pub fn probe(arguments: &ProbeArgs) -> anyhow::Result<String> {
         has_own_identity: false,
         own_identity: OwnIdentityProofs::default(),
         has_answered: false.into(),
+        answers: AnswerWatch::default(),
         metrics: Metrics::new(&[], &[NAME.to_owned()]).upstream(NAME),
         state: TargetState::new(&UpstreamPolicy::default()),
     });

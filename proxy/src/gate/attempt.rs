@@ -7,14 +7,13 @@ use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
 use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{self, Driver, Happened, Output, Protection, Request, SprayCheck};
-use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Outcome, Release, Source, Verdict};
+use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
-use super::{Gate, unknown_refusal};
+use super::Gate;
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
-use crate::codec::code;
 
 /// Receives the end of an equal bind.
 pub type Ticket = oneshot::Receiver<Release>;
@@ -109,12 +108,6 @@ impl Attempt {
     /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
     /// account.
     pub fn advance(&mut self, presented: &Presented<'_>, happened: Happened) -> (Step, Option<DoubtfulFailure>) {
-        if let Happened::Answered(Outcome::Verdict { verdict, upstream }) = &happened
-            && verdict.code() == code::INVALID_CREDENTIALS
-            && !self.gate.cache.has_rule_for(verdict)
-        {
-            unknown_refusal::warn(verdict, upstream, presented.request, presented.now);
-        }
         let mut out = Output::default();
         self.step_began = presented.now;
         let step = self.flow.advance(presented, happened, &mut out);

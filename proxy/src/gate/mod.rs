@@ -14,7 +14,6 @@ mod reading_account;
 mod settlement;
 mod spraying;
 mod turn;
-mod unknown_refusal;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};

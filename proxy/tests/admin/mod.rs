@@ -46,6 +46,7 @@ impl AdminApi for BindCache {
     fn status(&self) -> StatusReport {
         StatusReport {
             soft_lockout_limits: Vec::new(),
+            warnings: Vec::new(),
             version: "0.1.0".to_owned(),
             config_hash: "abc123".to_owned(),
             config_error: Some("cache.ttlSeconds: too long".to_owned()),

@@ -34,5 +34,6 @@ mod slow_answers;
 mod start_tls;
 mod time_to_live;
 mod unauthenticated;
+mod unusable_answers;
 mod verdicts;
 mod written_binds;

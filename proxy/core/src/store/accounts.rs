@@ -96,7 +96,7 @@ impl<W> BindCache<W> {
     /// Returns false for an answer with code 49 that no rule knows.
     #[must_use]
     pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
-        self.policy.load().rules.known_class(verdict).is_some()
+        self.policy.load().rules.has_rule_for(verdict)
     }
 
     /// Returns what an answer says about the password.

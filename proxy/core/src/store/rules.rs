@@ -112,8 +112,13 @@ impl VerdictRules {
         self.known_class(verdict).unwrap_or(VerdictClass::NotAboutPassword)
     }
 
-    /// Returns `None` for an answer with code 49 that no rule knows.
-    pub(super) fn known_class(&self, verdict: &Verdict) -> Option<VerdictClass> {
+    /// Returns false for an answer with code 49 that no rule knows, or whose password policy control cannot be read.
+    #[must_use]
+    pub fn has_rule_for(&self, verdict: &Verdict) -> bool {
+        self.known_class(verdict).is_some()
+    }
+
+    fn known_class(&self, verdict: &Verdict) -> Option<VerdictClass> {
         if verdict.code() == code::SUCCESS {
             return Some(VerdictClass::Success);
         }
@@ -127,6 +132,10 @@ impl VerdictRules {
         }
         if verdict.code() != code::INVALID_CREDENTIALS {
             return Some(VerdictClass::NotAboutPassword);
+        }
+        // The control may say that the account is locked.
+        if verdict.password_policy_error() == Some(PolicyError::Unreadable) {
+            return None;
         }
         TABLE
             .iter()

@@ -243,6 +243,7 @@ impl AdminApi for Api {
             upstreams: settings.targets.upstreams().iter().map(|upstream| upstreams::report(upstream)).collect(),
             relays: self.relays.report(),
             soft_lockout_limits: soft_lockout::limits(&settings.targets, self.shared.gate.cluster().map(AsRef::as_ref)),
+            warnings: upstreams::warnings(&settings, self.shared.clock.now()),
             binds: BindCounts::of(&self.shared.metrics),
             cluster: self.peers.report(),
         }

@@ -1,13 +1,16 @@
 //! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
 
+use bindproxy_core::time::ProcessTick;
 use bindproxy_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
 
 use crate::admin::api::{EndpointReport, UpstreamReport};
+use crate::admin::logins::Logins;
 use crate::metrics::labels::SickReason;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 use crate::worker::Shared;
+use crate::worker::settings::Settings;
 
 pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
     let servers = upstream.members().iter().map(|(target, rank)| EndpointReport {
@@ -37,6 +40,14 @@ pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
         last_error,
         endpoints,
     }
+}
+
+pub(super) fn warnings(settings: &Settings, now: ProcessTick) -> Vec<String> {
+    let (logins, targets) = (Logins::of(&settings.config), &settings.targets);
+    let seen = targets.iter().flat_map(|target| {
+        logins.seen(targets, target, now).into_iter().map(|problem| format!("{}: {problem}", target.name))
+    });
+    seen.collect()
 }
 
 /// An upstream is healthy while one of its servers is. About accounts, it reports the worst that one of them says.

@@ -34,6 +34,9 @@ pub struct StatusReport {
     /// The reasons why a change of a busy account's password can lock it although `softLockout` is on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub soft_lockout_limits: Vec<String>,
+    /// The answers of directories with which logins fail or accounts are not protected, each with its server and remedy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Binds since the process started.
     pub binds: BindCounts,
     /// The cluster as this member sees it. `None` without a cluster.

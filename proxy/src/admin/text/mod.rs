@@ -232,6 +232,7 @@ mod tests {
         };
         let report = StatusReport {
             soft_lockout_limits: Vec::new(),
+            warnings: Vec::new(),
             version: evil.to_owned(),
             config_hash: evil.to_owned(),
             config_error: Some(evil.to_owned()),

@@ -57,6 +57,7 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
             format!("{} that the directory did not count", counted(binds.lockout_attempts_prevented, "failed bind")),
         ),
     ]);
+    told.extend(report.warnings.iter().map(|warning| ("warning", explanation(warning))));
     told.extend(report.soft_lockout_limits.iter().map(|limit| ("soft lockout", explanation(limit))));
     told.extend(report.state_file.iter().flat_map(state_file));
     let mut text = facts(&told);

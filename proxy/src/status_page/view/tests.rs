@@ -111,6 +111,7 @@ fn status(name: &str) -> StatusReport {
     };
     StatusReport {
         soft_lockout_limits: Vec::new(),
+        warnings: Vec::new(),
         version: "0.1.0".to_owned(),
         config_hash: "abc".to_owned(),
         config_error: None,

@@ -174,6 +174,7 @@ mod tests {
     use crate::metrics::Metrics;
     use crate::upstream::select::affinity::UpstreamHash;
     use crate::upstream::server::TargetState;
+    use crate::upstream::server::answer_watch::AnswerWatch;
     use crate::upstream::server::own_identity::OwnIdentityProofs;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {
@@ -186,6 +187,7 @@ mod tests {
             has_own_identity: false,
             own_identity: OwnIdentityProofs::default(),
             has_answered: false.into(),
+            answers: AnswerWatch::default(),
             metrics: Metrics::new(&[], &["dc1".to_owned()]).upstream("dc1"),
             state: TargetState::new(&UpstreamPolicy::default()),
         };

@@ -5,7 +5,7 @@ mod bases;
 pub(crate) mod checker;
 pub(crate) mod diagnosis;
 pub(crate) mod refresh;
-mod trial_bind;
+pub(crate) mod trial_bind;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,18 +1,24 @@
 //! After a server has not checked a client's password, a health check binds with an invented name. So the server's own
-//! answer decides, and no client can make it sick by its choice of names.
+//! answer decides, and no client can make it sick by its choice of names. `check --connect` makes the same bind, to
+//! see whether logins can work.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::store::Verdict;
 use rand::RngExt as _;
 
-use super::MESSAGE_ID;
+use super::{MESSAGE_ID, say_goodbye};
 use crate::codec::bind::Bind;
 use crate::codec::dn::Dn;
 use crate::codec::{code, result};
+use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, View};
+use crate::upstream::server::Target;
 use crate::upstream::server::addresses::{Address, Suspicion};
+use crate::upstream::server::permits::Permits;
+use crate::upstream::targets::Targets;
 
 pub(super) struct TrialBind {
     /// The client's, which says below which base to bind.
@@ -62,10 +68,49 @@ impl TrialBind {
     }
 }
 
+/// Binds below `base` as a client would, and returns the bind with its answer if there is one.
+pub async fn with_invented_name(
+    dialer: &Dialer,
+    targets: &Targets,
+    target: &Arc<Target>,
+    base: Option<&str>,
+    limit: Duration,
+) -> Option<(Bind, Verdict)> {
+    let bind = invented_bind(base);
+    let bind = bind.with_password_policy().filter(|_| targets.adds_password_policy(target)).unwrap_or(bind);
+    let mut connection = connect(dialer, target, limit).await?;
+    let (answer, peek) = connection.bind(&bind, limit).await.ok()?;
+    say_goodbye(&mut connection).await;
+    Some((bind, Verdict::from_response(&answer, &peek).ok()?))
+}
+
+/// Returns the result code with which the server answers a read of its rootDSE.
+pub async fn result_of_root_read(
+    dialer: &Dialer,
+    targets: &Targets,
+    target: &Arc<Target>,
+    limit: Duration,
+) -> Option<u32> {
+    let mut connection = connect(dialer, target, limit).await?;
+    let request = targets.check_mark.root_search(MESSAGE_ID, &["1.1"]);
+    let result = connection.search(&request, MESSAGE_ID, limit, |_| {}).await.ok()?;
+    say_goodbye(&mut connection).await;
+    result
+}
+
+/// Each request gets a new connection, because GLAuth closes one after it has refused a search.
+async fn connect(dialer: &Dialer, target: &Arc<Target>, limit: Duration) -> Option<UpstreamConnection> {
+    dialer.connect(target, Permits::new(1).try_take()?, limit).await.ok()
+}
+
+fn invented_bind(base: Option<&str>) -> Bind {
+    const NAME: &str = "cn=bindproxy-check";
+    let name = base.map_or_else(|| NAME.to_owned(), |base| format!("{NAME},{base}"));
+    Bind::simple(MESSAGE_ID, &name, format!("{:x}", rand::rng().random::<u128>()).as_bytes())
+}
+
 async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Duration) -> Option<BindAnswer> {
-    let password = format!("{:x}", rand::rng().random::<u128>());
-    let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-check,{base}"), password.as_bytes());
-    match connection.bind(&bind, limit).await {
+    match connection.bind(&invented_bind(Some(base)), limit).await {
         Ok((answer, peek)) => result::code_of(&answer, &peek).map(BindAnswer::of),
         Err(ExchangeError::Timeout(_)) => Some(BindAnswer::none_within(limit)),
         Err(ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_)) => {

@@ -13,6 +13,7 @@ use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode}
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::upstream::select::Candidate;
 use crate::upstream::select::affinity::{NameHash, UpstreamHash};
+use crate::upstream::server::answer_watch::AnswerWatch;
 use crate::upstream::server::own_identity::OwnIdentityProofs;
 use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
 
@@ -116,6 +117,7 @@ impl Endpoints {
             has_own_identity: self.configured.has_own_identity(),
             own_identity: OwnIdentityProofs::default(),
             has_answered: false.into(),
+            answers: AnswerWatch::default(),
             endpoint,
             tls: self.tls_to(host)?,
             metrics: self.metrics.clone(),

@@ -1,6 +1,8 @@
 //! One directory server as all workers see it: its address, its TLS settings and its state.
 
 pub(crate) mod addresses;
+pub(crate) mod answer_fault;
+pub(crate) mod answer_watch;
 pub(crate) mod candidates;
 pub(crate) mod distance;
 pub(crate) mod idle_limit;
@@ -18,6 +20,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bindproxy_status::UpstreamReason;
 
+use self::answer_watch::AnswerWatch;
 pub use self::location::{TargetAddress, TargetTls};
 use self::own_identity::OwnIdentityProofs;
 use self::session_slots::HeldByClients;
@@ -42,6 +45,8 @@ pub struct Target {
     pub own_identity: OwnIdentityProofs,
     /// Set once the server has answered with these settings, so that they are not to blame for a later failure.
     pub has_answered: AtomicBool,
+    /// What its answers to binds have shown with these settings.
+    pub answers: AnswerWatch,
     pub metrics: UpstreamMetrics,
     /// The part that survives a reload.
     pub state: Arc<TargetState>,
@@ -52,6 +57,12 @@ impl Target {
     #[must_use]
     pub fn is_ldaps(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.start_tls)
+    }
+
+    /// Returns true if its connections cross the network without TLS.
+    #[must_use]
+    pub fn is_clear_text(&self) -> bool {
+        self.tls.is_none() && !matches!(self.endpoint, TargetAddress::Socket(_))
     }
 
     /// Returns the last error, for the status page.

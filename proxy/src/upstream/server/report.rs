@@ -1,11 +1,13 @@
 //! Passes what checks and clients find at a server on to its health, and logs what changes.
 
-use bindproxy_core::store::DoubtfulFailures;
+use bindproxy_core::store::{DoubtfulFailures, Verdict};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UpstreamReason;
 
 use super::Target;
 use super::addresses::Address;
+use super::answer_fault::AnswerFault;
+use super::answer_watch::Sighting;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
 use crate::config::HealthCheck;
@@ -13,6 +15,7 @@ use crate::upstream::health::address::{AddressHealth, Observation};
 use crate::upstream::health::availability::Transition;
 use crate::upstream::health::server::Fault;
 use crate::upstream::health::view::{BindAnswer, is_server_fault};
+use crate::upstream::select::affinity::NameHash;
 
 impl Target {
     pub fn observe(&self, address: &Address, observation: Observation<'_>) {
@@ -65,6 +68,28 @@ impl Target {
             matches!(result, code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR | code::UNWILLING_TO_PERFORM | code::OTHER);
         if (has_failed || is_server_fault(result)) && !address.is_well() {
             self.observe(address, Observation::RequestFailed);
+        }
+    }
+
+    /// Looks for a fault in the answer to a client's bind, and logs it.
+    #[inline]
+    pub fn watch_answer(
+        &self,
+        bind: &Bind,
+        verdict: Option<&Verdict>,
+        has_rule: impl FnOnce(&Verdict) -> bool,
+        now: impl FnOnce() -> ProcessTick,
+    ) {
+        let Some(verdict) = verdict.filter(|_| bind.method() == Method::Password) else { return };
+        match AnswerFault::of(bind, verdict, has_rule) {
+            None => self.answers.note_usual(verdict.code(), bind.name()),
+            Some(fault) => {
+                let message = fault.explain(self.is_clear_text());
+                let sighting = Sighting { fault, verdict: verdict.clone(), name: NameHash::of(bind.name()), at: now() };
+                if self.answers.note_fault(sighting) {
+                    tracing::warn!(upstream = &*self.name, "{message}");
+                }
+            }
         }
     }
 

@@ -1,0 +1,118 @@
+//! Says at which servers logins fail or are not protected, for `status` and `check --connect`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bindproxy_core::store::VerdictRules;
+use bindproxy_core::time::ProcessTick;
+
+use crate::config::{Config, Directory};
+use crate::upstream::check::trial_bind;
+use crate::upstream::connection::connect::Dialer;
+use crate::upstream::server::Target;
+use crate::upstream::server::answer_fault::AnswerFault;
+use crate::upstream::targets::Targets;
+
+/// Limits the binds at a server that refuses all of them.
+const MAX_BASES: usize = 4;
+
+pub(super) enum LoginProblem {
+    /// No login works.
+    Failure(String),
+    Warning(String),
+}
+
+/// The part of the configuration that says where accounts are, and what answers mean.
+#[derive(Clone)]
+pub(super) struct Logins {
+    rules: VerdictRules,
+    bases: Vec<String>,
+}
+
+impl Logins {
+    pub(super) fn of(config: &Config) -> Self {
+        let bases = config.directory.as_ref().map(Directory::bases).unwrap_or_default();
+        Self { rules: VerdictRules::new(&config.cache.verdicts), bases }
+    }
+
+    /// Returns what the binds of clients have shown, with the remedies.
+    pub(super) fn seen(&self, targets: &Targets, target: &Target, now: ProcessTick) -> Vec<String> {
+        let mut faults = target.answers.faults(|verdict| self.rules.has_rule_for(verdict), now);
+        faults.retain(|fault| *fault != AnswerFault::UnreadableControl || targets.adds_password_policy(target));
+        faults.iter().map(|fault| fault.explain(target.is_clear_text())).collect()
+    }
+
+    /// Binds with an invented name, unless the server has already checked a password and nothing asks for encryption.
+    ///
+    /// Monitoring may ask a running proxy for its check every few seconds, and GLAuth blocks an address after three
+    /// failed binds in ten. `suffixes` are those of the rootDSE.
+    pub(super) async fn check(
+        &self,
+        dialer: &Dialer,
+        targets: &Targets,
+        target: &Arc<Target>,
+        suffixes: &[String],
+        limit: Duration,
+    ) -> Vec<LoginProblem> {
+        let seen = self.seen(targets, target, dialer.clock.now());
+        let mut problems: Vec<_> = seen.into_iter().map(LoginProblem::Warning).collect();
+        let was_refused = target.answers.faults(|_| true, dialer.clock.now()).iter().any(AnswerFault::fails_logins);
+        if was_refused || !target.answers.has_checked_password() {
+            let found = self.try_bind(dialer, targets, target, suffixes, limit).await;
+            if matches!(found, Some(LoginProblem::Failure(_))) || problems.is_empty() {
+                problems = found.into_iter().collect();
+            }
+        }
+        problems
+    }
+
+    /// slapd can require encryption for one database, so a refusal counts as a failure only if all bases get it. Any
+    /// other answer ends the trial, so the server checks one password at most.
+    async fn try_bind(
+        &self,
+        dialer: &Dialer,
+        targets: &Targets,
+        target: &Arc<Target>,
+        suffixes: &[String],
+        limit: Duration,
+    ) -> Option<LoginProblem> {
+        let explain = |fault: &AnswerFault| fault.explain(target.is_clear_text());
+        let known = if self.bases.is_empty() { suffixes } else { &self.bases };
+        let mut bases: Vec<_> =
+            known.iter().filter(|it| !it.is_empty()).take(MAX_BASES).map(|it| Some(&**it)).collect();
+        if bases.is_empty() {
+            // slapd with `security ssf=` hides its suffixes, and answers a name outside them with 49.
+            if let Some(result) = trial_bind::result_of_root_read(dialer, targets, target, limit).await
+                && let Some(fault) = AnswerFault::of_result(result)
+            {
+                return Some(LoginProblem::Failure(explain(&fault)));
+            }
+            bases.push(None);
+        }
+        let mut refused: Option<(&str, AnswerFault)> = None;
+        for base in bases {
+            let answered = trial_bind::with_invented_name(dialer, targets, target, base, limit).await;
+            let fault = answered.and_then(|(bind, verdict)| {
+                target.answers.note_trial(verdict.code());
+                AnswerFault::of(&bind, &verdict, |verdict| self.rules.has_rule_for(verdict))
+            });
+            let warning = match (fault, &refused) {
+                (Some(fault), _) if fault.fails_logins() => {
+                    refused.get_or_insert((base.unwrap_or_default(), fault));
+                    continue;
+                }
+                (_, Some((base, fault))) => format!("below {base}, {}", explain(fault)),
+                // Some servers have a text of their own for a name that they do not have.
+                (Some(AnswerFault::UnknownRefusal { rule }), None) => format!(
+                    "the directory refuses an invented name with an answer that no rule knows; if a wrong password gets \
+                     the same answer, no account is protected; in that case, and if a locked account gets another, add \
+                     to cache.verdicts.rules: {rule}"
+                ),
+                (Some(fault), None) => explain(&fault),
+                (None, None) => return None,
+            };
+            return Some(LoginProblem::Warning(warning));
+        }
+        refused.map(|(_, fault)| LoginProblem::Failure(explain(&fault)))
+    }
+}

@@ -1,0 +1,130 @@
+//! The answers to a bind with which the proxy cannot do its job, and their remedies.
+
+use bindproxy_core::account::people::login_of;
+use bindproxy_core::store::{PolicyError, Verdict};
+
+use crate::codec::bind::Bind;
+use crate::codec::code;
+
+const MAX_CHARACTERS: usize = 200;
+/// With result 53, from 389 DS with `nsslapd-minssf`.
+const TOO_WEAK: &[u8] = b"Minimum SSF not met";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AnswerFault {
+    /// The server checks no password on such a connection.
+    NeedsEncryption { result: u32 },
+    /// A 49 that is not remembered. `rule` would remember it, and has neither name nor password in it.
+    UnknownRefusal { rule: String },
+    /// The password policy control may say that the account is locked, or that its password must be changed.
+    UnreadableControl,
+}
+
+impl AnswerFault {
+    pub(super) const KINDS: usize = 3;
+
+    /// Returns the fault in the answer to a simple bind with a password.
+    #[inline]
+    pub fn of(bind: &Bind, verdict: &Verdict, has_rule: impl FnOnce(&Verdict) -> bool) -> Option<Self> {
+        let is_unreadable = || verdict.password_policy_error() == Some(PolicyError::Unreadable);
+        match verdict.code() {
+            code::SUCCESS => is_unreadable().then_some(Self::UnreadableControl),
+            code::INVALID_CREDENTIALS if has_rule(verdict) => None,
+            code::INVALID_CREDENTIALS if is_unreadable() => Some(Self::UnreadableControl),
+            code::INVALID_CREDENTIALS => {
+                let [text, name, password] =
+                    [verdict.diagnostic(), bind.name(), bind.password()?].map(String::from_utf8_lossy);
+                Some(Self::UnknownRefusal { rule: rule(&text, &login_of(&name), &password) })
+            }
+            result @ code::UNWILLING_TO_PERFORM if verdict.diagnostic().starts_with(TOO_WEAK) => {
+                Some(Self::NeedsEncryption { result })
+            }
+            result => Self::of_result(result),
+        }
+    }
+
+    /// Returns the fault that a result code shows by itself.
+    #[must_use]
+    pub fn of_result(result: u32) -> Option<Self> {
+        matches!(result, code::STRONGER_AUTH_REQUIRED | code::CONFIDENTIALITY_REQUIRED)
+            .then_some(Self::NeedsEncryption { result })
+    }
+
+    /// Returns a number below [`Self::KINDS`].
+    pub(super) fn kind(&self) -> usize {
+        match self {
+            Self::NeedsEncryption { .. } => 0,
+            Self::UnknownRefusal { .. } => 1,
+            Self::UnreadableControl => 2,
+        }
+    }
+
+    #[must_use]
+    pub fn fails_logins(&self) -> bool {
+        matches!(self, Self::NeedsEncryption { .. })
+    }
+
+    /// Returns the problem and its remedy. `is_clear_text` is true for an upstream that could use TLS and does not.
+    #[must_use]
+    pub fn explain(&self, is_clear_text: bool) -> String {
+        match self {
+            Self::NeedsEncryption { result } if is_clear_text => format!(
+                "logins fail with result {result}, because the directory takes no password in clear text; write \
+                 tls.mode: LDAPS or StartTLS at this upstream"
+            ),
+            Self::NeedsEncryption { result } => format!(
+                "logins fail with result {result}, because the directory wants a stronger connection than this TLS or \
+                 socket, or no simple bind at all; let it accept simple binds over it (OpenLDAP: security and localSSF)"
+            ),
+            Self::UnknownRefusal { rule } => format!(
+                "the directory refuses a bind with an answer that no rule knows, so it is not remembered and the \
+                 account is not protected; if it means a wrong password and never a locked account, add to \
+                 cache.verdicts.rules: {rule}; otherwise add that rule with action: Ignore"
+            ),
+            Self::UnreadableControl => "the directory sends a password policy control that cannot be read, so such \
+                                        refusals are not remembered, and the searches of such logins are not cached; to \
+                                        protect the accounts, write cache.requestPasswordPolicy: Never"
+                .to_owned(),
+        }
+    }
+}
+
+/// Returns a rule for the words in front of the first one that may be about the client.
+fn rule(text: &str, login: &str, password: &str) -> String {
+    if text.is_empty() {
+        return "{code: 49, diagnostic: '', action: Cache}".to_owned();
+    }
+    let own: Vec<String> = login.split_whitespace().map(str::to_lowercase).collect();
+    let is_general = |word: &&str| {
+        let lower = word.to_lowercase();
+        let is_plain = word.bytes().all(|octet| (b' '..=b'~').contains(&octet) && !b"=@\\".contains(&octet));
+        is_plain && !own.iter().any(|own| lower.contains(own))
+    };
+    let before_password = text.split(password).next().unwrap_or_default();
+    let words: String = before_password.split_inclusive(' ').take_while(is_general).collect();
+    let words: String = words.trim_end().chars().take(MAX_CHARACTERS).collect();
+    let words =
+        if words.is_empty() { "A PART OF THE TEXT THAT THE CLIENT GETS".to_owned() } else { words.replace('\'', "''") };
+    format!("{{code: 49, diagnosticContains: '{words}', action: Cache}}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::rule;
+
+    #[test]
+    fn a_rule_holds_neither_name_nor_password() {
+        for (text, words) in [
+            ("Incorrect password", "Incorrect password"),
+            ("ERR_229 Cannot authenticate user uid=amoreau,dc=corp", "ERR_229 Cannot authenticate user"),
+            ("can't log in AMoreau: no", "can''t log in"),
+            ("wrong: hunter two", "wrong:"),
+            ("amoreau is wrong", "A PART OF THE TEXT THAT THE CLIENT GETS"),
+        ] {
+            assert_eq!(
+                rule(text, "amoreau", "hunter two"),
+                format!("{{code: 49, diagnosticContains: '{words}', action: Cache}}")
+            );
+        }
+    }
+}
