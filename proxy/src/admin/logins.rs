@@ -38,7 +38,9 @@ impl Logins {
     /// Returns what the binds of clients have shown, with the remedies.
     pub(super) fn seen(&self, targets: &Targets, target: &Target, now: ProcessTick) -> Vec<String> {
         let mut faults = target.answers.faults(|verdict| self.rules.has_rule_for(verdict), now);
-        faults.retain(|fault| *fault != AnswerFault::UnreadableControl || targets.adds_password_policy(target));
+        if !targets.adds_password_policy(target) {
+            faults.retain(|fault| *fault != AnswerFault::UnreadableControl { is_added: true });
+        }
         faults.iter().map(|fault| fault.explain(target.is_clear_text())).collect()
     }
 
@@ -94,7 +96,9 @@ impl Logins {
             let answered = trial_bind::with_invented_name(dialer, targets, target, base, limit).await;
             let fault = answered.and_then(|(bind, verdict)| {
                 target.answers.note_trial(verdict.code());
-                AnswerFault::of(&bind, &verdict, |verdict| self.rules.has_rule_for(verdict))
+                AnswerFault::of(&bind, &verdict, bind.asks_for_password_policy(), |verdict| {
+                    self.rules.has_rule_for(verdict)
+                })
             });
             let warning = match (fault, &refused) {
                 (Some(fault), _) if fault.fails_logins() => {

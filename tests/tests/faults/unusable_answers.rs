@@ -131,6 +131,10 @@ fn an_unreadable_password_policy_control_is_reported_until_it_is_not_asked_for()
         assert_check(&proxy, 0, "WARN", remedy);
         proxy.reconfigure(&with("Never"));
         assert_eq!(warnings(&proxy), "");
+
+        // This server sends the control without being asked.
+        assert_eq!(login(&proxy.endpoint(), ALICE, "any"), code);
+        assert!(warnings(&proxy).contains("cache.verdicts.rules"), "{}", warnings(&proxy));
     }
 }
 

@@ -82,7 +82,7 @@ impl BindExchange<'_> {
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
                 let upstream = attached.target().name.clone();
                 let has_rule = |verdict: &Verdict| worker.shared.gate.cache().has_rule_for(verdict);
-                attached.target().watch_answer(bind, verdict.as_ref(), has_rule, || worker.now());
+                attached.target().watch_answer(bind, verdict.as_ref(), adds, has_rule, || worker.now());
                 // If the server is empty after all, its refusal says nothing about the password.
                 if is_retrial
                     && (code != Some(code::SUCCESS) || !Box::pin(worker.pool.finish_retrial(attached, bind)).await)

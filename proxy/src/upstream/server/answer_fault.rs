@@ -17,20 +17,22 @@ pub enum AnswerFault {
     /// A 49 that is not remembered. `rule` would remember it, and has neither name nor password in it.
     UnknownRefusal { rule: String },
     /// The password policy control may say that the account is locked, or that its password must be changed.
-    UnreadableControl,
+    /// `is_added` is true if only the proxy has asked for it.
+    UnreadableControl { is_added: bool },
 }
 
 impl AnswerFault {
     pub(super) const KINDS: usize = 3;
 
-    /// Returns the fault in the answer to a simple bind with a password.
+    /// Returns the fault in the answer to a simple bind with a password. `is_added` is true if the proxy has added the
+    /// password policy control to it.
     #[inline]
-    pub fn of(bind: &Bind, verdict: &Verdict, has_rule: impl FnOnce(&Verdict) -> bool) -> Option<Self> {
+    pub fn of(bind: &Bind, verdict: &Verdict, is_added: bool, has_rule: impl FnOnce(&Verdict) -> bool) -> Option<Self> {
         let is_unreadable = || verdict.password_policy_error() == Some(PolicyError::Unreadable);
         match verdict.code() {
-            code::SUCCESS => is_unreadable().then_some(Self::UnreadableControl),
+            code::SUCCESS => is_unreadable().then_some(Self::UnreadableControl { is_added }),
             code::INVALID_CREDENTIALS if has_rule(verdict) => None,
-            code::INVALID_CREDENTIALS if is_unreadable() => Some(Self::UnreadableControl),
+            code::INVALID_CREDENTIALS if is_unreadable() => Some(Self::UnreadableControl { is_added }),
             code::INVALID_CREDENTIALS => {
                 let [text, name, password] =
                     [verdict.diagnostic(), bind.name(), bind.password()?].map(String::from_utf8_lossy);
@@ -55,7 +57,7 @@ impl AnswerFault {
         match self {
             Self::NeedsEncryption { .. } => 0,
             Self::UnknownRefusal { .. } => 1,
-            Self::UnreadableControl => 2,
+            Self::UnreadableControl { .. } => 2,
         }
     }
 
@@ -81,10 +83,15 @@ impl AnswerFault {
                  account is not protected; if it means a wrong password and never a locked account, add to \
                  cache.verdicts.rules: {rule}; otherwise add that rule with action: Ignore"
             ),
-            Self::UnreadableControl => "the directory sends a password policy control that cannot be read, so such \
-                                        refusals are not remembered, and the searches of such logins are not cached; to \
-                                        protect the accounts, write cache.requestPasswordPolicy: Never"
-                .to_owned(),
+            Self::UnreadableControl { is_added } => format!(
+                "the directory sends a password policy control that cannot be read, so such refusals are not \
+                 remembered, and the searches of such logins are not cached; to protect the accounts, {}",
+                if *is_added {
+                    "write cache.requestPasswordPolicy: Never"
+                } else {
+                    "add its answer to a wrong password to cache.verdicts.rules, with action: CacheShort"
+                }
+            ),
         }
     }
 }

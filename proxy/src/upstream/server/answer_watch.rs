@@ -39,8 +39,8 @@ impl Sighting {
         let is_refused_as_usual = result == code::INVALID_CREDENTIALS && name == self.name;
         match self.fault {
             AnswerFault::NeedsEncryption { result: _ } => result == code::SUCCESS || is_refused_as_usual,
-            AnswerFault::UnreadableControl if self.verdict.code() == code::SUCCESS => result == code::SUCCESS,
-            AnswerFault::UnreadableControl | AnswerFault::UnknownRefusal { rule: _ } => is_refused_as_usual,
+            AnswerFault::UnreadableControl { .. } if self.verdict.code() == code::SUCCESS => result == code::SUCCESS,
+            AnswerFault::UnreadableControl { .. } | AnswerFault::UnknownRefusal { rule: _ } => is_refused_as_usual,
         }
     }
 }
@@ -100,7 +100,7 @@ impl AnswerWatch {
     pub fn faults(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> Vec<AnswerFault> {
         let holds = |Sighting { fault, verdict, name: _, at }: &&Sighting| match fault {
             AnswerFault::NeedsEncryption { result: _ } => true,
-            AnswerFault::UnreadableControl => verdict.code() == code::SUCCESS || !has_rule(verdict),
+            AnswerFault::UnreadableControl { .. } => verdict.code() == code::SUCCESS || !has_rule(verdict),
             AnswerFault::UnknownRefusal { rule: _ } => !has_rule(verdict) && now.since(*at) < UNKNOWN_REFUSAL_SHOWN_FOR,
         };
         self.sightings.lock().iter().flatten().filter(holds).map(|it| it.fault.clone()).collect()

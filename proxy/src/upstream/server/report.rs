@@ -77,11 +77,13 @@ impl Target {
         &self,
         bind: &Bind,
         verdict: Option<&Verdict>,
+        adds_password_policy: bool,
         has_rule: impl FnOnce(&Verdict) -> bool,
         now: impl FnOnce() -> ProcessTick,
     ) {
         let Some(verdict) = verdict.filter(|_| bind.method() == Method::Password) else { return };
-        match AnswerFault::of(bind, verdict, has_rule) {
+        let is_added = adds_password_policy && !bind.asks_for_password_policy();
+        match AnswerFault::of(bind, verdict, is_added, has_rule) {
             None => self.answers.note_usual(verdict.code(), bind.name()),
             Some(fault) => {
                 let message = fault.explain(self.is_clear_text());
