@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use bindproxy::codec::search::Entry;
+use bindproxy::codec::{build, edit, frame};
 use bindproxy_core::account::survey::{self, SurveyQuery};
 use bindproxy_core::account::{self, AccountState, DirectoryTime, Lockout, LockoutPolicy};
+use bindproxy_core::store::Verdict;
 use bindproxy_core::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -239,4 +241,24 @@ fn generalized(at: Tick, with_fraction: bool) -> String {
 
 fn file_time(at: Tick) -> String {
     ((unix_milliseconds(at) + 11_644_473_600_000) * 10_000).to_string()
+}
+
+/// Returns the verdict that the proxy reads from a response with these [words](Directory::words).
+pub(super) fn verdict((code, diagnostic): (u32, &str)) -> Verdict {
+    let bytes = build::bind_response(1, code, diagnostic);
+    let bytes = if code == 19 { constraint_violation(diagnostic) } else { bytes };
+    match frame::peek(&bytes, 1 << 20) {
+        Ok(Some(peek)) => Verdict::from_response(&bytes, &peek),
+        other => panic!("a BindResponse of our own can be read: {other:?}"),
+    }
+    .unwrap_or_else(|error| panic!("a BindResponse of our own can be read: {error}"))
+}
+
+/// [`build::bind_response`] knows only the codes that the proxy itself answers.
+fn constraint_violation(diagnostic: &str) -> Vec<u8> {
+    let mut body = vec![0x0A, 1, 19, 4, 0, 4, diagnostic.len() as u8];
+    body.extend_from_slice(diagnostic.as_bytes());
+    let mut operation = vec![0x61, body.len() as u8];
+    operation.append(&mut body);
+    edit::assemble(1, &operation, std::iter::empty())
 }

@@ -1,18 +1,13 @@
-//! One pod, one thread, one seed: the bind decision against a model directory that locks accounts.
+//! The product's decisions in virtual time, on one thread. The same seed replays the same run.
 //!
-//! A virtual clock runs days of phones that present old passwords, people who type, changes and
-//! unlocks at the directory and through the proxy, outages, lost and slow answers and clients that
-//! hang up. After every step the promises are checked against what the directory itself saw:
-//! I1 (a wrong password reaches it once in the life of its entry), I2 (a right password is not
-//! refused beyond the stated bound, and at once not after a change that passed through) and I3
-//! (nobody is told 49 who the directory did not tell so; what is cached is answered while it is
-//! down). The same seed replays the same run.
+//! [`cluster`] has the failed binds of one pod or of several members, [`accounts`] the state of accounts and the soft
+//! lockout, and [`searches`] the search cache.
 
 pub mod accounts;
 pub mod cluster;
 mod directory;
-mod oracle;
-mod pod;
+mod login;
+mod policy;
 pub mod searches;
 
 use std::fmt;
@@ -22,7 +17,7 @@ fn events_asked_for() -> Option<usize> {
     std::env::var("BINDPROXY_SIMULATION_EVENTS").ok()?.parse().ok()
 }
 
-/// What runs did, so that a test can tell runs that exercised nothing. A run of one pod leaves much of it at 0.
+/// What runs did, so that a test can tell runs that exercised nothing. Each simulation leaves much of it at 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     pub seeds: u64,
@@ -125,8 +120,3 @@ impl fmt::Display for Violation {
 }
 
 impl std::error::Error for Violation {}
-
-/// Runs one seed.
-pub fn run(seed: u64) -> Result<Report, Violation> {
-    pod::Simulation::new(seed).run()
-}

@@ -9,8 +9,8 @@
 
 mod accounts;
 mod cluster;
-mod pod;
 mod searches;
+mod single_pod;
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -15,8 +15,7 @@ use bindproxy_core::store::{BindCache, Credential, Outcome, Release, StoreEffect
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::super::directory::{Check, Directory, Kind};
-use super::super::pod::verdict;
+use super::super::directory::{Check, Directory, Kind, verdict};
 use super::Fault;
 use super::plan::{Login, START};
 use super::promises::Told;

@@ -19,8 +19,7 @@ use rand_chacha::ChaCha8Rng;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::super::directory::{Check, Directory};
-use super::super::oracle::Ttls;
-use super::super::pod::policy;
+use super::super::policy::{Ttls, policy};
 use super::super::{Report, Violation};
 use super::Fault;
 use super::explain::Device;

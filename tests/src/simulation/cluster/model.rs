@@ -9,7 +9,8 @@ use bindproxy_core::store::VerdictClass;
 use bindproxy_core::time::Tick;
 
 use super::super::directory::Check;
-use super::super::oracle::{Pair, Ttls, VERSION_2, password};
+use super::super::login::{Pair, VERSION_2, password};
+use super::super::policy::Ttls;
 use super::plan::{MILLISECOND, Micros, SECOND};
 
 /// For so long after it was right, a password is presented to the directory without a lease.

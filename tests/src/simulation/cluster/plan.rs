@@ -3,12 +3,13 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use bindproxy::worker::settings::CLOCKS_APART;
 use bindproxy_core::store::Servers;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::super::directory::{Kind, Settings};
-use super::super::oracle::Ttls;
+use super::super::policy::Ttls;
 
 /// Virtual time in microseconds since the start.
 pub(super) type Micros = u64;
@@ -89,6 +90,8 @@ pub(super) struct Client {
 /// Everything that is decided before a run.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
+    /// False for a pod without `cluster` in its configuration, whose node never runs.
+    pub(super) is_clustered: bool,
     pub(super) duration: Micros,
     pub(super) ttls: Ttls,
     pub(super) directory: Settings,
@@ -105,6 +108,12 @@ pub(super) struct Plan {
     pub(super) faults: Faults,
     /// When whoever checks the passwords for the directory is away, so that all are wrong.
     pub(super) checker_away: Range<Micros>,
+    /// When the directory cannot be reached.
+    pub(super) outage: Range<Micros>,
+    pub(super) refuses_version_2: bool,
+    /// Whether each name has a server of its own, so that none is distrusted for refusing many names. During a rotation
+    /// the store counts a name under each of its keys, which the exact model does not follow.
+    pub(super) has_server_per_name: bool,
     pub(super) coordination: Coordination,
     /// One-way latency for each ordered pair of slots, and how much it varies.
     pub(super) latency: [[Micros; SLOTS]; SLOTS],
@@ -120,12 +129,13 @@ pub(super) struct Plan {
     pub(super) octets: bool,
     /// Whether facts arrive once more, late and out of order. A connection does no such thing, but nothing may rest on that.
     pub(super) echoes: bool,
+    pub(super) sweep_interval: Micros,
     /// How long everything is left in peace at the end.
     pub(super) peace: Micros,
 }
 
 impl Plan {
-    pub(super) fn new(seed: u64, random: &mut ChaCha8Rng) -> Self {
+    pub(super) fn of_cluster(seed: u64, random: &mut ChaCha8Rng) -> Self {
         let ttl = [3, 8, 20][random.random_range(0..3)];
         let ttls = Ttls {
             ttl: Duration::from_secs(ttl),
@@ -148,10 +158,14 @@ impl Plan {
         let away_from = random.random_range(0..duration);
         let away = if names > 2 && random.random_bool(0.4) { random.random_range(SECOND..40 * SECOND) } else { 0 };
         let mut plan = Self {
+            is_clustered: true,
             duration,
             checker_away: away_from..away_from + away,
+            outage: 0..0,
+            refuses_version_2: false,
+            has_server_per_name: false,
             ttls,
-            directory: directory(random),
+            directory: directory(&[30, 600], 10, random),
             names,
             clients: Vec::new(),
             deeds: Vec::new(),
@@ -179,6 +193,7 @@ impl Plan {
             batch: random.random_range(0..200),
             octets: seed.is_multiple_of(8),
             echoes: seed % 8 == 5,
+            sweep_interval: 3 * SECOND,
             peace: if random.random_bool(0.1) { 75 * SECOND } else { 30 * SECOND },
         };
         plan.populate(random);
@@ -250,6 +265,16 @@ impl Plan {
         }
     }
 
+    /// Whether there is only ever one process: a pod without a cluster, or a cluster of one member.
+    pub(super) fn has_one_process(&self) -> bool {
+        !self.is_clustered || (self.first == 1 && self.troubles.is_empty())
+    }
+
+    /// How far ahead of its own clock a purge reaches.
+    pub(super) fn max_clock_skew(&self) -> Duration {
+        if self.is_clustered { CLOCKS_APART } else { Duration::ZERO }
+    }
+
     /// The longest time that anything is on its way in a healthy network, with what threads add.
     pub(super) fn slowest(&self) -> Micros {
         let latency = self.latency.iter().flatten().max().copied().unwrap_or(0);
@@ -262,14 +287,16 @@ impl Plan {
     }
 }
 
-fn directory(random: &mut ChaCha8Rng) -> Settings {
-    let window = Duration::from_secs([30, 600][random.random_range(0..2)]);
+/// Chooses a directory with one of these windows, whose locks last for `short_lock`, for long or for ever. Times are in
+/// seconds.
+pub(super) fn directory(windows: &[u64], short_lock: u64, random: &mut ChaCha8Rng) -> Settings {
+    let window = Duration::from_secs(windows[random.random_range(0..windows.len())]);
     let kind = match random.random_range(0..4) {
         0 => Kind::OpenLdap { window: None },
         1 => Kind::OpenLdap { window: Some(window) },
         2 => Kind::ActiveDirectory { window },
         _ => Kind::DirectoryServer389 { window },
     };
-    let lock = [None, Some(Duration::from_secs(10)), Some(Duration::from_secs(900))][random.random_range(0..3)];
+    let lock = [None, Some(Duration::from_secs(short_lock)), Some(Duration::from_secs(900))][random.random_range(0..3)];
     Settings { kind, threshold: random.random_range(3..11), lock }
 }

@@ -9,10 +9,11 @@ use bindproxy_core::store::Fact;
 use rand::RngExt;
 
 use super::Fault;
+use super::input::Input;
 use super::network::{End, Parcel};
-use super::plan::{Deed, MILLISECOND, Micros, SECOND, SLOTS, Trouble};
-use super::process::{Clock, Dial, Input, Process, Start};
-use super::sessions::REQUEST_TIMEOUT;
+use super::plan::{MILLISECOND, Micros, SECOND, SLOTS, Trouble};
+use super::process::{Clock, Dial, Process, Start, store_policy};
+use super::session::REQUEST_TIMEOUT;
 use super::world::{Event, WALL, World};
 
 /// A connection on which nothing was heard for so long is given up.
@@ -21,40 +22,6 @@ const SILENCE: Micros = 6 * SECOND;
 const BEAT: Micros = 500 * MILLISECOND;
 
 impl World {
-    /// Something is done to an account, at the directory or at some node.
-    pub(super) fn deed(&mut self, name: usize, deed: Deed) {
-        let serving: Vec<usize> =
-            (0..SLOTS).filter(|&slot| self.processes[slot].as_ref().is_some_and(Process::serves)).collect();
-        let somewhere = (!serving.is_empty()).then(|| serving[self.random.random_range(0..serving.len())]);
-        self.note(|| format!("{deed:?} of {name}"));
-        match deed {
-            Deed::Change { through } => {
-                if self.last_change[name] > 0 && self.now < self.last_change[name] + 10 * SECOND {
-                    return;
-                }
-                self.last_change[name] = self.now.max(1);
-                // Half the time to a password that somebody already tries.
-                let known = self.random.random_bool(0.5).then(|| self.random.random_range(0..5));
-                self.fresh_password += 1;
-                self.directory.change(
-                    name,
-                    known.unwrap_or(self.fresh_password),
-                    super::sessions::directory_time(self.now),
-                );
-                if let Some(slot) = somewhere.filter(|_| through) {
-                    let seen = self.random.random_range(200..20 * MILLISECOND);
-                    self.later(slot, seen, Input::Changed { name });
-                }
-            }
-            Deed::Unlock => self.directory.unlock(name),
-            Deed::Flush | Deed::FlushAll => {
-                if let Some(slot) = somewhere {
-                    self.later(slot, 0, Input::Wish { name, deed });
-                }
-            }
-        }
-    }
-
     pub(super) fn trouble(&mut self, trouble: Trouble) {
         self.note(|| format!("trouble: {trouble:?}"));
         match trouble {
@@ -152,7 +119,7 @@ impl World {
             node: self.random.random(),
             stage: self.stage,
             clock,
-            ttls: self.plan.ttls,
+            policy: store_policy(&self.plan, self.fault, self.stage),
             now: self.now,
             lease_life: Duration::from_micros(REQUEST_TIMEOUT + 2 * SECOND),
         });
@@ -165,9 +132,13 @@ impl World {
             self.look_at_links(other, slot);
         }
         self.disturb_all(slot);
-        self.later(slot, self.random_below(BEAT), Input::Beat);
-        self.later(slot, self.random_below(20 * MILLISECOND), Input::Resolve);
-        self.later(slot, 3 * SECOND, Input::Sweep);
+        if self.plan.is_clustered {
+            self.later(slot, self.random_below(BEAT), Input::Beat);
+            self.later(slot, self.random_below(20 * MILLISECOND), Input::Resolve);
+        } else {
+            self.joined(slot, true);
+        }
+        self.later(slot, self.plan.sweep_interval, Input::Sweep);
     }
 
     fn random_below(&self, bound: Micros) -> Micros {

@@ -4,21 +4,21 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::time::Duration;
 
-use bindproxy::worker::settings::CLOCKS_APART;
 use bindproxy_core::cluster::members::State;
-use bindproxy_core::store::{Decision, Outcome, Source};
 use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::super::Violation;
 use super::super::directory::Directory;
-use super::super::oracle::Pair;
+use super::super::login::Pair;
+use super::exact_model::ExactModel;
+use super::input::Input;
 use super::model::{FactId, Model, Run, Shared, Tolerance};
 use super::network::{End, Network};
 use super::plan::{Deed, MILLISECOND, Micros, Plan, SECOND, SLOTS, Trouble};
-use super::process::{Input, Process};
-use super::{Fault, Report};
+use super::process::Process;
+use super::{Deployment, Fault, Report};
 
 /// Something that will happen.
 #[derive(Debug)]
@@ -132,6 +132,8 @@ pub(super) struct World {
     pub(super) stage: u8,
     pub(super) directory: Directory,
     pub(super) model: Model,
+    /// Set if there is only one process.
+    pub(super) exact_model: Option<ExactModel>,
     /// Whether what the first dialled leads to the second, at both ends.
     pub(super) linked: [[bool; SLOTS]; SLOTS],
     /// When two slots were disturbed last in telling each other.
@@ -157,11 +159,14 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) fn new(seed: u64, fault: Option<Fault>, writes: bool) -> Self {
+    pub(super) fn new(deployment: Deployment, seed: u64, fault: Option<Fault>, writes: bool) -> Self {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let plan = Plan::new(seed, &mut random);
+        let plan = match deployment {
+            Deployment::Cluster => Plan::of_cluster(seed, &mut random),
+            Deployment::SinglePod => Plan::of_single_pod(&mut random),
+        };
         let directory = Directory::new(plan.directory, plan.names);
-        let max_clock_skew = u64::try_from(CLOCKS_APART.as_micros()).unwrap_or(u64::MAX);
+        let max_clock_skew = u64::try_from(plan.max_clock_skew().as_micros()).unwrap_or(u64::MAX);
         let nothing_is_dropped = plan.faults.overflow == 0.0;
         let tolerance = Tolerance { apart: plan.slowest(), max_clock_skew, nothing_is_dropped };
         let asked_for = super::super::events_asked_for();
@@ -179,6 +184,7 @@ impl World {
             stage: 0,
             directory,
             model: Model::new(plan.ttls, tolerance),
+            exact_model: plan.has_one_process().then(|| ExactModel::new(&plan)),
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
             will_compare: [[false; SLOTS]; SLOTS],
@@ -263,6 +269,12 @@ impl World {
             }
             history.push_back(format!("{:>10.3} ms  {}", now as f64 / 1000.0, what()));
         }
+    }
+
+    /// The same for what happens at a process.
+    pub(super) fn note_at(&mut self, slot: usize, what: impl FnOnce() -> String) {
+        let run = self.run_of(slot).unwrap_or_default();
+        self.note(|| format!("run {run} (node {slot}): {}", what()));
     }
 
     /// The same for what happens too often to be of interest.
@@ -353,6 +365,14 @@ impl World {
         self.numbers
     }
 
+    pub(super) fn process(&self, slot: usize) -> Result<&Process, String> {
+        self.processes[slot].as_ref().ok_or_else(|| format!("node {slot} acts after its end"))
+    }
+
+    pub(super) fn process_mut(&mut self, slot: usize) -> Result<&mut Process, String> {
+        self.processes[slot].as_mut().ok_or_else(|| format!("node {slot} acts after its end"))
+    }
+
     pub(super) fn run_of(&self, slot: usize) -> Option<Run> {
         self.processes[slot].as_ref().map(|process| process.run)
     }
@@ -367,6 +387,11 @@ impl World {
 
     pub(super) fn tick(&self, slot: usize) -> Tick {
         self.processes[slot].as_ref().map_or(Tick(0), |process| process.clock.tick(self.now))
+    }
+
+    /// The directory's clock, which is right.
+    pub(super) fn directory_time(&self) -> Tick {
+        Tick(3_600_000 + self.now / MILLISECOND)
     }
 
     /// Whether two slots have processes that hear each other.
@@ -470,6 +495,9 @@ impl World {
         let alive = self.alive();
         let runs: Vec<Run> = alive.iter().filter_map(|&slot| self.run_of(slot)).collect();
         self.model.finish(|run| runs.contains(&run))?;
+        if let Some(exact) = &self.exact_model {
+            exact.totals(Duration::from_micros(self.plan.duration))?;
+        }
         for &slot in &alive {
             self.settled(slot)?;
             self.sees_exactly(slot, &alive)?;
@@ -488,11 +516,9 @@ impl World {
         if stats.leases_lost + (stats.in_flight + stats.waiting) as u64 != 0 {
             return Err(format!("node {slot} holds leases for ever: {stats:?}"));
         }
-        if let Some((session, waits)) = process.sessions.iter().next() {
-            return Err(format!("session {session} of node {slot} was never answered: {waits:?}"));
-        }
-        if process.asking.len() + process.upstream.len() != 0 {
-            return Err(format!("node {slot} has attempts without sessions"));
+        let waiting = (process.parked.len(), process.asking.len(), process.upstream.len());
+        if waiting != (0, 0, 0) {
+            return Err(format!("node {slot} has sessions that wait for ever (parked, asking, sent): {waiting:?}"));
         }
         Ok(())
     }
@@ -528,6 +554,9 @@ impl World {
     }
 
     fn hold_the_same(&self, alive: &[usize]) -> Result<(), String> {
+        if alive.len() < 2 {
+            return Ok(());
+        }
         let now = alive.iter().map(|&slot| self.tick(slot)).max().unwrap_or_default();
         let cut = Tick(now.0.saturating_sub(20_000));
         let roots: Vec<u64> = alive
@@ -561,7 +590,8 @@ impl World {
         for pair in pairs {
             let mut answers = Vec::new();
             for &slot in alive {
-                answers.push((slot, self.refuses(slot, pair, now), self.refuses(slot, pair, soon)));
+                let process = self.process(slot)?;
+                answers.push((slot, process.refuses(pair, now), process.refuses(pair, soon)));
             }
             let firmly = answers.iter().find(|(_, now, soon)| *now && *soon);
             let not = answers.iter().find(|(_, now, soon)| !*now && !*soon);
@@ -571,19 +601,5 @@ impl World {
             self.report.agreed += u64::from(firmly.is_some() && alive.len() > 1);
         }
         Ok(())
-    }
-
-    fn refuses(&self, slot: usize, pair: Pair, now: Tick) -> bool {
-        let Some(process) = &self.processes[slot] else { return false };
-        let credential = super::sessions::credential(process, pair);
-        match process.cache.decide(&credential, Source::local(), now, || super::process::Waiter::Session(0)) {
-            Decision::Answer(_) => true,
-            Decision::Wait => false,
-            Decision::Lead(lease) => {
-                let settled = process.cache.settle(lease, Outcome::Fault, now);
-                debug_assert!(settled.released.is_empty());
-                false
-            }
-        }
     }
 }

@@ -1,48 +1,34 @@
-//! What the pod must believe, written down a second time in the plainest way, and what the
-//! directory saw. Whoever changes a rule has to change it in two places.
+//! What a process without peers must believe, written down a second time in the plainest way, and what the directory
+//! saw. A change to a rule of the store has to be made here too.
+//!
+//! [`super::model`] has to allow for facts that are on their way, so it only checks bounds. Where no other member tells
+//! the process anything, this model knows each answer and each TTL to the millisecond.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use bindproxy_core::store::{LdapVersion, Servers, VerdictClass};
+use bindproxy_core::store::{Servers, VerdictClass};
 use bindproxy_core::time::Tick;
 
-use super::directory::Check;
-
-/// A name and a password, by number; the latter's highest bit says that it is presented by LDAPv2.
-pub(super) type Pair = (usize, u32);
-
-pub(super) const VERSION_2: u32 = 1 << 31;
-
-/// The password, whatever the version.
-pub(super) fn password(pair: Pair) -> u32 {
-    pair.1 & !VERSION_2
-}
-
-pub(super) fn version(pair: Pair) -> LdapVersion {
-    if pair.1 & VERSION_2 == 0 { LdapVersion::V3 } else { LdapVersion::V2 }
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Ttls {
-    pub(super) ttl: Duration,
-    pub(super) max_ttl: Duration,
-    pub(super) first_ttl: Duration,
-    pub(super) servers: Servers,
-}
-
-impl Ttls {
-    pub(super) fn of(&self, failures_in_a_row: u32) -> Duration {
-        (1..failures_in_a_row).fold(self.ttl, |life, _| (life * 2).min(self.max_ttl)).min(self.max_ttl)
-    }
-}
+use super::super::directory::Check;
+use super::super::login::{Pair, VERSION_2, password};
+use super::super::policy::Ttls;
+use super::plan::Plan;
 
 /// One attempt, as the pod let it go.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Attempt {
-    pub(super) pair: Pair,
-    pub(super) started: Tick,
-    pub(super) shared: bool,
+    pair: Pair,
+    started: Tick,
+    shared: bool,
+    /// Whether a purge has outdated it on its way, so that no bind may join it.
+    closed: bool,
+}
+
+impl Attempt {
+    pub(super) fn new(pair: Pair, started: Tick, shared: bool) -> Self {
+        Self { pair, started, shared, closed: false }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -106,20 +92,22 @@ impl Trust {
 
 /// What settling an attempt must have done besides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Noticed {
+pub(super) struct SideEffects {
     /// The name's other failures were purged, because the last good password failed.
     pub(super) others_purged: bool,
     /// The directory is believed no longer, or again.
     pub(super) trust_turned: bool,
 }
 
-pub(super) struct Oracle {
+pub(super) struct ExactModel {
     ttls: Ttls,
+    /// How far ahead of the clock a purge reaches.
+    max_clock_skew: Duration,
     /// None where each name has a directory of its own.
     trust: Option<Trust>,
     beliefs: HashMap<Pair, Belief>,
     names: Vec<Name>,
-    in_flight: HashMap<u64, Attempt>,
+    in_flight: BTreeMap<u64, Attempt>,
     /// How often the directory refused, for each pair.
     refused: HashMap<Pair, u64>,
     /// Names and pairs about which the count of attempts cannot be told from the TTLs alone.
@@ -127,28 +115,30 @@ pub(super) struct Oracle {
     disturbed: HashMap<Pair, ()>,
 }
 
-impl Oracle {
-    pub(super) fn new(ttls: Ttls, names: usize, one_directory: bool) -> Self {
+impl ExactModel {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let names = plan.names;
         Self {
-            ttls,
-            trust: one_directory.then(Trust::default),
+            ttls: plan.ttls,
+            max_clock_skew: plan.max_clock_skew(),
+            trust: (!plan.has_server_per_name).then(Trust::default),
             beliefs: HashMap::new(),
             names: vec![Name::default(); names],
-            in_flight: HashMap::new(),
+            in_flight: BTreeMap::new(),
             refused: HashMap::new(),
             disturbed_names: vec![false; names],
             disturbed: HashMap::new(),
         }
     }
 
-    /// Until when this pair is to be refused without asking.
-    pub(super) fn refuses(&self, pair: Pair, now: Tick) -> bool {
+    /// Whether this pair is to be refused without asking.
+    fn refuses(&self, pair: Pair, now: Tick) -> bool {
         self.beliefs.get(&pair).is_some_and(|belief| belief.refuse_until > now)
     }
 
     /// I1: an attempt may begin only if nothing is believed and nothing identical is under way.
     pub(super) fn begins(&mut self, id: u64, attempt: Attempt) -> Result<(), String> {
-        let Attempt { pair, started, shared } = attempt;
+        let Attempt { pair, started, shared, closed: _ } = attempt;
         if shared {
             if self.refuses(pair, started) {
                 return Err(format!("I1: {pair:?} goes upstream although it is known to be wrong"));
@@ -161,13 +151,25 @@ impl Oracle {
         Ok(())
     }
 
+    /// I1: a bind may wait only if nothing is believed and an identical one is under way.
+    pub(super) fn waits(&self, pair: Pair, now: Tick) -> Result<(), String> {
+        if self.refuses(pair, now) {
+            return Err(format!("I1: {pair:?} is not answered from the store though it is known to be wrong"));
+        }
+        self.joinable(pair).map(drop).ok_or_else(|| format!("{pair:?} waits for nothing"))
+    }
+
     /// The attempt whose verdict an identical one may wait for.
-    pub(super) fn joinable(&self, pair: Pair) -> Option<Attempt> {
-        let name = &self.names[pair.0];
-        let fresh = |attempt: &&Attempt| {
-            attempt.shared && attempt.pair == pair && !name.is_purged(password(pair), attempt.started)
-        };
-        self.in_flight.values().find(fresh).copied()
+    fn joinable(&self, pair: Pair) -> Option<Attempt> {
+        self.in_flight.values().find(|attempt| attempt.shared && attempt.pair == pair && !attempt.closed).copied()
+    }
+
+    /// A purge closes only the attempts that are on their way. One that begins 5 ms after a flush at a member is still
+    /// within its reach and leaves no failure, but it meets the present password, so equal binds must wait for it.
+    fn close_outdated(&mut self, name: usize) {
+        for attempt in self.in_flight.values_mut().filter(|attempt| attempt.pair.0 == name) {
+            attempt.closed |= self.names[name].is_purged(password(attempt.pair), attempt.started);
+        }
     }
 
     pub(super) fn reached(&mut self, pair: Pair, check: Check) {
@@ -200,9 +202,9 @@ impl Oracle {
 
     /// I2 for those who waited: the verdict is of an attempt that began no earlier than the last
     /// purge before they came.
-    pub(super) fn told_as_waiter(&self, pair: Pair, parked: Tick, attempt: Attempt) -> Result<(), String> {
+    pub(super) fn told_as_waiter(&self, pair: Pair, parked: Tick, started: Tick) -> Result<(), String> {
         match self.names[pair.0].changed_through {
-            Some(changed) if changed <= parked && attempt.started < changed => {
+            Some(changed) if changed <= parked && started < changed => {
                 Err(format!("I2: {pair:?} waited after a change for a verdict from before it"))
             }
             _ => Ok(()),
@@ -215,17 +217,34 @@ impl Oracle {
         }
     }
 
-    pub(super) fn settled(&mut self, id: u64, class: VerdictClass, now: Tick) -> Noticed {
-        let Some(Attempt { pair, started, .. }) = self.in_flight.remove(&id) else { return Noticed::default() };
+    /// An attempt is over, with an answer of this class or without one, and the store has reported these side effects.
+    pub(super) fn ended(
+        &mut self,
+        id: u64,
+        class: Option<VerdictClass>,
+        reported: SideEffects,
+        now: Tick,
+    ) -> Result<(), String> {
+        let expected = if let Some(class) = class {
+            self.settled(id, class, now)
+        } else {
+            self.faulted(id);
+            SideEffects::default()
+        };
+        if reported == expected { Ok(()) } else { Err(format!("attempt {id}: {reported:?} instead of {expected:?}")) }
+    }
+
+    fn settled(&mut self, id: u64, class: VerdictClass, now: Tick) -> SideEffects {
+        let Some(Attempt { pair, started, .. }) = self.in_flight.remove(&id) else { return SideEffects::default() };
         let purged = self.names[pair.0].is_purged(password(pair), started);
         match class {
             VerdictClass::NotAboutPassword => {
                 self.disturbed.insert(pair, ());
-                Noticed::default()
+                SideEffects::default()
             }
             VerdictClass::PasswordWasRight => {
                 self.beliefs.remove(&pair);
-                Noticed::default()
+                SideEffects::default()
             }
             VerdictClass::Success => {
                 let versions = [pair, (pair.0, pair.1 ^ VERSION_2)];
@@ -236,14 +255,14 @@ impl Oracle {
                     self.was_right(pair, forgives, now);
                 }
                 let trust_turned = self.trust.as_mut().is_some_and(|trust| trust.hear(pair.0, false, now));
-                Noticed { trust_turned, others_purged: false }
+                SideEffects { trust_turned, others_purged: false }
             }
             VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort => {
                 let right = &self.names[pair.0].right;
                 let since_right = right.iter().any(|&(right, at)| right == password(pair) && started <= at);
                 let overtaken = self.remembered(pair, now).is_some_and(|belief| started <= belief.started);
                 if purged || since_right || overtaken || self.refuses(pair, now) {
-                    return Noticed::default();
+                    return SideEffects::default();
                 }
                 let distrusted = self.trust.as_ref().is_some_and(|trust| trust.distrusted);
                 self.failed(pair, started, distrusted || class == VerdictClass::WrongPasswordShort, now)
@@ -251,7 +270,7 @@ impl Oracle {
         }
     }
 
-    fn failed(&mut self, pair: Pair, started: Tick, short: bool, now: Tick) -> Noticed {
+    fn failed(&mut self, pair: Pair, started: Tick, short: bool, now: Tick) -> SideEffects {
         let Ttls { ttl, max_ttl: _, first_ttl, servers } = self.ttls;
         let remembered = self.remembered(pair, now);
         let name = &self.names[pair.0];
@@ -281,7 +300,7 @@ impl Oracle {
                 self.flushed(name, now);
             }
         }
-        Noticed { others_purged, trust_turned }
+        SideEffects { others_purged, trust_turned }
     }
 
     /// Returns whether that purged the name's others.
@@ -299,6 +318,7 @@ impl Oracle {
             self.purge_until(pair.0, at);
         }
         self.disturbed_names[pair.0] = true;
+        self.close_outdated(pair.0);
         let others = |other: Pair| other.0 == pair.0 && password(other) != password(pair);
         for (_, belief) in self.beliefs.iter_mut().filter(|(other, _)| others(**other)) {
             // What began after the attempt that failed was asked after the change.
@@ -339,20 +359,17 @@ impl Oracle {
     }
 
     pub(super) fn changed_through(&mut self, name: usize, now: Tick) {
-        self.beliefs.retain(|pair, _| pair.0 != name);
-        self.disturbed_names[name] = true;
+        self.flushed(name, now);
         let known = &mut self.names[name];
-        known.purged = Some(now);
         known.changed_through = Some(now);
         known.last_good = None;
-        known.good_ended = Some(now);
+        known.good_ended = known.purged;
     }
 
     /// Somebody asked for it: failures are forgotten, the last good password is not.
     pub(super) fn flushed(&mut self, name: usize, now: Tick) {
-        self.beliefs.retain(|pair, _| pair.0 != name);
-        self.disturbed_names[name] = true;
-        self.names[name].purged = Some(now);
+        self.purge_until(name, now.after(self.max_clock_skew));
+        self.close_outdated(name);
     }
 
     /// I1 over the whole run, by the directory's own count: where nothing but time let a wrong

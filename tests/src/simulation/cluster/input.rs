@@ -1,0 +1,151 @@
+//! What a process takes in, and which part of it gets that.
+
+use bindproxy_core::cluster::event::{Direction, LinkId, NodeEvent};
+use bindproxy_core::cluster::message::{AskId, Hello, Message};
+
+use super::super::directory::Check;
+use super::super::login::Pair;
+use super::model::Run;
+use super::plan::{Deed, SECOND};
+use super::process::{key_ids, store_policy};
+use super::world::World;
+
+/// Something that a process takes in, late if it hangs.
+#[derive(Debug)]
+pub(super) enum Input {
+    /// Half a second has passed.
+    Beat,
+    /// Something for the node's thread.
+    Node(NodeEvent),
+    /// The node's thread has nothing more to take in.
+    Flush,
+    Linked {
+        link: LinkId,
+        direction: Direction,
+        hello: Hello,
+    },
+    Message {
+        link: LinkId,
+        message: Box<Message>,
+    },
+    Closed {
+        link: LinkId,
+    },
+    /// The queue of a connection in which something found no room is empty.
+    Drained {
+        link: LinkId,
+    },
+    /// A client binds.
+    Present {
+        session: u64,
+        pair: Pair,
+    },
+    /// The directory's answer, or the end of waiting for it.
+    Answer {
+        attempt: u64,
+        check: Option<Check>,
+    },
+    /// The owner has not answered in time.
+    Deadline {
+        ask: AskId,
+    },
+    /// The pause after an owner that could not answer is over.
+    AskAgain {
+        ask: AskId,
+    },
+    /// A session waits too long for others.
+    Impatient {
+        session: u64,
+    },
+    /// A client hangs up.
+    Gone {
+        session: u64,
+    },
+    /// A password change passed through.
+    Changed {
+        name: usize,
+    },
+    /// An administrator's wish.
+    Wish {
+        name: usize,
+        deed: Deed,
+    },
+    Rotate,
+    /// Discovery looks who is there.
+    Resolve,
+    Dial {
+        slot: usize,
+    },
+    Sweep,
+    Leave,
+    /// It has been leaving for long enough.
+    Overdue,
+}
+
+impl World {
+    pub(super) fn input(&mut self, slot: usize, run: Run, input: Input) -> Result<(), String> {
+        let Some(process) = self.processes[slot].as_mut().filter(|process| process.run == run) else {
+            return Ok(());
+        };
+        if process.hung {
+            process.late.push(input);
+            return Ok(());
+        }
+        match input {
+            Input::Beat => self.beat(slot),
+            Input::Node(event) => self.node(slot, event),
+            Input::Flush => {
+                process.flush_due = false;
+                let tick = process.clock.tick(self.now);
+                let effects = process.node.flush(&process.cache, tick);
+                self.apply(slot, effects)
+            }
+            Input::Linked { link, direction, hello } => self.link_is_up(slot, link, direction, hello),
+            Input::Message { link, mut message } => {
+                process.heard.insert(link, self.now);
+                if self.network.end_of(link, run).is_none() {
+                    return Ok(());
+                }
+                super::troubles::spoil(self.fault, &mut message);
+                self.node(slot, NodeEvent::Received { link, message: *message })
+            }
+            Input::Closed { link } => self.link_is_down(slot, link),
+            Input::Drained { link } => self.drained(slot, link),
+            Input::Present { session, pair } => self.present(slot, session, pair),
+            Input::Answer { attempt, check } => self.answer(slot, attempt, check),
+            Input::Deadline { ask } => self.deadline(slot, ask),
+            Input::AskAgain { ask } => self.ask_again(slot, ask),
+            Input::Impatient { session } => self.impatient(slot, session),
+            Input::Gone { session } => self.hang_up(slot, session),
+            Input::Changed { name } => self.changed(slot, name),
+            Input::Wish { name, deed } => self.wish(slot, name, deed),
+            Input::Rotate => {
+                process.cache.set_policy(store_policy(&self.plan, self.fault, 1));
+                self.note(|| format!("run {run} (node {slot}): has the new key"));
+                self.disturb_all(slot);
+                self.tell_node(slot, NodeEvent::Rotated(key_ids(1)));
+                Ok(())
+            }
+            Input::Resolve => self.resolve(slot),
+            Input::Dial { slot: other } => {
+                self.dial(slot, other);
+                Ok(())
+            }
+            Input::Sweep => {
+                let tick = process.clock.tick(self.now);
+                process.cache.sweep(tick, 256);
+                self.later(slot, self.plan.sweep_interval, Input::Sweep);
+                Ok(())
+            }
+            Input::Leave => {
+                process.leaving = true;
+                self.note(|| format!("run {run} (node {slot}): leaves"));
+                self.disturb_all(slot);
+                self.tell_node(slot, NodeEvent::Leave);
+                self.later(slot, 4 * SECOND, Input::Overdue);
+                Ok(())
+            }
+            Input::Overdue => Err(format!("node {slot} never gets away")),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! The thread of a process that runs its node: what is handed to it, and what it wants done.
+
+use std::time::Duration;
+
+use bindproxy_core::cluster::event::{MetricEvent, NodeEffect, NodeEvent};
+use bindproxy_core::store::StoreEffect;
+
+use super::input::Input;
+use super::plan::{MILLISECOND, SECOND, SLOTS};
+use super::process::name_of;
+use super::world::{Event, World};
+
+impl World {
+    /// Hands what the cache did to the node's thread.
+    pub(super) fn publish(&mut self, slot: usize, effects: Vec<StoreEffect>) {
+        if !effects.is_empty() {
+            self.tell_node(slot, NodeEvent::Learned(effects));
+        }
+    }
+
+    /// The node's thread takes in one thing after the other.
+    pub(super) fn tell_node(&mut self, slot: usize, event: NodeEvent) {
+        if !self.plan.is_clustered {
+            return;
+        }
+        let hop = self.plan.hop;
+        let Some(process) = &mut self.processes[slot] else { return };
+        process.thread = process.thread.max(self.now + hop);
+        let (at, run) = (process.thread, process.run);
+        self.at(at, Event::Process { slot, run, input: Input::Node(event) });
+    }
+
+    pub(super) fn node(&mut self, slot: usize, event: NodeEvent) -> Result<(), String> {
+        let (now, batch) = (self.now, self.plan.batch);
+        let Some(process) = &mut self.processes[slot] else { return Ok(()) };
+        let tick = process.clock.tick(now);
+        let effects = process.node.handle(&process.cache, event, tick, &mut self.random);
+        if !std::mem::replace(&mut process.flush_due, true) {
+            self.later(slot, batch, Input::Flush);
+        }
+        self.apply(slot, effects)
+    }
+
+    /// Does what the node wants done.
+    pub(super) fn apply(&mut self, slot: usize, effects: Vec<NodeEffect<u64>>) -> Result<(), String> {
+        for effect in effects {
+            let Some(process) = &mut self.processes[slot] else { return Ok(()) };
+            match effect {
+                NodeEffect::Send { links, message, repairable } => {
+                    self.send_message(slot, &links, message, repairable)?
+                }
+                NodeEffect::Close { link, why } => self.close(slot, link, why)?,
+                NodeEffect::Permit { ask, permission } => self.permit(slot, ask, permission)?,
+                NodeEffect::Release(waiters) => self.release_all(slot, waiters)?,
+                NodeEffect::Merged(_)
+                | NodeEffect::Searches(_)
+                | NodeEffect::OwnersChanged
+                | NodeEffect::MembersChanged
+                | NodeEffect::Answer { .. } => {}
+                NodeEffect::Gathered { number, from, body: _ } => self.acknowledged(slot, number, &from),
+                NodeEffect::SetClock(tick) => {
+                    let leaps = process.clock.tick(self.now).until(tick) > Duration::from_secs(5);
+                    process.clock.set(self.now, tick);
+                    if leaps && process.joined {
+                        // Failures are forgotten, and nobody joins attempts from before.
+                        self.note(|| format!("node {slot}: its clock was far behind"));
+                        self.model.clocks_jumped(self.now);
+                        self.disturb_all(slot);
+                    }
+                }
+                NodeEffect::Joined { complete } => self.joined(slot, complete),
+                NodeEffect::Left => {
+                    self.end(slot, false);
+                    return Ok(());
+                }
+                NodeEffect::Count(count) => self.count(slot, count)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, slot: usize, count: MetricEvent) -> Result<(), String> {
+        match count {
+            MetricEvent::SyncDiffered => self.report.repaired += 1,
+            MetricEvent::ClockJumped => self.report.jumped += 1,
+            MetricEvent::Propagated { milliseconds } => {
+                // The clocks of the two are as far apart as anything is on its way. What was held up by a stopped
+                // process or a stalled connection may be older.
+                let bound = 2 * self.plan.slowest() / MILLISECOND + 2;
+                let calm = self.now > self.views_changed + 20 * SECOND;
+                if calm && milliseconds > bound {
+                    return Err(format!("a fact took {milliseconds} ms to node {slot}, and the network {bound} ms"));
+                }
+            }
+            MetricEvent::RefusedFuture | MetricEvent::RefusedKey | MetricEvent::SyncSame => {}
+        }
+        Ok(())
+    }
+
+    /// A member has taken in a flush.
+    fn acknowledged(&mut self, slot: usize, number: u64, from: &str) {
+        let member = (0..SLOTS).find(|&other| name_of(other) == from);
+        let run = member.and_then(|other| self.run_of(other));
+        let facts = self.processes[slot].as_ref().and_then(|process| process.gathers.get(&number).cloned());
+        if let (Some(run), Some(facts)) = (run, facts) {
+            self.report.acknowledged += 1;
+            self.note(|| format!("run {run} has taken in a flush"));
+            facts.into_iter().for_each(|fact| self.model.knows(fact, run, self.now));
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! Tells the models what sessions do, and returns the promise that this breaks.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use bindproxy_core::decision::step::FlowError;
+use bindproxy_core::store::{NameKey, NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
+use bindproxy_core::time::Tick;
+
+use super::super::super::login::{Pair, password, spelling};
+use super::super::exact_model::{self, SideEffects};
+use super::super::model::{Attempt, Noticed, Pardon};
+use super::super::plan::{Coordination, Micros, SECOND, SLOTS};
+use super::super::process::Waiter;
+use super::super::world::World;
+use super::{HeldLease, REQUEST_TIMEOUT, Session};
+
+/// A process hangs for so long at most; a connection over which nothing comes is closed sooner.
+const LONGEST_HOLD: Micros = 13 * SECOND;
+/// Waiting for an equal bind, for the owner, for one more equal bind, and for the directory.
+const LONGEST_BIND: Micros = 4 * REQUEST_TIMEOUT;
+
+#[derive(Clone, Copy)]
+pub(super) struct EndedAttempt {
+    started: Tick,
+    /// `None` without an answer.
+    class: Option<VerdictClass>,
+}
+
+impl World {
+    /// A bind is answered from the store at once.
+    pub(super) fn check_remembered(&mut self, slot: usize, id: u64, pair: Pair, code: u32) -> Result<(), String> {
+        let run = self.process(slot)?.run;
+        self.note_at(slot, || format!("session {id} is told {code} from the store"));
+        self.report.cached += 1;
+        self.report.cached_elsewhere += u64::from(self.model.was_learned_elsewhere(run, pair));
+        let is_right = self.directory.accounts[pair.0].password == password(pair);
+        self.report.right_refused += u64::from(is_right && !self.directory.is_locked(pair.0, self.directory_time()));
+        if code != 49 {
+            return Err(format!("{pair:?} is answered {code} from the store"));
+        }
+        if let Some(exact) = &self.exact_model {
+            exact.told_from_store(pair, self.tick(slot))?;
+        }
+        self.model.told_from_store(run, pair, code, self.now)
+    }
+
+    /// A bind begins to wait for an equal one.
+    pub(super) fn check_waiting(&mut self, slot: usize, session: &Session) -> Result<(), String> {
+        self.note_at(slot, || format!("session {} waits for an equal bind", session.id));
+        self.report.waited += 1;
+        self.exact_model.as_ref().map_or(Ok(()), |exact| exact.waits(session.pair, self.tick(slot)))
+    }
+
+    /// A bind goes to the directory.
+    pub(super) fn check_sent(&mut self, slot: usize, session: &Session, id: u64) -> Result<(), String> {
+        let Session { pair, granted, .. } = *session;
+        self.note_at(slot, || format!("attempt {id} of {pair:?} for session {}, {granted:?}", session.id));
+        let Some(HeldLease { since, is_shared }) = session.lease else {
+            return Err(format!("session {} goes to the directory without a lease", session.id));
+        };
+        let now = self.tick(slot);
+        if let Some(exact) = &mut self.exact_model {
+            if since.tick != now {
+                return Err(format!("{pair:?} is sent at {now:?} with a lease of {:?}", since.tick));
+            }
+            exact.begins(id, exact_model::Attempt::new(pair, now, is_shared))?;
+        }
+        let process = self.process(slot)?;
+        // One that waited while the key rolled goes by another key than those who come now, who do not find it.
+        let is_by_this_key =
+            session.flow.credential().name == process.cache.name_key(spelling(pair.0, true).as_bytes());
+        let attempt = Attempt {
+            pair,
+            run: process.run,
+            asked: since.at,
+            began: self.now,
+            tick: since.tick,
+            shared: is_shared && is_by_this_key,
+            granted: granted.is_some(),
+            ended: None,
+            check: None,
+            code: 0,
+            belief: None,
+            certain: true,
+        };
+        // The process knows its own attempts in any case.
+        let others = (0..SLOTS).filter(|&other| other != slot).filter_map(|other| self.run_of(other));
+        let together: BTreeMap<_, _> = others.filter_map(|other| Some((other, self.together(slot, other)?))).collect();
+        self.model.begins(id, attempt, |other| together.get(&other).copied())
+    }
+
+    /// An attempt has ended, and the store has made these `effects` of it.
+    pub(super) fn check_learned(
+        &mut self,
+        slot: usize,
+        id: u64,
+        class: Option<VerdictClass>,
+        effects: &[StoreEffect],
+    ) -> Result<EndedAttempt, String> {
+        let Some(&Attempt { pair, run, began, tick: started, .. }) = self.model.attempt(id) else {
+            return Err(format!("attempt {id} has ended, but never began"));
+        };
+        let (now, tick) = (self.now, self.tick(slot));
+        let (mut noticed, mut side_effects) = (Noticed { told: true, ..Noticed::default() }, SideEffects::default());
+        let mut forgiven = Vec::new();
+        for effect in effects {
+            match effect {
+                StoreEffect::Learned { stamp, .. } if stamp.at() != started => {
+                    return Err(format!("attempt {id} began at {started:?}, but its failure has the {stamp:?}"));
+                }
+                StoreEffect::Learned { ttl, level, .. } => noticed.learned = Some((*ttl, *level)),
+                // Under both keys, where there are two.
+                StoreEffect::Succeeded { replicate, .. } => noticed.told &= *replicate,
+                StoreEffect::NotRecorded { reason: NotRecorded::Late, .. } => noticed.late = true,
+                StoreEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
+                StoreEffect::Purged { cause: PurgeCause::LastGoodFailed, .. } => side_effects.others_purged = true,
+                StoreEffect::Purged { cause: PurgeCause::UpstreamDistrusted, name, .. } => forgiven.extend(*name),
+                StoreEffect::Purged { cause, .. } => return Err(format!("the answer to {pair:?} purges: {cause:?}")),
+                StoreEffect::UpstreamDistrusted { .. } => {
+                    side_effects.trust_turned = true;
+                    self.report.distrusted += 1;
+                }
+                StoreEffect::UpstreamTrusted { .. } => side_effects.trust_turned = true,
+                _ => {}
+            }
+        }
+        self.report.late += u64::from(noticed.late);
+        self.report.others_purged += u64::from(side_effects.others_purged);
+        if let Some(exact) = &mut self.exact_model {
+            exact.ended(id, class, side_effects, tick)?;
+        }
+        if let Some(fact) = self.model.ended(id, class, noticed, now, tick)? {
+            self.tell(slot, fact);
+        }
+        if side_effects.others_purged {
+            // Forgiven is what began no later than the attempt that showed it.
+            let (name, except, known) = (Some(pair.0), Some(password(pair)), BTreeMap::from([(run, now)]));
+            let what = "the last good password failed after that";
+            let fact = self.model.pardon(Pardon { name, only: None, except, at: began, tick: started, known, what });
+            self.tell(slot, fact);
+        }
+        for name in self.names_of(slot, &forgiven)? {
+            self.pardon(slot, Some(name), "the directory refused everybody");
+        }
+        Ok(EndedAttempt { started, class })
+    }
+
+    fn names_of(&self, slot: usize, hashes: &[NameKey]) -> Result<Vec<usize>, String> {
+        if hashes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let cache = &self.process(slot)?.cache;
+        let is_among = |name: &usize| {
+            let keys = cache.name_keys(spelling(*name, true).as_bytes());
+            hashes.iter().any(|hash| keys.current == *hash || keys.previous == Some(*hash))
+        };
+        Ok((0..self.plan.names).filter(is_among).collect())
+    }
+
+    /// The binds that waited for one with `pair` are released. `attempt` is set if that one has been to the directory.
+    pub(super) fn check_released(
+        &self,
+        slot: usize,
+        pair: Pair,
+        attempt: Option<EndedAttempt>,
+        released: &[(Waiter, Release)],
+    ) -> Result<(), String> {
+        let class = attempt.and_then(|attempt| attempt.class);
+        let forwarded = released.iter().filter(|(_, release)| matches!(release, Release::Forward(_))).count();
+        if class == Some(VerdictClass::Success) && forwarded < released.len() {
+            return Err(format!("a success of {pair:?} is shared"));
+        }
+        if class != Some(VerdictClass::Success) && forwarded > 1 {
+            return Err(format!("{forwarded} waiters go on, though {pair:?} is not known to be right"));
+        }
+        let judged = attempt.filter(|_| class.is_some_and(|class| class != VerdictClass::NotAboutPassword));
+        for (waiter, release) in released {
+            let Waiter::Session(id) = waiter else { continue };
+            let Some(parked) = self.process(slot)?.parked.get(id) else { continue };
+            if parked.pair != pair {
+                return Err(format!("{:?} gets what is for {pair:?}", parked.pair));
+            }
+            if let (Some(exact), Some(session), Some(attempt), Release::Answer(_)) =
+                (&self.exact_model, &parked.session, judged, release)
+            {
+                exact.told_as_waiter(pair, session.began.tick, attempt.started)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A bind that has waited gets the answer to an equal one.
+    pub(super) fn check_refused(&mut self, slot: usize, session: &Session, code: u32) -> Result<(), String> {
+        self.check_ended(slot, session, format_args!("is told {code} after waiting"))?;
+        let (pair, now) = (session.pair, self.now);
+        match &self.exact_model {
+            // Its turn had come, so there was no answer to share, and this one is from the store.
+            Some(exact) if session.lease.is_some() => exact.told_from_store(pair, self.tick(slot))?,
+            Some(exact) => exact.told_wrong(pair)?,
+            None => {}
+        }
+        let held = if now > self.views_changed + LONGEST_HOLD { 0 } else { LONGEST_HOLD };
+        self.model.told_as_waiter(self.process(slot)?.run, pair, code, session.began.at, held, now)
+    }
+
+    /// A bind gets an error. Where the directory answers and no member was lost, none waits for ten seconds.
+    pub(super) fn check_failed(&mut self, slot: usize, session: &Session, error: FlowError) -> Result<(), String> {
+        self.check_ended(slot, session, format_args!("fails: {error:?}"))?;
+        let is_calm = !self.plan.faults.directory
+            && self.plan.coordination != Coordination::Local
+            && self.plan.owners_answer_in_time()
+            && self.now > self.views_changed + REQUEST_TIMEOUT + 2 * SECOND;
+        match error {
+            FlowError::TimedOut if !is_calm => Ok(()),
+            FlowError::TimedOut => Err(format!("a session of node {slot} waited for ten seconds for nothing")),
+            FlowError::OwnerUnreachable if self.plan.coordination == Coordination::Strict => Ok(()),
+            _ => Err(format!("session {} of node {slot} has no reason to fail with {error:?}", session.id)),
+        }
+    }
+
+    /// A session is over, in one way or another.
+    pub(super) fn check_ended(&mut self, slot: usize, session: &Session, how: impl Display) -> Result<(), String> {
+        let (id, took) = (session.id, self.now - session.began.at);
+        self.note_at(slot, || format!("session {id} {how}"));
+        if took > LONGEST_BIND {
+            return Err(format!("session {id} of node {slot} waited for {} s", took / SECOND));
+        }
+        if !session.flow.has_ended() || session.granted.is_some() {
+            return Err(format!("session {id} of node {slot} ends with a lease"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,96 @@
+//! What the flow sees of a process and of the bind that it serves.
+
+use bindproxy_core::cluster::owners::Owner;
+use bindproxy_core::decision::Accounts;
+use bindproxy_core::decision::flow::{Begun, Flow};
+use bindproxy_core::decision::step::{Driver, Output, Protection, Request};
+use bindproxy_core::store::{BindCache, Credential, LdapVersion, Source};
+use bindproxy_core::time::Tick;
+
+use super::super::super::login::{Pair, password, spelling, version};
+use super::super::Fault;
+use super::super::plan::Coordination;
+use super::super::process::{Process, Waiter};
+use super::super::world::World;
+
+pub(super) struct Bind {
+    version: LdapVersion,
+    name: String,
+    password: String,
+}
+
+impl Bind {
+    pub(super) fn new(pair: Pair) -> Self {
+        let name = spelling(pair.0, pair.1.is_multiple_of(2));
+        Self { version: version(pair), name, password: format!("password {}", password(pair)) }
+    }
+}
+
+pub(super) struct Presented<'a> {
+    process: &'a Process,
+    session: u64,
+    bind: &'a Bind,
+    now: Tick,
+    asks_owners: bool,
+}
+
+impl Presented<'_> {
+    pub(super) fn begin(&self, out: &mut Output<Waiter>) -> Begun<()> {
+        let request = self.request();
+        let credential = self.cache().credential(request.version, request.name, request.secret);
+        Flow::begin(self, &credential, Source::local(), Protection::default(), out)
+    }
+}
+
+impl Driver for Presented<'_> {
+    type Waiter = Waiter;
+    /// The waiter has the number of its session, which is enough to find it.
+    type Ticket = ();
+
+    fn cache(&self) -> &BindCache<Waiter> {
+        &self.process.cache
+    }
+
+    fn accounts(&self) -> &Accounts {
+        &self.process.accounts
+    }
+
+    fn request(&self) -> Request<'_> {
+        let Bind { version, name, password } = self.bind;
+        Request { version: *version, ..Request::without_controls(name.as_bytes(), password.as_bytes()) }
+    }
+
+    fn now(&self) -> Tick {
+        self.now
+    }
+
+    fn new_waiter(&self) -> (Waiter, ()) {
+        (Waiter::Session(self.session), ())
+    }
+
+    fn is_owned_by_another(&self, credential: &Credential) -> bool {
+        self.asks_owners && self.process.node.owners().owner_of(credential) != Owner::Myself
+    }
+
+    fn members(&self) -> u32 {
+        self.process.node.owners().count()
+    }
+}
+
+impl World {
+    pub(super) fn driver<'a>(&self, process: &'a Process, session: u64, bind: &'a Bind) -> Presented<'a> {
+        let asks_owners = self.plan.coordination != Coordination::Local && self.fault != Some(Fault::NobodyAsks);
+        Presented { process, session, bind, now: process.clock.tick(self.now), asks_owners }
+    }
+}
+
+impl Process {
+    /// Returns whether a bind would be answered from the store at `now`. Only for a process at which no bind is under way.
+    pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> bool {
+        let (bind, mut out) = (Bind::new(pair), Output::default());
+        let driver = Presented { process: self, session: 0, bind: &bind, now, asks_owners: false };
+        let Begun::Open(mut flow, _) = driver.begin(&mut out) else { return true };
+        flow.abandon(&self.cache, now, &mut out);
+        false
+    }
+}

@@ -1,0 +1,150 @@
+//! A client's bind at one process: the steps that the product's [`Flow`] asks for, as events in virtual time.
+//!
+//! While a session waits, it is in one of the process's three tables: `parked`, `asking` or `upstream`.
+
+mod ask_owner;
+mod await_equal;
+mod checks;
+mod driver;
+mod forward;
+
+use bindproxy_core::cluster::event::NodeEvent;
+use bindproxy_core::cluster::message::AskId;
+use bindproxy_core::decision::flow::{Begun, Flow};
+use bindproxy_core::decision::step::{Happened, Output, Step};
+use bindproxy_core::time::Tick;
+
+pub(super) use self::ask_owner::Asking;
+pub(super) use self::await_equal::Parked;
+use self::checks::EndedAttempt;
+use self::driver::Bind;
+use super::super::login::{Pair, password};
+use super::Fault;
+use super::plan::{Micros, SECOND};
+use super::process::Waiter;
+use super::world::World;
+
+/// When a process gives an attempt up, and a session waits for another one no longer.
+pub(super) const REQUEST_TIMEOUT: Micros = 10 * SECOND;
+
+pub(super) struct Session {
+    id: u64,
+    pair: Pair,
+    bind: Bind,
+    flow: Box<Flow>,
+    began: Moment,
+    /// `None` while the session waits for an equal bind at its own process.
+    lease: Option<HeldLease>,
+    /// Set if the owner of the name waits for the outcome.
+    granted: Option<AskId>,
+}
+
+/// A moment in virtual time, and on the clock of the session's process.
+#[derive(Clone, Copy)]
+struct Moment {
+    at: Micros,
+    tick: Tick,
+}
+
+/// What the models need to know about the lease, which the flow keeps to itself.
+#[derive(Clone, Copy)]
+struct HeldLease {
+    since: Moment,
+    is_shared: bool,
+}
+
+impl World {
+    /// A client binds.
+    pub(super) fn present(&mut self, slot: usize, id: u64, pair: Pair) -> Result<(), String> {
+        let Some(process) = self.processes[slot].as_ref().filter(|process| process.serves()) else { return Ok(()) };
+        let bind = Bind::new(match self.fault {
+            Some(Fault::StrangersAreRefused) if id.is_multiple_of(64) => (pair.0, pair.1 + 1),
+            Some(Fault::VersionsAreMixed) => (pair.0, password(pair)),
+            _ => pair,
+        });
+        let (began, mut out) = (self.moment(slot), Output::default());
+        let begun = self.driver(process, id, &bind).begin(&mut out);
+        self.report.presented += 1;
+        self.note_at(slot, || format!("session {id} presents {pair:?}"));
+        match begun {
+            Begun::Remembered(verdict) => {
+                self.publish(slot, out.effects);
+                self.check_remembered(slot, id, pair, verdict.code())
+            }
+            Begun::Open(flow, step) => {
+                let lease = Some(HeldLease { since: began, is_shared: true });
+                self.perform(slot, Session { id, pair, bind, flow, began, lease, granted: None }, step, out)
+            }
+        }
+    }
+
+    /// Tells the flow the result of a wait, and performs its next step.
+    fn advance(&mut self, slot: usize, mut session: Session, happened: Happened) -> Result<(), String> {
+        let (step, out) = self.next_step(slot, &mut session, happened)?;
+        self.perform(slot, session, step, out)
+    }
+
+    fn next_step(
+        &self,
+        slot: usize,
+        session: &mut Session,
+        happened: Happened,
+    ) -> Result<(Step<()>, Output<Waiter>), String> {
+        let mut out = Output::default();
+        let driver = self.driver(self.process(slot)?, session.id, &session.bind);
+        Ok((session.flow.advance(&driver, happened, &mut out), out))
+    }
+
+    fn perform(
+        &mut self,
+        slot: usize,
+        mut session: Session,
+        step: Step<()>,
+        out: Output<Waiter>,
+    ) -> Result<(), String> {
+        self.pass_on(slot, &mut session, out, None)?;
+        match step {
+            Step::AwaitEqual(()) => self.await_equal(slot, session),
+            Step::AskOwner => self.ask_owner(slot, session),
+            Step::Send { .. } => self.send(slot, session),
+            Step::Refuse { verdict, .. } => self.check_refused(slot, &session, verdict.code()),
+            Step::Fail(error) => self.check_failed(slot, &session, error),
+            // No member reads accounts here, and `answer` takes the step that follows the directory's answer.
+            other => Err(format!("session {} is to take the step {other:?}", session.id)),
+        }
+    }
+
+    /// Ends a session whose client has hung up while it waited.
+    pub(super) fn hang_up(&mut self, slot: usize, id: u64) -> Result<(), String> {
+        let Some(mut session) = self.stop_waiting(slot, id).or_else(|| self.stop_asking(slot, id)) else {
+            return Ok(());
+        };
+        let mut out = Output::default();
+        session.flow.abandon(&self.process(slot)?.cache, self.tick(slot), &mut out);
+        self.pass_on(slot, &mut session, out, None)?;
+        self.check_ended(slot, &session, "has lost its client")
+    }
+
+    /// Passes on what the flow has put out. `attempt` is set if the session has been to the directory.
+    fn pass_on(
+        &mut self,
+        slot: usize,
+        session: &mut Session,
+        Output { effects, released, conclusion, .. }: Output<Waiter>,
+        attempt: Option<EndedAttempt>,
+    ) -> Result<(), String> {
+        self.publish(slot, effects);
+        self.check_released(slot, session.pair, attempt, &released)?;
+        self.release_all(slot, released)?;
+        if let Some(conclusion) = conclusion
+            && let Some(ask) = session.granted.take()
+        {
+            self.tell_node(slot, NodeEvent::Concluded { ask, conclusion });
+        }
+        Ok(())
+    }
+
+    fn moment(&self, slot: usize) -> Moment {
+        Moment { at: self.now, tick: self.tick(slot) }
+    }
+}

@@ -1,0 +1,82 @@
+//! One pod without a cluster.
+
+use bindproxy_tests::simulation::Report;
+use bindproxy_tests::simulation::cluster::{Fault, run_single_pod as run};
+
+use super::{EVENTFUL_SEEDS, run_first_seeds};
+
+/// Runs in which nothing of interest happens would prove nothing.
+fn is_eventful(sum: &Report) {
+    if sum.seeds < EVENTFUL_SEEDS {
+        return;
+    }
+    let in_2000_seeds = |count: u64, least: u64| assert!(count * 2_000 > least * sum.seeds, "{sum:?}");
+    in_2000_seeds(sum.cached, 100_000);
+    in_2000_seeds(sum.received, 100_000);
+    in_2000_seeds(sum.waited, 1_000);
+    in_2000_seeds(sum.faults, 1_000);
+    in_2000_seeds(sum.unchecked, 1_000);
+    in_2000_seeds(sum.locks, 100);
+    in_2000_seeds(sum.right_refused, 100);
+    in_2000_seeds(sum.others_purged, 100);
+    if sum.seeds >= 1_000 {
+        in_2000_seeds(sum.distrusted, 20);
+        in_2000_seeds(sum.late, 10);
+    }
+}
+
+#[test]
+fn promises_hold_at_a_single_pod_for_every_seed() {
+    is_eventful(&run_first_seeds(|seed| run(seed, None)));
+}
+
+#[test]
+fn a_change_of_the_key_allows_no_second_purge_of_the_other_passwords() {
+    run(20_261_228_011_200, None).unwrap();
+}
+
+#[test]
+fn a_bind_that_waited_through_a_change_of_the_key_joins_an_attempt_under_the_new_one() {
+    run(20_261_228_001_116, None).unwrap();
+    run(20_261_228_006_994, None).unwrap();
+}
+
+#[test]
+fn a_bind_that_waited_through_a_change_of_the_key_knows_the_failures_under_the_new_one() {
+    run(20_261_226_903_198, None).unwrap();
+}
+
+#[test]
+fn a_seed_replays_the_same_run() {
+    assert_eq!(run(42, None), run(42, None));
+    assert_ne!(run(42, None), run(43, None));
+}
+
+mod slow {
+    use super::*;
+    use crate::run_other_seeds;
+
+    #[test]
+    fn no_other_fixed_seed_breaks_a_promise() {
+        is_eventful(&run_other_seeds(2_000, |seed| run(seed, None)));
+    }
+
+    #[test]
+    fn faults_that_are_built_in_are_found() {
+        for fault in [
+            Fault::TtlsDoNotGrow,
+            Fault::ReplicasAreBelieved,
+            Fault::PreviousKeyIsDropped,
+            Fault::ChangesMissTheirName,
+            Fault::VersionsAreMixed,
+            Fault::SilenceIsARefusal,
+            Fault::OutagesAreNotNoticed,
+            Fault::LeasesAreForgotten,
+            Fault::StrangersAreRefused,
+        ] {
+            let found = (0..2_000).find_map(|seed| run(seed, Some(fault)).err());
+            let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
+            println!("{fault:?}: seed {}: {}", violation.seed, violation.what.lines().next().unwrap_or_default());
+        }
+    }
+}
