@@ -175,19 +175,24 @@ impl Model {
         let (pair, now) = (attempt.pair, attempt.began);
         // Nobody joins one whose session was there before that.
         attempt.certain &= attempt.asked >= self.jumped;
-        for other in self.of(pair).filter(|_| attempt.shared).filter(|other| other.shared) {
+        // Nobody joins an attempt from before something that forgives it, which may still be waiting for its owner.
+        let must_be_alone = attempt.shared && !self.may_be_forgiven(&attempt);
+        let stands_in_the_way = |other: &&Attempt| {
+            let is_alive = |ended| other.belief.as_ref().is_some_and(|belief| now < ended + micros(belief.life));
+            other.shared && other.certain && other.ended.is_none_or(is_alive)
+        };
+        for other in must_be_alone.then(|| self.of(pair)).into_iter().flatten().filter(stands_in_the_way) {
             let since = if other.run == attempt.run { Some(0) } else { together(other.run) };
             let one_owner = since.is_some_and(|since| other.asked.min(attempt.asked) > since);
-            // Nobody joins an attempt from before something that forgives it, which may still be waiting for its owner.
-            if self.may_be_forgiven(other) || self.may_be_forgiven(&attempt) || self.is_orphaned(other, &attempt) {
+            if self.may_be_forgiven(other) || self.is_orphaned(other, &attempt) {
                 continue;
             }
             let unleased = || self.needs_no_lease(&attempt) || self.needs_no_lease(other);
             match (other.ended, &other.belief) {
-                (None, _) if other.certain && one_owner && !unleased() => {
+                (None, _) if one_owner && !unleased() => {
                     return Err(format!("I1: {pair:?} goes to the directory beside {other:?}"));
                 }
-                (Some(ended), Some(belief)) if other.certain => {
+                (Some(ended), Some(belief)) => {
                     let life = micros(belief.life);
                     let ttls = now + self.grace(life) < ended + life && !self.is_superseded(other, now);
                     let knows = || {
@@ -248,7 +253,7 @@ impl Model {
     /// Whether anything may have made an attempt's failure worthless.
     fn may_be_forgiven(&self, attempt: &Attempt) -> bool {
         let reach = self.tolerance.max_clock_skew + self.tolerance.apart;
-        self.pardons.values().filter(|pardon| pardon.concerns(attempt.pair)).any(|pardon| {
+        self.pardons.values().rev().filter(|pardon| pardon.concerns(attempt.pair)).any(|pardon| {
             attempt.tick <= Tick(pardon.tick.0 + reach / MILLISECOND + 1) || attempt.began <= pardon.at + reach
         })
     }
@@ -391,7 +396,7 @@ impl Model {
     fn forgiven_at(&self, run: Run, attempt: &Attempt, before: Micros) -> Option<&Pardon> {
         let knows = |pardon: &&Pardon| pardon.known.get(&run).is_some_and(|&since| since <= before);
         let max_clock_skew = self.tolerance.max_clock_skew;
-        self.pardons.values().filter(knows).find(|pardon| pardon.forgives(attempt, max_clock_skew))
+        self.pardons.values().filter(|pardon| pardon.forgives(attempt, max_clock_skew)).find(knows)
     }
 
     /// The same for a bind that waited since `parked` for an identical one, of which the owner may have heard late
@@ -408,7 +413,7 @@ impl Model {
         if !matches!(code, 19 | 49) {
             return Err(format!("{pair:?} is told {code}, which another attempt was told"));
         }
-        let supported = self.of(pair).any(|attempt| {
+        let supported = self.of(pair).rev().any(|attempt| {
             let in_time = attempt.ended.is_some_and(|ended| ended + held + 2 * self.tolerance.apart >= parked);
             let said = attempt.check.is_some_and(|check| check != Check::Right) && attempt.code == code;
             // One that waits may have come after a success of the same password; the later answer counts.
