@@ -38,8 +38,8 @@ fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other()
 }
 
 #[test]
-fn a_success_that_outlasts_a_change_of_the_key_forgives_under_the_new_one() {
-    run(20_261_226_902_798, None).unwrap();
+fn a_bind_that_outlasts_a_change_of_the_key_meets_the_failures_under_both_keys() {
+    run(25_357, None).unwrap();
 }
 
 #[test]

@@ -41,12 +41,20 @@ fn chosen_seeds() -> Option<Range<u64>> {
 
 /// Runs the first fixed seeds, or those that the environment asks for.
 fn run_first_seeds(run: Run) -> Report {
-    run_all(chosen_seeds().unwrap_or(0..FIRST_SEEDS), run)
+    run_chosen_seeds_or(0..FIRST_SEEDS, run)
+}
+
+fn run_chosen_seeds_or(fixed: Range<u64>, run: Run) -> Report {
+    run_all(chosen_seeds().unwrap_or(fixed), run)
 }
 
 /// Runs the other fixed seeds below `end`, or none if the environment asks for its own.
 fn run_other_seeds(end: u64, run: Run) -> Report {
-    if chosen_seeds().is_some() { Report::default() } else { run_all(FIRST_SEEDS..end, run) }
+    run_unless_seeds_are_chosen(FIRST_SEEDS..end, run)
+}
+
+fn run_unless_seeds_are_chosen(fixed: Range<u64>, run: Run) -> Report {
+    if chosen_seeds().is_some() { Report::default() } else { run_all(fixed, run) }
 }
 
 /// Runs seeds on two threads, up to the first violation; past it if `BINDPROXY_SIMULATION_ALL` is set.

@@ -3,7 +3,10 @@
 use bindproxy_tests::simulation::Report;
 use bindproxy_tests::simulation::cluster::{Fault, run_single_pod as run};
 
-use super::{EVENTFUL_SEEDS, run_first_seeds};
+use super::{EVENTFUL_SEEDS, run_chosen_seeds_or};
+
+/// A run lasts for hours of virtual time. The first seeds of the cluster have some with one member too.
+const QUICK_SEEDS: u64 = 20;
 
 /// Runs in which nothing of interest happens would prove nothing.
 fn is_eventful(sum: &Report) {
@@ -27,23 +30,33 @@ fn is_eventful(sum: &Report) {
 
 #[test]
 fn promises_hold_at_a_single_pod_for_every_seed() {
-    is_eventful(&run_first_seeds(|seed| run(seed, None)));
+    is_eventful(&run_chosen_seeds_or(0..QUICK_SEEDS, |seed| run(seed, None)));
 }
 
 #[test]
 fn a_change_of_the_key_allows_no_second_purge_of_the_other_passwords() {
-    run(20_261_228_011_200, None).unwrap();
+    run(150_998, None).unwrap();
 }
 
 #[test]
 fn a_bind_that_waited_through_a_change_of_the_key_joins_an_attempt_under_the_new_one() {
-    run(20_261_228_001_116, None).unwrap();
-    run(20_261_228_006_994, None).unwrap();
+    run(1_204, None).unwrap();
+    run(3_312, None).unwrap();
 }
 
 #[test]
 fn a_bind_that_waited_through_a_change_of_the_key_knows_the_failures_under_the_new_one() {
-    run(20_261_226_903_198, None).unwrap();
+    run(3_044, None).unwrap();
+}
+
+#[test]
+fn an_answer_that_comes_after_a_change_of_the_key_counts_under_the_new_one() {
+    run(5_825, None).unwrap();
+}
+
+#[test]
+fn a_bind_that_comes_just_before_a_password_change_may_share_an_answer_from_before_it() {
+    run(2_783, None).unwrap();
 }
 
 #[test]
@@ -54,11 +67,11 @@ fn a_seed_replays_the_same_run() {
 
 mod slow {
     use super::*;
-    use crate::run_other_seeds;
+    use crate::run_unless_seeds_are_chosen;
 
     #[test]
     fn no_other_fixed_seed_breaks_a_promise() {
-        is_eventful(&run_other_seeds(2_000, |seed| run(seed, None)));
+        is_eventful(&run_unless_seeds_are_chosen(QUICK_SEEDS..2_000, |seed| run(seed, None)));
     }
 
     #[test]

@@ -73,15 +73,15 @@ impl World {
 
     /// A process sees a password change succeed.
     pub(super) fn changed(&mut self, slot: usize, name: usize) -> Result<(), String> {
-        let tick = self.tick(slot);
+        let now = self.moment(slot);
         let seen = if self.fault == Some(Fault::ChangesMissTheirName) { self.plan.names } else { name };
-        let effects = self.process(slot)?.cache.password_set(spelling(seen, true).as_bytes(), tick);
+        let effects = self.process(slot)?.cache.password_set(spelling(seen, true).as_bytes(), now.tick);
         self.note_at(slot, || format!("the password of {name} was changed through it"));
         if effects.is_empty() {
             return Err(format!("the change of the password of {name} has no effect"));
         }
         if let Some(exact) = &mut self.exact_model {
-            exact.changed_through(name, tick);
+            exact.changed_through(name, now);
         }
         self.pardon(slot, Some(name), "a password change passed through after that");
         self.publish(slot, effects);

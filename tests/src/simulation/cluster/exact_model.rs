@@ -13,7 +13,8 @@ use bindproxy_core::time::Tick;
 use super::super::directory::Check;
 use super::super::login::{Pair, VERSION_2, password};
 use super::super::policy::Ttls;
-use super::plan::Plan;
+use super::plan::{Micros, Plan};
+use super::process::Moment;
 
 /// One attempt, as the pod let it go.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +52,7 @@ struct Name {
     /// The last two passwords that were right, and when; the later one first.
     right: Vec<(u32, Tick)>,
     /// When the pod saw the last change of its password pass through.
-    changed_through: Option<Tick>,
+    changed_through: Option<Moment>,
 }
 
 impl Name {
@@ -193,7 +194,7 @@ impl ExactModel {
             return Err(format!("I2: {pair:?} is refused beyond the life of its failure"));
         };
         match self.names[pair.0].changed_through {
-            Some(changed) if belief.started <= changed => {
+            Some(changed) if belief.started <= changed.tick => {
                 Err(format!("I2: {pair:?} is refused after a change that passed through"))
             }
             _ => self.told_wrong(pair),
@@ -201,10 +202,10 @@ impl ExactModel {
     }
 
     /// I2 for those who waited: the verdict is of an attempt that began no earlier than the last
-    /// purge before they came.
-    pub(super) fn told_as_waiter(&self, pair: Pair, parked: Tick, started: Tick) -> Result<(), String> {
+    /// change before they came. Ticks are too coarse for this: a bind may come in the millisecond of a change, but first.
+    pub(super) fn told_as_waiter(&self, pair: Pair, parked: Micros, sent: Micros) -> Result<(), String> {
         match self.names[pair.0].changed_through {
-            Some(changed) if changed <= parked && started < changed => {
+            Some(changed) if sent < changed.at && changed.at < parked => {
                 Err(format!("I2: {pair:?} waited after a change for a verdict from before it"))
             }
             _ => Ok(()),
@@ -358,8 +359,8 @@ impl ExactModel {
         self.disturbed_names[name] = true;
     }
 
-    pub(super) fn changed_through(&mut self, name: usize, now: Tick) {
-        self.flushed(name, now);
+    pub(super) fn changed_through(&mut self, name: usize, now: Moment) {
+        self.flushed(name, now.tick);
         let known = &mut self.names[name];
         known.changed_through = Some(now);
         known.last_good = None;

@@ -66,7 +66,7 @@ pub enum Fault {
     SurvivorsGoAlone,
     /// The store's answer is given to another password, now and then.
     StrangersAreRefused,
-    /// The store is given the first TTL as the longest one.
+    /// The store is given `ttl` as its `max_ttl`.
     TtlsDoNotGrow,
     /// The store is not told that there are several servers, of which one may not know a new password yet.
     ReplicasAreBelieved,

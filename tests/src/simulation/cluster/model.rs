@@ -181,7 +181,7 @@ impl Model {
             let is_alive = |ended| other.belief.as_ref().is_some_and(|belief| now < ended + micros(belief.life));
             other.shared && other.certain && other.ended.is_none_or(is_alive)
         };
-        for other in must_be_alone.then(|| self.of(pair)).into_iter().flatten().filter(stands_in_the_way) {
+        for other in self.of(pair).take_while(|_| must_be_alone).filter(stands_in_the_way) {
             let since = if other.run == attempt.run { Some(0) } else { together(other.run) };
             let one_owner = since.is_some_and(|since| other.asked.min(attempt.asked) > since);
             if self.may_be_forgiven(other) || self.is_orphaned(other, &attempt) {

@@ -17,6 +17,9 @@ use super::model::{FactId, Run};
 use super::plan::{Micros, Plan};
 use super::session::{Asking, Parked, Session};
 
+/// Four shards, each with room for all that the clients of a plan present. Every sweep and every beat visits all shards.
+const MAX_ENTRIES: u32 = 256;
+
 /// Whoever is parked in a cache: a session by its number, or another member.
 pub(super) type Waiter = bindproxy_core::cluster::waiter::Waiter<u64>;
 
@@ -42,6 +45,13 @@ impl Clock {
     pub(super) fn set(&mut self, now: Micros, tick: Tick) {
         *self = Self { set_at: now, set_to: tick.0 * 1000, drift: self.drift };
     }
+}
+
+/// A moment in virtual time, and on the clock of a process.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Moment {
+    pub(super) at: Micros,
+    pub(super) tick: Tick,
 }
 
 /// How a process stands with the process of another slot that it wants to dial.
@@ -94,7 +104,7 @@ pub(super) struct Start {
 impl Process {
     pub(super) fn new(start: Start) -> Self {
         let Start { slot, run, node, stage, clock, policy, now, lease_life } = start;
-        let cache = BindCache::new(2048, policy);
+        let cache = BindCache::new(MAX_ENTRIES, policy);
         cache.set_origin(Origin::new(node));
         let settings = NodeSettings {
             cluster: "simulation".to_owned(),

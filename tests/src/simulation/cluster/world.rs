@@ -17,7 +17,7 @@ use super::input::Input;
 use super::model::{FactId, Model, Run, Shared, Tolerance};
 use super::network::{End, Network};
 use super::plan::{Deed, MILLISECOND, Micros, Plan, SECOND, SLOTS, Trouble};
-use super::process::Process;
+use super::process::{Moment, Process};
 use super::{Deployment, Fault, Report};
 
 /// Something that will happen.
@@ -387,6 +387,10 @@ impl World {
 
     pub(super) fn tick(&self, slot: usize) -> Tick {
         self.processes[slot].as_ref().map_or(Tick(0), |process| process.clock.tick(self.now))
+    }
+
+    pub(super) fn moment(&self, slot: usize) -> Moment {
+        Moment { at: self.now, tick: self.tick(slot) }
     }
 
     /// The directory's clock, which is right.

@@ -8,9 +8,9 @@ use rand::RngExt;
 use super::super::super::login::Pair;
 use super::super::input::Input;
 use super::super::plan::{Micros, SECOND};
-use super::super::process::Waiter;
+use super::super::process::{Moment, Waiter};
 use super::super::world::World;
-use super::{HeldLease, Moment, REQUEST_TIMEOUT, Session};
+use super::{HeldLease, REQUEST_TIMEOUT, Session};
 
 /// A waiter in the store. It stays there until it is released, even if its session has given up.
 pub(in super::super) struct Parked {

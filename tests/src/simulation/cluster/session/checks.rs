@@ -5,7 +5,6 @@ use std::fmt::Display;
 
 use bindproxy_core::decision::step::FlowError;
 use bindproxy_core::store::{NameKey, NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
-use bindproxy_core::time::Tick;
 
 use super::super::super::login::{Pair, password, spelling};
 use super::super::exact_model::{self, SideEffects};
@@ -22,7 +21,7 @@ const LONGEST_BIND: Micros = 4 * REQUEST_TIMEOUT;
 
 #[derive(Clone, Copy)]
 pub(super) struct EndedAttempt {
-    started: Tick,
+    sent: Micros,
     /// `None` without an answer.
     class: Option<VerdictClass>,
 }
@@ -143,7 +142,7 @@ impl World {
         for name in self.names_of(slot, &forgiven)? {
             self.pardon(slot, Some(name), "the directory refused everybody");
         }
-        Ok(EndedAttempt { started, class })
+        Ok(EndedAttempt { sent: began, class })
     }
 
     fn names_of(&self, slot: usize, hashes: &[NameKey]) -> Result<Vec<usize>, String> {
@@ -184,7 +183,7 @@ impl World {
             if let (Some(exact), Some(session), Some(attempt), Release::Answer(_)) =
                 (&self.exact_model, &parked.session, judged, release)
             {
-                exact.told_as_waiter(pair, session.began.tick, attempt.started)?;
+                exact.told_as_waiter(pair, session.began, attempt.sent)?;
             }
         }
         Ok(())
@@ -201,7 +200,7 @@ impl World {
             None => {}
         }
         let held = if now > self.views_changed + LONGEST_HOLD { 0 } else { LONGEST_HOLD };
-        self.model.told_as_waiter(self.process(slot)?.run, pair, code, session.began.at, held, now)
+        self.model.told_as_waiter(self.process(slot)?.run, pair, code, session.began, held, now)
     }
 
     /// A bind gets an error. Where the directory answers and no member was lost, none waits for ten seconds.
@@ -221,7 +220,7 @@ impl World {
 
     /// A session is over, in one way or another.
     pub(super) fn check_ended(&mut self, slot: usize, session: &Session, how: impl Display) -> Result<(), String> {
-        let (id, took) = (session.id, self.now - session.began.at);
+        let (id, took) = (session.id, self.now - session.began);
         self.note_at(slot, || format!("session {id} {how}"));
         if took > LONGEST_BIND {
             return Err(format!("session {id} of node {slot} waited for {} s", took / SECOND));

@@ -12,7 +12,6 @@ use bindproxy_core::cluster::event::NodeEvent;
 use bindproxy_core::cluster::message::AskId;
 use bindproxy_core::decision::flow::{Begun, Flow};
 use bindproxy_core::decision::step::{Happened, Output, Step};
-use bindproxy_core::time::Tick;
 
 pub(super) use self::ask_owner::Asking;
 pub(super) use self::await_equal::Parked;
@@ -21,7 +20,7 @@ use self::driver::Bind;
 use super::super::login::{Pair, password};
 use super::Fault;
 use super::plan::{Micros, SECOND};
-use super::process::Waiter;
+use super::process::{Moment, Waiter};
 use super::world::World;
 
 /// When a process gives an attempt up, and a session waits for another one no longer.
@@ -32,18 +31,11 @@ pub(super) struct Session {
     pair: Pair,
     bind: Bind,
     flow: Box<Flow>,
-    began: Moment,
+    began: Micros,
     /// `None` while the session waits for an equal bind at its own process.
     lease: Option<HeldLease>,
     /// Set if the owner of the name waits for the outcome.
     granted: Option<AskId>,
-}
-
-/// A moment in virtual time, and on the clock of the session's process.
-#[derive(Clone, Copy)]
-struct Moment {
-    at: Micros,
-    tick: Tick,
 }
 
 /// What the models need to know about the lease, which the flow keeps to itself.
@@ -62,7 +54,7 @@ impl World {
             Some(Fault::VersionsAreMixed) => (pair.0, password(pair)),
             _ => pair,
         });
-        let (began, mut out) = (self.moment(slot), Output::default());
+        let mut out = Output::default();
         let begun = self.driver(process, id, &bind).begin(&mut out);
         self.report.presented += 1;
         self.note_at(slot, || format!("session {id} presents {pair:?}"));
@@ -72,8 +64,8 @@ impl World {
                 self.check_remembered(slot, id, pair, verdict.code())
             }
             Begun::Open(flow, step) => {
-                let lease = Some(HeldLease { since: began, is_shared: true });
-                self.perform(slot, Session { id, pair, bind, flow, began, lease, granted: None }, step, out)
+                let lease = Some(HeldLease { since: self.moment(slot), is_shared: true });
+                self.perform(slot, Session { id, pair, bind, flow, began: self.now, lease, granted: None }, step, out)
             }
         }
     }
@@ -142,9 +134,5 @@ impl World {
             self.tell_node(slot, NodeEvent::Concluded { ask, conclusion });
         }
         Ok(())
-    }
-
-    fn moment(&self, slot: usize) -> Moment {
-        Moment { at: self.now, tick: self.tick(slot) }
     }
 }
