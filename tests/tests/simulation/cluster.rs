@@ -38,7 +38,7 @@ fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other()
 }
 
 #[test]
-fn a_bind_that_outlasts_a_change_of_the_key_meets_the_failures_under_both_keys() {
+fn a_fact_may_be_late_just_after_a_partition_although_a_queue_has_overflowed_since() {
     run(25_357, None).unwrap();
 }
 

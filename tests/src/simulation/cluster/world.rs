@@ -169,6 +169,8 @@ impl World {
         let max_clock_skew = u64::try_from(plan.max_clock_skew().as_micros()).unwrap_or(u64::MAX);
         let nothing_is_dropped = plan.faults.overflow == 0.0;
         let tolerance = Tolerance { apart: plan.slowest(), max_clock_skew, nothing_is_dropped };
+        // A cluster's faults are to prove the model of the cluster, which the exact one would often forestall.
+        let is_exact = plan.has_one_process() && !(plan.is_clustered && fault.is_some());
         let asked_for = super::super::events_asked_for();
         let mut world = Self {
             seed,
@@ -184,7 +186,7 @@ impl World {
             stage: 0,
             directory,
             model: Model::new(plan.ttls, tolerance),
-            exact_model: plan.has_one_process().then(|| ExactModel::new(&plan)),
+            exact_model: is_exact.then(|| ExactModel::new(&plan)),
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
             will_compare: [[false; SLOTS]; SLOTS],
@@ -423,6 +425,8 @@ impl World {
     }
 
     fn hold_up(&mut self, one: usize, other: usize, until: Micros) {
+        // After a partition, TCP takes up to 200 ms to deliver again. A full queue meanwhile does not end that wait.
+        let until = until.max(self.disturbed[one][other]);
         self.disturbed[one][other] = until;
         self.disturbed[other][one] = until;
         if let (Some(a), Some(b)) = (self.end_of(one), self.end_of(other)) {
