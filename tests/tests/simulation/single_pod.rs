@@ -60,6 +60,21 @@ fn a_bind_that_comes_just_before_a_password_change_may_share_an_answer_from_befo
 }
 
 #[test]
+fn a_success_from_before_a_password_change_does_not_count_under_a_key_that_came_after_it() {
+    run(20_261_229_007_559, None).unwrap();
+}
+
+#[test]
+fn a_failure_that_is_known_under_the_other_key_does_not_double_its_ttl() {
+    run(20_261_229_032_953, None).unwrap();
+}
+
+#[test]
+fn a_later_success_does_not_let_one_from_before_a_purge_count() {
+    run(20_261_229_029_635, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -97,14 +97,24 @@ impl<W> BindCache<W> {
             VerdictClass::Success => StoreEffect::Succeeded { name, digest, removed, replicate, ttl: ttls.max_ttl },
             _ => StoreEffect::PasswordWasRight { name, digest, removed, replicate, ttl: ttls.max_ttl },
         };
+        // A change that passed through before a rotation has purged the name under the old key only. The success of an
+        // attempt from before it must not make the former password the last good one under the new key.
+        let is_purged = |(name, digest)| self.shard(&name).names.is_closed(&name, &digest, lease.sent_at);
+        let is_outdated = previous.is_some_and(|previous| is_purged(previous) || is_purged((name, digest)));
+        let record = |name, digest| {
+            if is_outdated {
+                return RecordedSuccess { removed: false, replicate: false };
+            }
+            self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now)
+        };
         let mut effects = Vec::new();
         if let Some((name, digest)) = previous {
-            let right = self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now);
+            let right = record(name, digest);
             if right.removed || right.replicate {
                 effects.push(effect(name, digest, right));
             }
         }
-        let right = self.shard(&name).record_success(&name, &digest, lease.sent_at, ttls, now);
+        let right = record(name, digest);
         effects.push(effect(name, digest, right));
         if let Some(TrustChange::Trusted) = self.upstreams.with(upstream, |trust| trust.accepted(name, now)) {
             effects.push(StoreEffect::UpstreamTrusted { upstream: Arc::clone(upstream) });

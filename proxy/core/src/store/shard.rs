@@ -48,6 +48,8 @@ pub(super) struct Inherited {
     has_purged_others: bool,
     /// Whether a purge or a success under that key voids the directory's answer.
     late: bool,
+    /// Whether another attempt has already recorded the failure under that key.
+    is_live: bool,
 }
 
 /// A failed bind that is to be stored.
@@ -139,7 +141,7 @@ impl<W> Shard<W> {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
         let stored = self.entries.stored(&name, &digest, ttls.max_ttl, now);
-        if stored.is_some_and(|stored| stored.live) {
+        if inherited.is_live || stored.is_some_and(|stored| stored.live) {
             // Another attempt with the same password has already recorded the failure.
             return Vec::new();
         }
@@ -233,7 +235,7 @@ impl<W> Shard<W> {
         ttls: &Ttls,
         now: Tick,
     ) -> RecordedSuccess {
-        if self.names.is_purged(name, digest, sent) {
+        if self.names.is_closed(name, digest, sent) {
             // The password was changed after the attempt was sent. The success is that of the old password, which fails
             // now.
             return RecordedSuccess { removed: false, replicate: false };
@@ -273,6 +275,9 @@ impl<W> Shard<W> {
         if overtaken || self.names.is_late(name, digest, sent_at) {
             return Inherited { late: true, ..Inherited::default() };
         }
+        if stored.is_some_and(|stored| stored.live) {
+            return Inherited { is_live: true, ..Inherited::default() };
+        }
         self.entries.remove(name, digest);
         let had_good_password = self.names.had_good_password_within(name, wrong.ttls.ttl, now);
         let last_good = self.names.is_last_good(name, digest);
@@ -286,6 +291,7 @@ impl<W> Shard<W> {
             had_good_password,
             has_purged_others,
             late: false,
+            is_live: false,
         }
     }
 
