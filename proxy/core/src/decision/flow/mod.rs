@@ -1,7 +1,7 @@
 //! Takes a bind from its first lookup to what is learned from the directory's answer.
 //!
 //! A flow is told what happened and returns the next [`Step`]. Clients' binds, the logins of the reading account, the
-//! locks on accounts, the simulation and the exhaustive check all take this path:
+//! locks on accounts, the simulations and the exhaustive check all take this path:
 //!
 //! ```text
 //! look up ── remembered ──────────────────────────────────────────► refuse
