@@ -17,6 +17,8 @@ pub enum UnprotectedReason {
     OtherDomains,
     #[error("an account logs in so often that a change of its password could lock it")]
     TooManyLogins,
+    #[error("a read-only domain controller does not show the failed binds that the writable ones count")]
+    ReadOnlyController,
     /// Unknown reasons of later versions are read as this one.
     #[error("the state of an account cannot be read")]
     #[serde(other)]

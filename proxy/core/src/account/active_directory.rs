@@ -86,7 +86,13 @@ pub(super) fn facts<'e>(
 
 /// The counter is not replicated, so it is absent where the account was neither made nor used. No filter tells that
 /// from a hidden one, but the attributes that come with it do, and so does a controller that shows nobody's.
+///
+/// A read-only controller leaves the passwords that it has not cached to a writable one, and its own counter stands still.
+/// No entry tells the reading account which ones those are.
 fn count(sight: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
+    if directory.is_read_only() {
+        return None;
+    }
     let has = |name: &str| sight.entry.text(name).is_some();
     match sight.count(COUNTER) {
         Some(1..) if !has("badPasswordTime") => None,

@@ -47,6 +47,8 @@ pub struct Domain {
     pub suffixes: Vec<String>,
     /// Samba takes fewer forms of names than Windows.
     pub is_samba: bool,
+    /// The name of the controller that has answered the survey.
+    pub controller: Option<String>,
 }
 
 impl Domain {
@@ -78,6 +80,16 @@ impl Directory {
     #[must_use]
     pub fn has_hidden_policy(&self) -> bool {
         self.gaps.contains(&UnprotectedReason::HiddenPolicy)
+    }
+
+    /// Returns true for a read-only domain controller.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        self.gaps.contains(&UnprotectedReason::ReadOnlyController)
+    }
+
+    pub fn set_read_only(&mut self) {
+        self.gaps.insert(UnprotectedReason::ReadOnlyController);
     }
 
     /// Returns the strictest policy, which is for names whose account is not known.

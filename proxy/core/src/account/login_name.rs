@@ -220,7 +220,13 @@ mod tests {
         ] {
             for (is_samba, owner) in [(false, at_windows), (true, at_samba)] {
                 let suffixes = if is_samba { Vec::new() } else { vec!["suffix.example".to_owned()] };
-                let domain = Domain { dns: "corp.example".to_owned(), netbios: "CORP".to_owned(), suffixes, is_samba };
+                let domain = Domain {
+                    dns: "corp.example".to_owned(),
+                    netbios: "CORP".to_owned(),
+                    suffixes,
+                    is_samba,
+                    controller: None,
+                };
                 let found = LoginName::parse(name, &domain).and_then(|name| name.owner(&found));
                 assert_eq!(found.map(|entry| entry.dn.as_str()), owner, "{name:?} {is_samba}");
             }

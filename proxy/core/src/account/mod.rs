@@ -6,6 +6,7 @@
 
 mod active_directory;
 mod clock;
+pub mod controller;
 pub mod decide;
 pub mod directory;
 mod directory_server_389;

@@ -174,10 +174,11 @@ pub fn reading(sight: VisibleEntry<'_>, directory: &Directory, now: DirectoryTim
         Kind::ActiveDirectory => active_directory::facts(sight, policy, directory, now),
     }?;
     let gaps = [
-        (UnprotectedReason::HiddenCounter, failures.is_none()),
+        (UnprotectedReason::HiddenCounter, failures.is_none() && !directory.is_read_only()),
         (UnprotectedReason::HiddenPolicy, policy.may_be_stricter),
         (UnprotectedReason::HiddenLock, lock == Lock::Hidden),
         (UnprotectedReason::HiddenChange, change == PasswordChange::Hidden),
+        (UnprotectedReason::ReadOnlyController, directory.is_read_only()),
     ];
     let gap = gaps.into_iter().find_map(|(gap, is_there)| is_there.then_some(gap));
     let is_unsure = status == AccountStatus::Usable && (failures.is_none() || lock == Lock::Hidden);
@@ -340,6 +341,20 @@ mod tests {
         assert_eq!(state(&unused, &directory, at(NOW)).unwrap().failures, Some(0));
         let hidden = state(&catalog, &directory, at(NOW)).unwrap();
         assert_eq!((hidden.failures, hidden.lock, hidden.changed), (None, Lock::Hidden, PasswordChange::Hidden));
+    }
+
+    #[test]
+    fn the_counter_of_a_read_only_controller_is_not_believed() {
+        let mut directory = directory(Kind::ActiveDirectory);
+        directory.set_read_only();
+        let entry = entry(&[
+            ("objectGUID", &["a"]),
+            ("pwdLastSet", &["1"]),
+            ("badPwdCount", &["0"]),
+            ("msDS-User-Account-Control-Computed", &["0"]),
+        ]);
+        let Reading { state, gap } = reading(VisibleEntry { entry: &entry, hidden: &[] }, &directory, at(NOW)).unwrap();
+        assert_eq!((state.failures, gap), (None, Some(UnprotectedReason::ReadOnlyController)));
     }
 
     #[test]

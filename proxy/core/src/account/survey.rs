@@ -14,7 +14,7 @@ use super::lockout::Lockout;
 use super::policy::{DefaultPolicy, PasswordPolicy};
 use super::state::Unreadable;
 use super::time::DirectoryTime;
-use super::{active_directory, directory_server_389, free_ipa, read};
+use super::{active_directory, controller, directory_server_389, free_ipa, read};
 
 /// The policy of a directory and the rights of the reading account rarely change.
 pub const SURVEY_INTERVAL: Duration = Duration::from_secs(60);
@@ -30,6 +30,7 @@ pub const ROOT: &[&str] = &[
     "currentTime",
     "ipaDomainLevel",
     "ipaTopologyPluginVersion",
+    controller::NAME,
 ];
 
 /// LDAP_CAP_ACTIVE_DIRECTORY_OID ([MS-ADTS] 3.1.1.3.4.3.1).
@@ -74,6 +75,8 @@ pub enum SurveyQuery {
     Tracking,
     /// An account of which a domain controller shows the counter.
     Counter,
+    /// Whether a domain controller is read-only.
+    Role,
     Time,
 }
 
@@ -92,6 +95,7 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
         domain: Domain {
             dns: root.text("defaultNamingContext").map(dns_name).unwrap_or_default(),
             is_samba: root.text("vendorName").is_some_and(|vendor| vendor.starts_with("Samba")),
+            controller: root.text(controller::NAME).map(str::to_owned),
             ..Domain::default()
         },
         readable: Err(if has_no_base(root, configured) { Unreadable::NoBase } else { Unreadable::NoEntry }),
@@ -99,6 +103,9 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
         ..Directory::new(kind, configured.lockout)
     };
     directory.policies.written_covers_hidden = configured.covers_hidden;
+    if controller::is_read_only(root) {
+        directory.set_read_only();
+    }
     set_clock(&mut directory, root.text("currentTime"), asked_at);
     Some(directory)
 }
@@ -164,6 +171,7 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(SurveyQuery, Searc
             ask(SurveyQuery::Trusts, below(&system, &class("trustedDomain"), &["trustDirection"], MAX_POLICIES));
             let counted = Filter::all([normal_user(), Filter::present(active_directory::COUNTER)]);
             ask(SurveyQuery::Counter, below(bases, &counted, &[active_directory::COUNTER], 1));
+            ask(SurveyQuery::Role, Vec::from_iter(root.text(controller::NAME).map(controller::role_search)));
         }
     }
     questions
@@ -212,6 +220,11 @@ pub fn learn(directory: &mut Directory, question: SurveyQuery, entries: &[Entry]
             directory.tracks_passwords |= shows && policies.read_usual().is_none_or(|policy| policy.tracks_passwords);
         }
         SurveyQuery::Counter => directory.shown.extend(read::newly_shown(first, directory)),
+        SurveyQuery::Role => {
+            if controller::is_read_only(first) {
+                directory.set_read_only();
+            }
+        }
         SurveyQuery::Time => {
             let time = first.text("monitorTimestamp").or_else(|| first.text("currentTime"));
             set_clock(directory, time, asked_at);
@@ -401,6 +414,18 @@ mod tests {
         for (direction, gaps) in [("1", 0), ("2", 1), ("3", 1)] {
             assert_eq!(survey(&root, &[(SurveyQuery::Trusts, &[("trustDirection", direction)])]).gaps.len(), gaps);
         }
+    }
+
+    #[test]
+    fn a_read_only_controller_is_known_by_its_settings_or_its_capabilities() {
+        let root = [("supportedCapabilities", ACTIVE_DIRECTORY), ("dsServiceName", "CN=NTDS Settings,CN=DC2")];
+        let by_settings = |told| survey(&root, &[(SurveyQuery::Role, &[("msDS-isRODC", told)])]).is_read_only();
+        assert_eq!(["TRUE", "FALSE"].map(by_settings), [true, false]);
+        assert!(!survey(&root, &[]).is_read_only());
+
+        let mut windows = entry(&root);
+        windows.attributes[0].1.push(b"1.2.840.113556.1.4.1920".to_vec());
+        assert!(begin(&windows, &Configured::default(), ASKED).unwrap().is_read_only());
     }
 
     #[test]

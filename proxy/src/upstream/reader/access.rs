@@ -23,9 +23,18 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
             let advice = grant::policy_advice(kind, reader, !directory.policies.covers_usual());
             no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
         }
-        (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::OtherDomains)) => {
+        (
+            Ok(()),
+            None
+            | Some(
+                UnprotectedReason::HiddenPolicy
+                | UnprotectedReason::OtherDomains
+                | UnprotectedReason::ReadOnlyController,
+            ),
+        ) => {
             let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
             let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
+            remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
             remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
             Access {
                 reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
@@ -45,6 +54,17 @@ fn untracked(soft_lockout: Option<&SoftLockout>) -> String {
     )
 }
 
+fn read_only(soft_lockout: Option<&SoftLockout>) -> String {
+    let harm = soft_lockout.map_or("", |_| {
+        ", and softLockout counts only the failures that the proxies have forwarded, and misses an unlock until a flush"
+    });
+    format!(
+        "{}, so a wrong password may be tried again after cache.ttlSeconds{harm}; to avoid that, use only writable \
+         controllers as upstreams",
+        UnprotectedReason::ReadOnlyController
+    )
+}
+
 /// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
 pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<UnprotectedReason> {
     let rank = |gap: &UnprotectedReason| match gap {
@@ -58,6 +78,8 @@ pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> 
         UnprotectedReason::OtherDomains => {
             soft_lockout.filter(|it| it.unresolved_names == UnresolvedNames::Limit).map(|_| 2)
         }
+        // Only the soft lockout needs the counter.
+        UnprotectedReason::ReadOnlyController => soft_lockout.map(|_| 3),
     };
     directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
 }

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod attempts;
 mod clocks;
+mod controllers;
 pub(crate) mod coordinator;
 mod error;
 mod inquiry;
@@ -25,6 +26,7 @@ use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use self::controllers::Roles;
 use self::coordinator::Coordinator;
 pub use self::error::ReadError;
 use self::inquiry::Inquiry;
@@ -65,6 +67,7 @@ pub struct Reader {
     reads: AccountReads,
     /// By name of the server.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
+    roles: Mutex<Roles>,
     /// A reload keeps them.
     to_recheck: Arc<AccountsToRecheck>,
     /// By name of the server, for those that do not tell their time. A reload keeps them.
@@ -105,6 +108,7 @@ impl Reader {
             clock: Clock::start(),
             reads: metrics.account_reads(),
             surveys: Mutex::default(),
+            roles: Mutex::default(),
             to_recheck: previous.map(|previous| previous.to_recheck.clone()).unwrap_or_default(),
             measured_clocks: previous.map(|previous| previous.measured_clocks.clone()).unwrap_or_default(),
             too_many_logins_at: Mutex::default(),
@@ -199,7 +203,9 @@ impl Reader {
         if self.soft_lockout.is_none() || !directory.kind.counts_apart() {
             return Ok((directory, None));
         }
-        Ok((directory, Some(self.controller(connection, deadline).await?)))
+        let controller = self.controller(connection, deadline).await?;
+        let directory = self.at_controller(connection, directory, &controller, deadline).await?;
+        Ok((directory, Some(controller)))
     }
 
     /// Logs in and returns what is known about the directory.
@@ -214,22 +220,6 @@ impl Reader {
             Some(directory) => Ok(directory),
             None => self.survey_once(connection, deadline).await,
         }
-    }
-
-    /// Returns the name that a domain controller gives itself. One address may be several, so each connection asks.
-    async fn controller(
-        &self,
-        connection: &mut UpstreamConnection,
-        deadline: ProcessTick,
-    ) -> Result<Arc<str>, ReadError> {
-        const NAME: &str = "dsServiceName";
-        if let Some(known) = &connection.controller {
-            return Ok(Arc::clone(known));
-        }
-        let root = self.search(connection, Search::of_entry("", &[NAME]), deadline).await?;
-        let told = root.entries.first().ok_or(ReadError::Failed(root.code))?.text(NAME);
-        let name = told.map_or_else(|| Arc::clone(&connection.target.name), Arc::from);
-        Ok(Arc::clone(connection.controller.insert(name)))
     }
 
     /// Notes that an account has too many logins in flight. Returns true if that is news.

@@ -131,6 +131,8 @@ impl<D: Driver> Transition<'_, D> {
         let state = refused.map(|refused| refused.after).or(sent.state());
         let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
+        // A failure at a read-only controller must go on counting at the others, whose counters may never show it.
+        let is_counted_unseen = state.is_some_and(|it| it.failures.is_none() && it.directory.counts_apart());
         let is_former = refused.is_some_and(|refused| refused.is_former());
         let earlier = record.failure(*password);
         let is_stale = sent.is_stale || is_former || earlier.is_some_and(|(_, it)| it.presented.is_stale);
@@ -141,7 +143,7 @@ impl<D: Driver> Transition<'_, D> {
             until: self.now,
             level: 0,
             spent: spent_with(sent, refused),
-            shown_by: after.map(|after| after.server.current).filter(|_| was_counted),
+            shown_by: after.map(|after| after.server.current).filter(|_| was_counted || is_counted_unseen),
         };
         let learned = learned.iter().find_map(|effect| match effect {
             StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),

@@ -89,6 +89,14 @@ fn the_failures_at_two_controllers_add_up() {
 }
 
 #[test]
+fn the_failures_at_a_controller_without_a_counter_count_at_the_others() {
+    let elsewhere = |site: &mut Site| (site.server, site.state.failures) = (2, Some(0));
+    let at = |kind| unshown(hidden(Site::soft(kind, 5)));
+    assert_eq!(after_three(at(ActiveDirectory), 9_000.0, |_| {}), 0);
+    assert_eq!([ActiveDirectory, FreeIpa].map(|kind| after_three(at(kind), 10.0, elsewhere)), [0, 3]);
+}
+
+#[test]
 fn a_reset_counter_ends_the_failures_that_carry_the_configured_name_of_its_controller() {
     let named = |name: &'static str| move |site: &mut Site| site.state.server = Some(name.into());
     assert_eq!(after_three(Site::soft(ActiveDirectory, 5), 0.0, named("first.corp.example")), 3);
