@@ -180,8 +180,11 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
             Safety::Unprotected { gap }
         }
         _ if has_too_many_logins(targets) => Safety::Unprotected { gap: UnprotectedReason::TooManyLogins },
-        // Failures are remembered until the account changes if that can be seen.
-        (Some(lockout), _) => bindproxy_core::account::safety::of(lockout, readable.is_none().then_some(targets.ttls)),
+        // Failures are remembered until the account changes if that can be seen, and that they were counted.
+        (Some(lockout), _) => {
+            let ttls = readable.is_none_or(Directory::is_read_only).then_some(targets.ttls);
+            bindproxy_core::account::safety::of(lockout, ttls)
+        }
         (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     }
