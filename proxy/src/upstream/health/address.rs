@@ -11,6 +11,7 @@ use super::outage::{Failure, Outage};
 use super::proof::Proof;
 use super::sickness::{Diagnosis, Sickness};
 use super::suffix_use::FailingSuffixes;
+use super::unchecked_logins::{Alternatives, UncheckedLogins};
 use super::view::{ReaderView, View};
 use super::withdrawal::Withdrawal;
 use crate::config::HealthCheck;
@@ -37,6 +38,16 @@ pub enum Observation<'a> {
     RefusedGoodPassword { login: LoginHash, is_distrusted: bool, now: ProcessTick },
     /// Another address has accepted this login, or has not.
     LoginElsewhere { login: LoginHash, is_accepted: bool, now: ProcessTick },
+    /// A domain controller has found no logon server for this login.
+    LoginUnchecked { login: LoginHash, alternatives: Alternatives, now: ProcessTick },
+    /// Neither has any other that is up.
+    LoginUncheckedEverywhere { login: LoginHash, now: ProcessTick },
+    /// The last address that was well has left many logins unchecked.
+    OthersLeaveLoginsUnchecked { now: ProcessTick },
+    /// This address has accepted or refused the password of a login.
+    LoginChecked(LoginHash),
+    /// Another address has.
+    LoginCheckedElsewhere(LoginHash),
     /// A password is refused that may be right if the server lacks its entries.
     DoubtfulFailure(DoubtfulFailure),
     /// Another request than a bind has failed.
@@ -57,6 +68,7 @@ pub struct AddressHealth {
     failing_suffixes: FailingSuffixes,
     proof: Proof,
     failed_logins: FailedLogins,
+    unchecked_logins: UncheckedLogins,
     /// True once a request has failed for the sickness that the checks show.
     pub(super) has_failed_request: bool,
     withdrawal: Withdrawal,
@@ -94,6 +106,15 @@ impl AddressHealth {
             Observation::LoginElsewhere { login, is_accepted: false, now } => {
                 self.failed_logins.failed_elsewhere(login, now);
             }
+            Observation::LoginUnchecked { login, alternatives, now } => {
+                self.unchecked_logins.unchecked(login, alternatives, now);
+            }
+            Observation::LoginUncheckedEverywhere { login, now } => {
+                self.unchecked_logins.unchecked_everywhere(login, now)
+            }
+            Observation::OthersLeaveLoginsUnchecked { now } => self.unchecked_logins.spare(now),
+            Observation::LoginChecked(login) => self.unchecked_logins.checked(login),
+            Observation::LoginCheckedElsewhere(login) => self.unchecked_logins.checked_elsewhere(login),
             Observation::DoubtfulFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.diagnosed.is_some(),
             Observation::ShowedEntry => self.showed_entry(),
@@ -142,7 +163,11 @@ impl AddressHealth {
 
     #[must_use]
     pub fn sickness(&self) -> Option<Sickness> {
-        self.sickness_by_checks().or(self.failed_logins.sickness())
+        self.sickness_by_checks().or(self.sickness_by_logins())
+    }
+
+    fn sickness_by_logins(&self) -> Option<Sickness> {
+        self.failed_logins.sickness().or(self.unchecked_logins.is_sick().then_some(Sickness::NoLogonServer))
     }
 
     pub(super) fn sickness_by_checks(&self) -> Option<Sickness> {
@@ -151,7 +176,7 @@ impl AddressHealth {
 
     #[must_use]
     pub fn diagnosis(&self) -> Option<Diagnosis> {
-        self.diagnosed.clone().or_else(|| self.failed_logins.sickness().map(Diagnosis::from))
+        self.diagnosed.clone().or_else(|| self.sickness_by_logins().map(Diagnosis::from))
     }
 
     /// Returns a suffix that makes the server sick while clients use it, which [`Observation::Requested`] tells.
@@ -163,13 +188,18 @@ impl AddressHealth {
     /// Returns true if so many logins fail here that [`Observation::LoginElsewhere`] matters.
     #[must_use]
     pub fn has_many_failed_logins(&self) -> bool {
-        self.failed_logins.has_many()
+        self.failed_logins.has_many() || !self.unchecked_logins.is_empty()
+    }
+
+    #[must_use]
+    pub fn unchecked_logins(&self) -> &UncheckedLogins {
+        &self.unchecked_logins
     }
 
     /// Returns true if this login has failed here, and should show at another server whose fault that was.
     #[must_use]
     pub fn needs_detour(&self, login: LoginHash) -> bool {
-        self.failed_logins.needs_detour(login)
+        self.failed_logins.needs_detour(login) || self.unchecked_logins.needs_detour(login)
     }
 
     /// Returns true if this login is one of so many refused ones that no server's refusal of it should be believed.
@@ -218,7 +248,7 @@ impl AddressHealth {
 
     fn worked(&mut self) {
         if self.is_down() {
-            self.failed_logins = FailedLogins::default();
+            (self.failed_logins, self.unchecked_logins) = Default::default();
         }
         (self.has_worked, self.outage) = (true, None);
     }
@@ -309,6 +339,7 @@ impl AddressHealth {
     /// without its entries.
     pub fn sweep(&mut self, is_distrusted: bool, is_any_well: bool, now: ProcessTick) -> Option<DoubtfulFailures> {
         self.failed_logins.sweep(is_distrusted, now);
+        self.unchecked_logins.sweep(is_any_well, now);
         if !self.sickness_by_checks().is_some_and(Sickness::lacks_entries) {
             return self.withdrawal.take_due();
         }

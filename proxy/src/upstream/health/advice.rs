@@ -57,7 +57,8 @@ impl AddressHealth {
             | Sickness::BindsFail(_)
             | Sickness::BindsUnanswered(_)
             | Sickness::Disconnects
-            | Sickness::Distrusted => Advice::Stay,
+            | Sickness::Distrusted
+            | Sickness::NoLogonServer => Advice::Stay,
         }
     }
 }

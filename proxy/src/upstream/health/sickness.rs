@@ -23,6 +23,8 @@ pub enum Sickness {
     /// It closes the connection at a bind, or at the read of its base entry.
     Disconnects,
     Distrusted,
+    /// It is a domain controller that cannot reach the one that would check a password.
+    NoLogonServer,
 }
 
 impl Sickness {
@@ -38,7 +40,7 @@ impl Sickness {
                 UpstreamReason::DatabaseUnavailable
             }
             Self::NotSynchronized | Self::Empty | Self::Incomplete => UpstreamReason::EntriesMissing,
-            Self::BindsUnanswered(_) | Self::Distrusted => UpstreamReason::LoginsFail,
+            Self::BindsUnanswered(_) | Self::Distrusted | Self::NoLogonServer => UpstreamReason::LoginsFail,
         }
     }
 }
@@ -83,6 +85,10 @@ impl fmt::Display for Diagnosis {
             (Sickness::Distrusted, _) => f.write_str(
                 "it refuses the passwords of many accounts, and another server has accepted one of them; check its password \
                  backend",
+            ),
+            (Sickness::NoLogonServer, _) => f.write_str(
+                "it finds no logon server to check passwords (data 51f or 54f); check its link to a writable domain \
+                 controller, or to the trusted domain of those accounts",
             ),
         }
     }

@@ -1,5 +1,5 @@
 //! Sends a login that has failed at one server to another, to find out whose fault that was. The rules are in
-//! [`crate::upstream::health::failed_logins`].
+//! [`crate::upstream::health::failed_logins`] and [`crate::upstream::health::unchecked_logins`].
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -17,6 +17,8 @@ use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::health::address::Observation;
 use crate::upstream::health::failed_logins::LoginHash;
 use crate::upstream::health::outage::Failure;
+use crate::upstream::health::sickness::{Diagnosis, Sickness};
+use crate::upstream::health::unchecked_logins::Alternatives;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::targets::Tier;
@@ -82,10 +84,48 @@ impl Pool {
         Some(connection)
     }
 
-    /// Tells the other addresses how a login has ended at `address`. Returns the name of a distrusted server if a refusal
-    /// is part of that one's outage.
+    /// Tells all addresses that `address` has checked a login. Returns the name of a distrusted server if a refusal is part
+    /// of that one's outage.
     pub fn report_login(&self, address: &Arc<Address>, bind: &Bind, is_accepted: bool) -> Option<Arc<str>> {
+        let (targets, login) = (self.targets(), hash_of(bind));
+        for target in targets.iter().filter(|target| target.state.watches_logins()) {
+            for other in target.state.addresses.listed() {
+                let is_own = Arc::ptr_eq(&other, address);
+                let checked = if is_own { Observation::LoginChecked } else { Observation::LoginCheckedElsewhere };
+                target.observe(&other, checked(login));
+            }
+        }
+        self.tell_others(address, login, is_accepted)
+    }
+
+    /// Notes that a domain controller has found no logon server for a login, and compares it with the others.
+    #[cold]
+    pub fn report_unchecked_login(&self, target: &Target, address: &Arc<Address>, bind: &Bind) {
         let (targets, login, now) = (self.targets(), hash_of(bind), self.now());
+        let mut others = Vec::new();
+        for target in targets.iter() {
+            let listed = target.state.addresses.listed().into_iter();
+            others.extend(listed.filter(|other| !Arc::ptr_eq(other, address)).map(|other| (target, other)));
+        }
+        let alternatives = alternatives(others.iter().map(|(_, other)| &**other), login);
+        let is_spared = || address.health().unchecked_logins().is_spared();
+        let was_spared = is_spared();
+        target.observe(address, Observation::LoginUnchecked { login, alternatives, now });
+        if alternatives == Alternatives::AnswerTheSame {
+            for (target, other) in &others {
+                target.observe(other, Observation::LoginUncheckedEverywhere { login, now });
+            }
+        } else if is_spared() && !was_spared {
+            let diagnosis = Diagnosis::from(Sickness::NoLogonServer);
+            tracing::warn!(upstream = %target.upstream, "no other server does better, although {diagnosis}");
+            for (target, other) in &others {
+                target.observe(other, Observation::OthersLeaveLoginsUnchecked { now });
+            }
+        }
+    }
+
+    fn tell_others(&self, address: &Arc<Address>, login: LoginHash, is_accepted: bool) -> Option<Arc<str>> {
+        let (targets, now) = (self.targets(), self.now());
         let mut distrusted = None;
         for target in targets.iter().filter(|target| target.state.watches_logins()) {
             for other in target.state.addresses.listed().iter().filter(|other| !Arc::ptr_eq(other, address)) {
@@ -115,7 +155,20 @@ impl Pool {
             target.observe(own.address(), Observation::Failed { failure: Failure::Timeout, policy, now });
         }
         target.observe(own.address(), Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
-        self.report_login(own.address(), bind, false);
+        self.tell_others(own.address(), hash_of(bind), false);
+    }
+}
+
+fn alternatives<'a>(mut others: impl Iterator<Item = &'a Address> + Clone, login: LoginHash) -> Alternatives {
+    let mut up = others.clone().filter(|other| !other.health().is_down()).peekable();
+    if others.clone().next().is_none() {
+        Alternatives::NoneConfigured
+    } else if up.peek().is_some() && up.all(|other| other.health().unchecked_logins().has(login)) {
+        Alternatives::AnswerTheSame
+    } else if others.any(|other| other.is_well() && !other.health().is_in_doubt()) {
+        Alternatives::OneIsWell
+    } else {
+        Alternatives::NoneIsWell
     }
 }
 

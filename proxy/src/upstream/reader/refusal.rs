@@ -5,6 +5,7 @@ use std::fmt;
 use bindproxy_core::store::{PolicyError, Verdict};
 
 use crate::codec::code;
+use crate::upstream::health::unchecked_logins::lacks_logon_server;
 
 const STRONGER_AUTH_REQUIRED: u32 = 8;
 const INVALID_DN_SYNTAX: u32 = 34;
@@ -29,6 +30,7 @@ enum Reason {
     MustChange,
     NotNowOrHere,
     NeedsTls,
+    NoLogonServer,
     Other,
 }
 
@@ -64,6 +66,7 @@ impl Refusal {
             (Some(PolicyError::AccountLocked), _) => Reason::Locked,
             (Some(PolicyError::PasswordExpired), _) => Reason::PasswordExpired,
             (Some(PolicyError::ChangeAfterReset), _) => Reason::MustChange,
+            _ if verdict.is_some_and(lacks_logon_server) => Reason::NoLogonServer,
             (_, code::INVALID_CREDENTIALS) => Reason::Untold,
             (_, code::NO_SUCH_OBJECT | INVALID_DN_SYNTAX) => Reason::NoSuchAccount,
             (_, code::CONFIDENTIALITY_REQUIRED | STRONGER_AUTH_REQUIRED) => Reason::NeedsTls,
@@ -108,6 +111,10 @@ impl fmt::Display for Refusal {
             Reason::MustChange => ("its password must be changed", NEW_PASSWORD),
             Reason::NotNowOrHere => ("the account may not log in at this time or from this host", "allow that"),
             Reason::NeedsTls => ("it takes passwords only over TLS", "write tls.mode at the upstream"),
+            Reason::NoLogonServer => (
+                "it finds no logon server to check the password",
+                "restore its link to a writable domain controller, or let it cache the password of this account",
+            ),
             Reason::Other => ("it gives no known reason", "read the directory's log"),
         };
         let code = self.code;

@@ -1,0 +1,276 @@
+//! Decides whether a domain controller is sick that leaves passwords unchecked, for lack of a logon server.
+//!
+//! A read-only controller answers so when it is cut off from the writable ones. It still checks the passwords that it has
+//! cached, and refuses an invented name as usual, so neither other logins nor a health check prove anything. But healthy
+//! controllers give the same answer for the accounts of a trusted domain that is down, and then all of them do.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bindproxy_core::store::Verdict;
+use bindproxy_core::time::ProcessTick;
+
+use super::failed_logins::LoginHash;
+use crate::codec::code;
+
+/// The Win32 errors 1311 (no logon servers) and 1359 (internal error), as Active Directory and Samba write them.
+const SIGNS: [&[u8]; 2] = [b", data 51f,", b", data 54f,"];
+const SICK_FROM_ANSWERS: u32 = 3;
+const MAX_LOGINS: usize = 64;
+/// An answer counts for this long, so one more is enough when the server gets clients again.
+const ANSWER_LIFETIME: Duration = Duration::from_secs(600);
+/// Only clients can show that the server has recovered, or that the others have. They get the chance after this time.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+
+/// Returns true if a domain controller says that it has found no server to check the password.
+#[inline]
+#[must_use]
+pub fn lacks_logon_server(verdict: &Verdict) -> bool {
+    let has = |sign: &&[u8]| verdict.diagnostic().windows(sign.len()).any(|part| part == *sign);
+    verdict.code() == code::INVALID_CREDENTIALS && SIGNS.iter().any(has)
+}
+
+/// The other servers, at the moment when one leaves a login unchecked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Alternatives {
+    NoneConfigured,
+    OneIsWell,
+    NoneIsWell,
+    /// All that are up have left the same login unchecked.
+    AnswerTheSame,
+}
+
+#[derive(Debug, Default)]
+pub struct UncheckedLogins {
+    logins: VecDeque<UncheckedLogin>,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct UncheckedLogin {
+    login: LoginHash,
+    answers: u32,
+    at: ProcessTick,
+    elsewhere: Elsewhere,
+}
+
+/// What the other servers do with a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Elsewhere {
+    Unknown,
+    Checked,
+    UncheckedAt(ProcessTick),
+    UncheckedLongAgo,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Standing {
+    #[default]
+    InUse,
+    Sick {
+        since: ProcessTick,
+        is_only_server: bool,
+    },
+    /// No other server does better.
+    Spared {
+        since: ProcessTick,
+    },
+}
+
+impl UncheckedLogins {
+    pub(super) fn is_sick(&self) -> bool {
+        matches!(self.standing, Standing::Sick { .. })
+    }
+
+    #[must_use]
+    pub fn is_spared(&self) -> bool {
+        matches!(self.standing, Standing::Spared { .. })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.logins.is_empty()
+    }
+
+    #[must_use]
+    pub fn has(&self, login: LoginHash) -> bool {
+        self.logins.iter().any(|it| it.login == login)
+    }
+
+    /// Returns true if this login should go to another server, to show what that one does with it.
+    pub(super) fn needs_detour(&self, login: LoginHash) -> bool {
+        self.logins.iter().find(|it| it.login == login).is_some_and(|it| match it.elsewhere {
+            Elsewhere::Unknown => self.has_many(),
+            Elsewhere::UncheckedLongAgo => true,
+            Elsewhere::Checked | Elsewhere::UncheckedAt(_) => false,
+        })
+    }
+
+    pub(super) fn unchecked(&mut self, login: LoginHash, alternatives: Alternatives, now: ProcessTick) {
+        let earlier = self.logins.iter().position(|it| it.login == login).and_then(|place| self.logins.remove(place));
+        let answers = earlier.map_or(1, |it| it.answers.saturating_add(1));
+        let elsewhere = earlier.filter(|it| !it.counts()).map_or(Elsewhere::Unknown, |it| it.elsewhere);
+        let latest = UncheckedLogin { login, answers, at: now, elsewhere };
+        self.logins.truncate(MAX_LOGINS - 1);
+        self.logins.push_front(latest);
+        match alternatives {
+            Alternatives::AnswerTheSame => self.unchecked_everywhere(login, now),
+            _ if !latest.counts() || !self.has_many() || self.is_spared() => {}
+            Alternatives::NoneConfigured => self.standing = Standing::Sick { since: now, is_only_server: true },
+            Alternatives::OneIsWell => self.standing = Standing::Sick { since: now, is_only_server: false },
+            Alternatives::NoneIsWell => {
+                self.logins.iter_mut().for_each(|it| it.elsewhere = Elsewhere::UncheckedAt(now));
+                self.standing = Standing::Spared { since: now };
+            }
+        }
+    }
+
+    pub(super) fn unchecked_everywhere(&mut self, login: LoginHash, now: ProcessTick) {
+        if let Some(known) = self.logins.iter_mut().find(|it| it.login == login) {
+            (known.at, known.elsewhere) = (now, Elsewhere::UncheckedAt(now));
+        }
+        if self.is_sick() && !self.has_many() {
+            self.standing = Standing::InUse;
+        }
+    }
+
+    /// Notes that the last server that was well leaves many logins unchecked too.
+    pub(super) fn spare(&mut self, now: ProcessTick) {
+        if self.is_sick() {
+            self.standing = Standing::Spared { since: now };
+        }
+    }
+
+    /// Notes that this server has checked a login. Only one that it has left unchecked before shows a recovery.
+    pub(super) fn checked(&mut self, login: LoginHash) {
+        if self.has(login) {
+            self.logins.retain(|it| it.login != login && !it.counts());
+            self.standing = Standing::InUse;
+        }
+    }
+
+    pub(super) fn checked_elsewhere(&mut self, login: LoginHash) {
+        let Some(known) = self.logins.iter_mut().find(|it| it.login == login) else { return };
+        known.elsewhere = Elsewhere::Checked;
+        if self.is_spared() {
+            self.standing = Standing::InUse;
+        }
+    }
+
+    /// Clients must not wait for a writable controller behind a broken link, while this one has their passwords cached. So
+    /// the sickness ends when no server is well.
+    pub(super) fn sweep(&mut self, is_any_well: bool, now: ProcessTick) {
+        self.logins.retain(|it| now.since(it.at) < ANSWER_LIFETIME);
+        for login in &mut self.logins {
+            if matches!(login.elsewhere, Elsewhere::UncheckedAt(at) if now.since(at) >= RETRY_AFTER) {
+                login.elsewhere = Elsewhere::UncheckedLongAgo;
+            }
+        }
+        self.standing = match self.standing {
+            Standing::Sick { since, .. } | Standing::Spared { since } if now.since(since) >= RETRY_AFTER => {
+                Standing::InUse
+            }
+            Standing::Sick { is_only_server: false, .. } if !is_any_well => Standing::InUse,
+            unchanged => unchanged,
+        };
+    }
+
+    fn has_many(&self) -> bool {
+        let answers = self.logins.iter().filter(|it| it.counts()).map(|it| it.answers);
+        answers.fold(0, u32::saturating_add) >= SICK_FROM_ANSWERS
+    }
+}
+
+impl UncheckedLogin {
+    fn counts(&self) -> bool {
+        matches!(self.elsewhere, Elsewhere::Unknown | Elsewhere::Checked)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Alternatives::{AnswerTheSame, NoneConfigured, NoneIsWell, OneIsWell};
+    use super::*;
+
+    const LOGINS: [LoginHash; 4] = [LoginHash([0; 16]), LoginHash([1; 16]), LoginHash([2; 16]), LoginHash([3; 16])];
+
+    fn second(second: u64) -> ProcessTick {
+        ProcessTick(second * 1_000)
+    }
+
+    fn after_three(logins: [usize; 3], alternatives: Alternatives) -> UncheckedLogins {
+        let mut server = UncheckedLogins::default();
+        for number in logins {
+            assert!(!server.is_sick());
+            server.checked(LOGINS[3]);
+            server.unchecked(LOGINS[number], alternatives, second(0));
+        }
+        server
+    }
+
+    #[test]
+    fn three_answers_make_a_server_sick_unless_the_others_do_no_better() {
+        for logins in [[0, 1, 2], [0, 0, 0]] {
+            let alternatives = [OneIsWell, NoneConfigured, NoneIsWell, AnswerTheSame];
+            assert_eq!(alternatives.map(|it| after_three(logins, it).is_sick()), [true, true, false, false]);
+        }
+    }
+
+    #[test]
+    fn after_a_minute_one_answer_is_enough_until_it_checks_such_a_login_or_ten_minutes_have_passed() {
+        for (now, has_recovered, is_sick) in [(60, false, true), (60, true, false), (600, false, false)] {
+            let mut server = after_three([0, 1, 2], OneIsWell);
+            server.checked_elsewhere(LOGINS[0]);
+            server.sweep(true, second(59));
+            assert!(server.is_sick());
+            server.sweep(true, second(now));
+            assert!(!server.is_sick() && !server.needs_detour(LOGINS[0]));
+            if has_recovered {
+                server.checked(LOGINS[0]);
+            }
+            server.unchecked(LOGINS[3], OneIsWell, second(now));
+            assert_eq!(server.is_sick(), is_sick, "at {now}");
+        }
+    }
+
+    #[test]
+    fn a_login_that_no_server_checks_stops_counting_and_is_compared_again_each_minute() {
+        let mut server = after_three([0, 0, 0], OneIsWell);
+        assert!(server.needs_detour(LOGINS[0]));
+        server.unchecked_everywhere(LOGINS[0], second(1));
+        server.unchecked(LOGINS[0], OneIsWell, second(2));
+        assert!(!server.is_sick() && !server.needs_detour(LOGINS[0]));
+        server.sweep(true, second(61));
+        assert!(server.needs_detour(LOGINS[0]));
+        server.checked_elsewhere(LOGINS[0]);
+        server.unchecked(LOGINS[0], OneIsWell, second(62));
+        assert!(server.is_sick());
+    }
+
+    #[test]
+    fn another_login_that_no_server_checks_clears_no_server() {
+        let mut server = after_three([0, 1, 2], OneIsWell);
+        server.unchecked(LOGINS[3], AnswerTheSame, second(1));
+        assert!(server.is_sick());
+    }
+
+    #[test]
+    fn a_server_is_spared_until_another_one_checks_one_of_its_logins() {
+        let mut server = after_three([0, 1, 2], OneIsWell);
+        server.spare(second(1));
+        server.unchecked(LOGINS[3], OneIsWell, second(2));
+        assert!(!server.is_sick() && server.needs_detour(LOGINS[3]));
+        server.checked_elsewhere(LOGINS[3]);
+        server.unchecked(LOGINS[0], OneIsWell, second(3));
+        assert!(server.is_sick());
+    }
+
+    #[test]
+    fn the_sickness_ends_with_the_last_server_that_was_well() {
+        let stays_sick = [OneIsWell, NoneConfigured].map(|alternatives| {
+            let mut server = after_three([0, 1, 2], alternatives);
+            server.sweep(false, second(1));
+            server.is_sick()
+        });
+        assert_eq!(stays_sick, [false, true]);
+    }
+}
