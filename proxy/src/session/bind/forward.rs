@@ -10,6 +10,7 @@ use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
+use crate::upstream::health::unchecked_logins::lacks_logon_server;
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::server::Target;
@@ -74,9 +75,14 @@ impl BindExchange<'_> {
                 let code = verdict.as_ref().map(Verdict::code);
                 attached.target().bind_answered(attached.address(), bind, code);
                 let is_news = worker.pool.watches_logins() && code.map(BindAnswer::of) == Some(BindAnswer::Checked);
-                let distrusted = is_news
-                    .then(|| worker.pool.report_login(attached.address(), bind, code == Some(code::SUCCESS)))
-                    .flatten();
+                let distrusted = if verdict.as_ref().is_some_and(lacks_logon_server) {
+                    worker.pool.report_unchecked_login(attached.target(), attached.address(), bind);
+                    None
+                } else if is_news {
+                    worker.pool.report_login(attached.address(), bind, code == Some(code::SUCCESS))
+                } else {
+                    None
+                };
                 let refused_at =
                     (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
                 let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
