@@ -9,6 +9,7 @@ mod every_directory;
 mod help_desk;
 mod names;
 mod not_poisoned;
+mod read_only;
 mod referrals;
 mod session_identity;
 mod sharing;

@@ -1,5 +1,7 @@
 //! A Samba Active Directory domain controller.
 
+mod branch;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -14,6 +16,8 @@ use crate::request::{self, Change};
 use crate::scratch::Scratch;
 use crate::wait::Stopwatch;
 use crate::{packages, ports};
+
+pub use self::branch::Branch;
 
 pub const DOMAIN: &str = "DC=example,DC=test";
 
@@ -36,6 +40,14 @@ pub struct Samba {
     address: Ipv4Addr,
     ca_file: PathBuf,
     log_levels: &'static str,
+    role: Role,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// The only controller of its domain, which speaks nothing but LDAP.
+    Alone,
+    InBranch,
 }
 
 impl Samba {
@@ -47,16 +59,16 @@ impl Samba {
     }
 
     pub fn start() -> Option<Self> {
-        Self::start_with(LOG_LEVELS, 0)
+        Self::start_with(LOG_LEVELS, 0, Role::Alone)
     }
 
     /// Starts one that is quicker, because it does not log what [`Samba::binds`] needs. It takes the password before
     /// the present one for so many minutes; the default of Samba and Windows is 60.
     pub fn start_quiet(former_password_minutes: u32) -> Option<Self> {
-        Self::start_with("0", former_password_minutes)
+        Self::start_with("0", former_password_minutes, Role::Alone)
     }
 
-    fn start_with(log_levels: &'static str, former_password_minutes: u32) -> Option<Self> {
+    fn start_with(log_levels: &'static str, former_password_minutes: u32, role: Role) -> Option<Self> {
         if !packages::installed(&PROGRAMS) {
             return None;
         }
@@ -68,9 +80,12 @@ impl Samba {
         std::fs::set_permissions(&identity.key_file, PermissionsExt::from_mode(0o600)).expect("close the key file");
         let address = ports::free_loopback(&FIXED_PORTS);
         provision(&scratch, address, &authority, former_password_minutes);
-        let process = launch(&scratch, address, log_levels);
+        if role == Role::InBranch {
+            branch::configure(&scratch, "server services = ldap cldap rpc s3fs winbindd");
+        }
+        let process = launch(&scratch, address, log_levels, role);
         watch.report("Samba provisioned and started");
-        Some(Self { process, scratch, address, ca_file: authority.ca_file, log_levels })
+        Some(Self { process, scratch, address, ca_file: authority.ca_file, log_levels, role })
     }
 
     /// Ends it at once.
@@ -80,7 +95,7 @@ impl Samba {
 
     /// Starts it again after [`Samba::stop`], with what it knew.
     pub fn start_again(&mut self) {
-        self.process = launch(&self.scratch, self.address, self.log_levels);
+        self.process = launch(&self.scratch, self.address, self.log_levels, self.role);
     }
 
     pub fn process(&self) -> &Process {
@@ -190,20 +205,14 @@ impl Samba {
     }
 }
 
-fn launch(scratch: &Scratch, address: Ipv4Addr, log_levels: &str) -> Process {
-    let configuration = scratch.join("etc/smb.conf");
-    let mut process = Process::start(
-        "samba",
-        Command::new("/usr/sbin/samba").arg("-s").arg(configuration).args([
-            "-i",
-            "-M",
-            "single",
-            "-d",
-            log_levels,
-            "--debug-stdout",
-        ]),
-        &scratch.join("log"),
-    );
+fn launch(scratch: &Scratch, address: Ipv4Addr, log_levels: &str, role: Role) -> Process {
+    let mut command = match role {
+        Role::Alone => Command::new("/usr/sbin/samba"),
+        Role::InBranch => branch::isolated(scratch, "/usr/sbin/samba"),
+    };
+    command.arg("-s").arg(scratch.join("etc/smb.conf"));
+    command.args(["-i", "-M", "single", "-d", log_levels, "--debug-stdout"]);
+    let mut process = Process::start("samba", &mut command, &scratch.join("log"));
     let endpoint = Endpoint::tcp(SocketAddr::from((address, LDAP_PORT)));
     process.wait_until("accepting binds", Duration::from_secs(60), || {
         endpoint.try_connect().is_ok_and(|mut connection| connection.bind(ADMINISTRATOR, ADMINISTRATOR_PASSWORD) == 0)

@@ -1,0 +1,84 @@
+//! A read-only domain controller, and the writable one whose domain it has joined.
+
+use std::net::SocketAddr;
+use std::process::Command;
+
+use super::{ADMINISTRATOR_PASSWORD, FIXED_PORTS, LDAP_PORT, Role, Samba, launch};
+use crate::ldap::Endpoint;
+use crate::process::{self, Process};
+use crate::scratch::Scratch;
+use crate::wait::Stopwatch;
+use crate::{packages, ports};
+
+/// The read-only controller caches no password, so the hub checks them all. It replicates nothing after it has joined.
+#[derive(Debug)]
+pub struct Branch {
+    pub hub: Samba,
+    _process: Process,
+    _scratch: Scratch,
+    address: SocketAddr,
+}
+
+impl Branch {
+    /// `fill` writes to the hub what both shall have.
+    pub fn start(fill: impl FnOnce(&Samba)) -> Option<Self> {
+        if !packages::installed(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]) {
+            return None;
+        }
+        let hub = Samba::start_with("0", 0, Role::InBranch)?;
+        fill(&hub);
+        let (watch, scratch, address) = (Stopwatch::start(), Scratch::new("rodc"), ports::free_loopback(&FIXED_PORTS));
+        process::run(
+            isolated(&scratch, "/usr/bin/samba-tool")
+                .args(["domain", "join", "example.test", "RODC", "--dns-backend=NONE", "--use-kerberos=off"])
+                .args(["--option=netbios name=RODC", "--option=name resolve order=lmhosts"])
+                .arg(format!("--server={}", hub.address))
+                .arg(format!("--username=Administrator%{ADMINISTRATOR_PASSWORD}"))
+                .arg(format!("--targetdir={}", scratch.path().display()))
+                .arg(format!("--option=interfaces={address}/8"))
+                .arg("--option=bind interfaces only=yes"),
+        );
+        let settings = format!(
+            "server services = ldap rpc winbindd
+    password server = {}
+    ldap server require strong auth = no
+    tls enabled = no",
+            hub.address
+        );
+        configure(&scratch, &settings);
+        let process = launch(&scratch, address, "0", Role::InBranch);
+        watch.report("a read-only Samba joined and started");
+        Some(Self { hub, _process: process, _scratch: scratch, address: (address, LDAP_PORT).into() })
+    }
+
+    pub fn read_only(&self) -> Endpoint {
+        Endpoint { is_serial: true, ..Endpoint::tcp(self.address) }
+    }
+}
+
+/// Adds `settings` to `smb.conf`, with those that keep a controller from looking for others on the network.
+pub(super) fn configure(scratch: &Scratch, settings: &str) {
+    let file = scratch.join("etc/smb.conf");
+    let (written, directory) = (std::fs::read_to_string(&file).expect("read smb.conf"), scratch.path().display());
+    let more = format!(
+        "
+[global]
+    {settings}
+    name resolve order = lmhosts
+    disable netbios = yes
+    create krb5 conf = no
+    log file = {directory}/log.%m
+    winbindd socket directory = /run/samba/winbindd
+"
+    );
+    std::fs::write(&file, written + &more).expect("write smb.conf");
+}
+
+/// Returns a command with a `/run` of its own, because smbd looks for winbindd there whatever is configured.
+pub(super) fn isolated(scratch: &Scratch, program: &str) -> Command {
+    const MOUNT: &str = r#"mount -t tmpfs none /run && mkdir /run/samba && exec "$0" "$@""#;
+    let kerberos = scratch.write("krb5.conf", "[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\n");
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", MOUNT, program]).env("KRB5_CONFIG", kerberos);
+    command
+}
