@@ -6,11 +6,14 @@ use std::process::Command;
 use super::{ADMINISTRATOR_PASSWORD, FIXED_PORTS, LDAP_PORT, Role, Samba, launch};
 use crate::ldap::Endpoint;
 use crate::process::{self, Process};
+use crate::request::Change;
 use crate::scratch::Scratch;
 use crate::wait::Stopwatch;
 use crate::{packages, ports};
 
-/// The read-only controller caches no password, so the hub checks them all. It replicates nothing after it has joined.
+const MAY_BE_CACHED: &str = "Allowed RODC Password Replication Group";
+
+/// The read-only controller replicates nothing after it has joined, and leaves to the hub what it has not cached.
 #[derive(Debug)]
 pub struct Branch {
     pub hub: Samba,
@@ -20,13 +23,16 @@ pub struct Branch {
 }
 
 impl Branch {
-    /// `fill` writes to the hub what both shall have.
-    pub fn start(fill: impl FnOnce(&Samba)) -> Option<Self> {
+    /// `fill` writes to the hub what both shall have. The passwords of the `cached` accounts are copied too.
+    pub fn start(cached: &[&str], fill: impl FnOnce(&Samba)) -> Option<Self> {
         if !packages::installed(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]) {
             return None;
         }
         let hub = Samba::start_with("0", 0, Role::InBranch)?;
         fill(&hub);
+        for account in cached {
+            hub.modify(&Samba::dn(MAY_BE_CACHED), &[(Change::Add, "member", &[Samba::dn(account).as_bytes()])]);
+        }
         let (watch, scratch, address) = (Stopwatch::start(), Scratch::new("rodc"), ports::free_loopback(&FIXED_PORTS));
         process::run(
             isolated(&scratch, "/usr/bin/samba-tool")
@@ -46,6 +52,12 @@ impl Branch {
             hub.address
         );
         configure(&scratch, &settings);
+        process::run(
+            isolated(&scratch, "/usr/bin/samba-tool")
+                .args(["rodc", "preload", "--use-kerberos=off", &format!("--server={}", hub.address), "-s"])
+                .arg(scratch.join("etc/smb.conf"))
+                .args(cached),
+        );
         let process = launch(&scratch, address, "0", Role::InBranch);
         watch.report("a read-only Samba joined and started");
         Some(Self { hub, _process: process, _scratch: scratch, address: (address, LDAP_PORT).into() })

@@ -20,21 +20,24 @@ const PEOPLE: [&str; 4] = ["branch-0", "branch-1", "branch-2", "branch-3"];
 /// Joining is slow, so the cases share the two controllers.
 #[test]
 fn a_read_only_controller() {
-    let Some(mut branch) = Branch::start(|hub| {
+    let Some(mut branch) = Branch::start(&["branch-reader", "cached"], |hub| {
         front::replace(&mut hub.admin(), DOMAIN, &[("lockoutThreshold", "5")]);
-        for account in PEOPLE.iter().chain(&["branch-reader", "guessed", "stale"]) {
+        for account in PEOPLE.iter().chain(&["branch-reader", "cached", "guessed", "stale"]) {
             hub.add_user(account, RIGHT);
         }
     }) else {
         return;
     };
+    // From now on it shows the counter of one account, as it does at any site that uses it.
+    assert_eq!(["typo", RIGHT].map(|password| login(&branch.read_only(), &Samba::dn("cached"), password)), [49, 0]);
     let passes = |case: &mut dyn FnMut()| catch_unwind(AssertUnwindSafe(case)).is_ok();
     let passed = [
         passes(&mut || guesses_lock_nobody(&branch)),
         passes(&mut || an_old_password_is_sent_once(&branch)),
         passes(&mut || without_its_hub_it_is_skipped(&mut branch)),
+        passes(&mut || without_its_hub_guesses_lock_no_cached_account(&branch)),
     ];
-    assert_eq!(passed, [true; 3]);
+    assert_eq!(passed, [true; 4]);
 }
 
 fn guesses_lock_nobody(branch: &Branch) {
@@ -90,6 +93,17 @@ fn without_its_hub_it_is_skipped(branch: &mut Branch) {
         assert_eq!(sick(proxy), [true, false]);
         assert!(proxy.log().contains("it finds no logon server"), "{}", proxy.log());
     }
+}
+
+/// It counts these failures itself, although it answers that it has found no logon server.
+fn without_its_hub_guesses_lock_no_cached_account(branch: &Branch) {
+    let reading =
+        Reading::before(&branch.read_only(), &Samba::dn("branch-reader"), RIGHT, &[("softLockout", "reserve: 2")]);
+    let dn = Samba::dn("cached");
+    assert_eq!(login(&reading.proxy.endpoint(), &dn, RIGHT), 0);
+    reading.guess(&dn, 12);
+    assert_eq!(reading.explain(&dn)["account"]["failures"], 3);
+    assert_eq!(login(&reading.proxy.endpoint(), &dn, RIGHT), 0);
 }
 
 /// Controllers give that answer also for the accounts of a trusted domain that is down.

@@ -63,6 +63,10 @@ pub(super) fn facts<'e>(
     let (count, last_failure) = (count(sight, directory), time("badPasswordTime"));
     let last_under = policy.kept.limits().zip(last_failure);
     let counting = last_under.is_none_or(|(kept, last)| kept.counts(last, now));
+    let failures = count.map(|count| if counting { count } else { 0 });
+    // A read-only controller leaves the passwords that it has not cached to a writable one, and its own counter stands
+    // still. Only a failure that it has counted shows that it has this one, because a change removes it from the cache.
+    let is_cached = failures > Some(0) && change.time().is_some_and(|changed| Some(changed) < last_failure);
     let lock = match (flags, time("lockoutTime"), policy.in_force().and_then(|policy| policy.lock_time)) {
         (None, _, _) => Lock::Hidden,
         (Some(flags), _, _) if flags & LOCKED == 0 => Lock::Open,
@@ -74,7 +78,7 @@ pub(super) fn facts<'e>(
         change,
         last_write: None,
         key_version: sight.count("msDS-KeyVersionNumber").filter(|_| change.time().is_none()),
-        failures: count.map(|count| if counting { count } else { 0 }),
+        failures: failures.filter(|_| is_cached || !directory.is_read_only()),
         last_failure,
         failures_began: last_under.and_then(|(kept, last)| kept.earliest_start(count?, last)),
         aged_failures: 0,
@@ -86,13 +90,7 @@ pub(super) fn facts<'e>(
 
 /// The counter is not replicated, so it is absent where the account was neither made nor used. No filter tells that
 /// from a hidden one, but the attributes that come with it do, and so does a controller that shows nobody's.
-///
-/// A read-only controller leaves the passwords that it has not cached to a writable one, and its own counter stands still.
-/// No entry tells the reading account which ones those are.
 fn count(sight: VisibleEntry<'_>, directory: &Directory) -> Option<u32> {
-    if directory.is_read_only() {
-        return None;
-    }
     let has = |name: &str| sight.entry.text(name).is_some();
     match sight.count(COUNTER) {
         Some(1..) if !has("badPasswordTime") => None,

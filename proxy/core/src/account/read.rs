@@ -344,17 +344,23 @@ mod tests {
     }
 
     #[test]
-    fn the_counter_of_a_read_only_controller_is_not_believed() {
+    fn a_read_only_controller_is_believed_only_while_it_counts_failures_of_the_present_password() {
         let mut directory = directory(Kind::ActiveDirectory);
         directory.set_read_only();
-        let entry = entry(&[
-            ("objectGUID", &["a"]),
-            ("pwdLastSet", &["1"]),
-            ("badPwdCount", &["0"]),
-            ("msDS-User-Account-Control-Computed", &["0"]),
-        ]);
-        let Reading { state, gap } = reading(VisibleEntry { entry: &entry, hidden: &[] }, &directory, at(NOW)).unwrap();
-        assert_eq!((state.failures, gap), (None, Some(UnprotectedReason::ReadOnlyController)));
+        let file_time = |ago: i64| ((NOW - ago + 11_644_473_600) * 10_000_000).to_string();
+        for (count, changed_ago, failed_ago, failures) in
+            [("2", 9_000, 60, Some(2)), ("0", 9_000, 60, None), ("2", 30, 60, None), ("2", 9_000, 1_802, None)]
+        {
+            let entry = entry(&[
+                ("objectGUID", &["a"]),
+                ("pwdLastSet", &[&file_time(changed_ago)]),
+                ("badPwdCount", &[count]),
+                ("badPasswordTime", &[&file_time(failed_ago)]),
+                ("msDS-User-Account-Control-Computed", &["0"]),
+            ]);
+            let read = reading(VisibleEntry { entry: &entry, hidden: &[] }, &directory, at(NOW)).unwrap();
+            assert_eq!((read.state.failures, read.gap), (failures, Some(UnprotectedReason::ReadOnlyController)));
+        }
     }
 
     #[test]

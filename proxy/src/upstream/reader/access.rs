@@ -55,9 +55,10 @@ fn untracked(soft_lockout: Option<&SoftLockout>) -> String {
 }
 
 fn read_only(soft_lockout: Option<&SoftLockout>) -> String {
-    let harm = soft_lockout.map_or("", |_| {
-        ", and softLockout counts only the failures that the proxies have forwarded, and misses an unlock until a flush"
-    });
+    let harm = soft_lockout.map_or(
+        "",
+        |_| ", and softLockout may miss failures that the proxies have not forwarded, and an unlock until a flush",
+    );
     format!(
         "{}, so a wrong password may be tried again after cache.ttlSeconds{harm}; to avoid that, use only writable \
          controllers as upstreams",
