@@ -132,11 +132,17 @@ impl Bind {
     /// or is of version 2: LDAPv2 has no controls, and slapd refuses such a bind if it carries one.
     #[must_use]
     pub fn with_password_policy(&self) -> Option<Self> {
-        if self.method != Method::Password || self.version != 3 || self.asks_for_password_policy {
+        if !self.lacks_password_policy() {
             return None;
         }
         let octets = self.changed(edit::add_password_policy_request)?;
         Some(Self { asks_for_password_policy: true, ..self.with_octets(octets) })
+    }
+
+    /// Returns whether [`Self::with_password_policy`] adds the control.
+    #[must_use]
+    pub fn lacks_password_policy(&self) -> bool {
+        self.method == Method::Password && self.version == 3 && !self.asks_for_password_policy
     }
 
     /// Returns the bind with this control, in place of those with the same object identifier. `None` if the request is

@@ -110,6 +110,18 @@ impl<Client> Request<Client> {
 }
 
 impl<Client: Clone + PartialEq> Multiplexer<Client> {
+    /// Creates one whose message IDs follow `last_id`, for a connection that has carried requests before.
+    #[must_use]
+    pub fn after(last_id: u32) -> Self {
+        Self { last_id, ..Self::default() }
+    }
+
+    /// Returns the message ID of the last request on the connection.
+    #[must_use]
+    pub fn last_id(&self) -> u32 {
+        self.last_id
+    }
+
     /// Returns the number of requests that the directory may be working on.
     #[must_use]
     pub fn outstanding(&self) -> usize {
