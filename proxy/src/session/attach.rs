@@ -17,6 +17,7 @@ use crate::refusal::{Closing, End, ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ServerState;
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::server::TargetState;
 use crate::upstream::server::session_slots::HeldByClients;
 use crate::upstream::shared::membership::Membership;
 use crate::worker::sessions::Phase;
@@ -92,9 +93,27 @@ impl Session {
             return Ok(dedicated);
         }
         let worker = self.worker.clone();
+        let mut attached = self.borrow_anonymous(request, class, last.as_deref()).await?;
+        if let Attachment::Own(own, _) = &mut attached
+            && !worker.pool.is_ready_for(own, request.message_id).await
+        {
+            drop(attached);
+            let unused = Box::pin(worker.pool.checkout(Need::Unused, last.as_deref())).await?;
+            return Ok(Attachment::Own(unused, Some(worker.groups.anonymous_membership())));
+        }
+        Ok(attached)
+    }
+
+    async fn borrow_anonymous(
+        &mut self,
+        request: &Peek,
+        class: Class,
+        last: Option<&TargetState>,
+    ) -> Result<Attachment, CheckoutError> {
+        let worker = self.worker.clone();
         match class {
             Class::Shared if self.shares_anonymously(&self.client.unread[..request.total], request) => {
-                return worker.groups.attach_anonymous(last.as_deref()).await;
+                return worker.groups.attach_anonymous(last).await;
             }
             // Not on a paging place, which any client without an account could occupy.
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
@@ -102,10 +121,7 @@ impl Session {
         }
         let extended = extended::parse_request(&self.client.unread[..request.total], request);
         let need = if extended.is_ok_and(|it| it.oid == oid::FAST_BIND) { Need::Unused } else { Need::Anonymous };
-        Ok(Attachment::Own(
-            worker.pool.checkout(need, last.as_deref()).await?,
-            Some(worker.groups.anonymous_membership()),
-        ))
+        Ok(Attachment::Own(worker.pool.checkout(need, last).await?, Some(worker.groups.anonymous_membership())))
     }
 
     /// Finds a connection for a logged-in session among those of its group.

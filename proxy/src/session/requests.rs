@@ -314,6 +314,9 @@ impl Session {
         self.has_written |=
             matches!(peek.op, op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST);
         on_success.sent();
+        if let Some(attached) = &mut self.attached {
+            attached.note_forwarded(peek.message_id);
+        }
         self.operations.start(Outstanding {
             message_id: peek.message_id,
             request: peek.op,

@@ -107,7 +107,7 @@ impl Session {
     }
 
     /// Adds a final answer to the group in `tally`. If it differs, counts that group first and starts a new one.
-    fn tally(&self, tally: &mut Tally, answered: Alike) {
+    fn tally(&mut self, tally: &mut Tally, answered: Alike) {
         if tally.alike != Some(answered) {
             self.count_tally(std::mem::take(tally));
             tally.alike = Some(answered);
@@ -115,14 +115,17 @@ impl Session {
         tally.count += 1;
     }
 
-    fn count_tally(&self, Tally { alike, count }: Tally) {
+    fn count_tally(&mut self, Tally { alike, count }: Tally) {
         let Some(Alike { request, code, taken }) = alike else { return };
         let kind = Operation::from_tag(request);
-        if let Some(attached) = &self.attached {
+        if let Some(attached) = &mut self.attached {
             let result = code.map_or(UpstreamResult::Other, UpstreamResult::from_code);
             attached.target().metrics.answered(kind, result, taken, count);
             if let Some(code @ 1..) = code {
                 attached.target().request_answered(attached.address(), code);
+                if request == op::SEARCH_REQUEST && attached.address().after_refusal.closes() {
+                    attached.taint();
+                }
                 self.note_failed_request(request, code);
             }
         }

@@ -140,6 +140,13 @@ impl Attachment {
         }
     }
 
+    /// Notes the message ID of a request that the session forwards.
+    pub fn note_forwarded(&mut self, message_id: u32) {
+        if let Self::Own(own, _) = self {
+            own.connection.message_ids.note_forwarded(message_id);
+        }
+    }
+
     /// Asks the directory to abandon an operation.
     pub fn abandon(&mut self, message_id: u32) {
         let abandon = build::abandon(ABANDON_MESSAGE_ID, message_id);

@@ -27,6 +27,19 @@ fn the_proxys_certificate_logs_no_client_in() {
         assert_eq!(client.bind(&dn, "right"), 0);
         assert_eq!(client.who_am_i(), format!("dn: {dn}"));
     }
+    // The clients that stay use up the idle connections, so that these binds are the first requests on new ones.
+    let mut staying = Vec::new();
+    for (name, password) in [(dn.as_str(), "mistyped"), (&dn, ""), ("not a DN", "any"), ("", "any"), ("", "")] {
+        for _ in 0..3 {
+            let mut client = proxy.endpoint().connect();
+            assert_eq!(client.bind(&dn, "right"), 0);
+            staying.push(client);
+        }
+        let mut client = proxy.endpoint().connect();
+        client.bind(name, password);
+        assert_eq!(client.who_am_i(), "", "after {name:?} with {password:?}");
+        assert_eq!(proxy.endpoint().connect().who_am_i(), "", "after {name:?} with {password:?}");
+    }
 
     server.modify("cn=config", &[(Change::Replace, "nsslapd-force-sasl-external", &[b"on"])]);
     assert_eq!(upstream.connect().bind(&dn, "any password"), 0, "the premise");

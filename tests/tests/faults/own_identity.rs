@@ -10,6 +10,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::reading::check;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, PATIENT, PEOPLE};
 
@@ -21,6 +22,10 @@ struct Site {
 
 /// `who_am_i` is the result with which the directory refuses that question.
 fn site(who_am_i: u32, fields: &str) -> Site {
+    site_with(who_am_i, fields, PATIENT)
+}
+
+fn site_with(who_am_i: u32, fields: &str, policy: &str) -> Site {
     let files = Scratch::new("own-identity");
     let signer = certificates::Signer::new("directory");
     let ca_file = files.write("directory.crt", signer.pem());
@@ -34,8 +39,7 @@ fn site(who_am_i: u32, fields: &str) -> Site {
     let identity = Some(Authority::new(files.path()).client("client", "proxy"));
     let ldaps = Endpoint::tcp(directory.ldaps_addr().unwrap()).secured(Security::Ldaps, &ca_file);
     let upstream = Endpoint { identity, ..ldaps };
-    let proxy =
-        Configuration::default().upstream("cloud", &upstream, fields).section("upstreamPolicy", PATIENT).start();
+    let proxy = Configuration::default().upstream("cloud", &upstream, fields).section("upstreamPolicy", policy).start();
     Site { directory, proxy, _files: files }
 }
 
@@ -69,6 +73,24 @@ fn a_client_gets_nothing_but_the_root_dse_without_a_login() {
         let (status, output) = check(&proxy);
         assert!(status == Some(0) && output.contains("WARN  clients without a login at cloud"), "{output}");
     }
+}
+
+/// Google's directory allows a customer four binds a second.
+#[test]
+fn logins_and_health_checks_cost_no_further_bind() {
+    let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
+    let Site { directory, proxy, _files } = site_with(2, "", policy);
+    let checks = |count| {
+        let ended = || directory.log(|log| log.requests(op::UNBIND_REQUEST));
+        let before = ended();
+        wait::until_true("health checks", PATIENCE, || ended() >= before + count);
+    };
+    checks(1);
+    let before = directory.total_binds();
+    let mut clients = [(); 4].map(|()| proxy.endpoint().connect());
+    assert_eq!(clients.each_mut().map(|client| client.bind(ALICE, ALICE_PASSWORD)), [0; 4]);
+    checks(2);
+    assert_eq!(directory.total_binds() - before, 4);
 }
 
 #[test]

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Change, Scope};
-use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Slapd};
+use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 /// RFC 4511 section 4.2.1: a failed bind leaves the connection anonymous. Behind a proxy that
 /// answers from memory the upstream connection would still be somebody.
@@ -41,6 +42,33 @@ fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
         connection.send(&request::message(99, &request::unbind()));
         assert!(connection.frames_to_end().is_empty());
     }
+}
+
+/// A login is the first request on its connection, which may then still have the identity of the proxy's certificate.
+#[test]
+fn after_a_failed_login_with_the_proxys_certificate_an_anonymous_bind_precedes_the_next_client() {
+    let Some(slapd) = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() }) else { return };
+    let dn = slapd.add_user("mistypes", "right");
+    let upstream = Endpoint { identity: Some(slapd.authority().client("proxy", "bindproxy")), ..slapd.ldaps() };
+    let policy = "maxConnections: 1, connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 60}";
+    let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", policy).argument("--workers=1").start();
+    wait::until_true("the first health check", PATIENCE, || slapd.logged("SRCH attr=contextCSN") > 0);
+    let mut refused = proxy.endpoint().connect();
+    assert_eq!(refused.bind(&dn, "wrong"), 49);
+    assert_eq!(proxy.endpoint().connect().who_am_i(), "");
+    let requests = || {
+        let log = slapd.log();
+        let login = log.lines().find(|line| line.contains(&format!("BIND dn=\"{dn}\"")))?;
+        let connection = format!("{} op=", login.split(' ').find(|word| word.starts_with("conn="))?);
+        let requests = log.lines().filter_map(|line| Some(line.split_once(&connection)?.1.to_owned()));
+        let requests: Vec<_> = requests.filter(|it| it.contains("method=") || it.contains("WHOAMI")).collect();
+        (requests.len() >= 3).then_some(requests)
+    };
+    wait::until_true("the log", PATIENCE, || requests().is_some());
+    let requests = requests().unwrap();
+    assert_eq!(requests[0], format!("0 BIND dn=\"{dn}\" method=128"), "{requests:?}");
+    assert!(requests[1].contains("BIND dn=\"\"") && requests[2].contains("WHOAMI"), "{requests:?}");
+    assert_eq!(refused.who_am_i(), "");
 }
 
 #[test]
@@ -164,7 +192,7 @@ fn start_tls_ends_a_login() {
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("before-tls", "right");
     for secured in [slapd.start_tls(), proxy.start_tls()] {
-        let clear = bindproxy_tests::ldap::Endpoint::tcp(secured.socket_address());
+        let clear = Endpoint::tcp(secured.socket_address());
         let mut client = clear.connect();
         assert_eq!(client.bind(&dn, "right"), 0);
         assert_eq!(client.ask(&request::extended(request::START_TLS, None)).code(), 0);

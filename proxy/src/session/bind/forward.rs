@@ -9,7 +9,7 @@ use crate::codec::{code, edit};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::{ErrorAnswer, Refusal};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::ExchangeError;
+use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::health::unchecked_logins::lacks_logon_server;
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::{CheckoutError, Need};
@@ -61,9 +61,9 @@ impl BindExchange<'_> {
         let (adds, timeout) = worker.with_settings(|settings| {
             (settings.targets.adds_password_policy(attached.target()), settings.request_timeout)
         });
-        let extended = if adds { bind.with_password_policy() } else { None };
+        let policy = if adds && bind.lacks_password_policy() { PolicyControl::Added } else { PolicyControl::AsSent };
         let (started, answers) = (worker.shared.clock.precise(), attached.target().state.answers());
-        let exchanged = attached.bind(extended.as_ref().unwrap_or(bind), timeout).await;
+        let exchanged = attached.bind(bind, policy, timeout).await;
         let metrics = &attached.target().metrics;
         match exchanged {
             Ok((message, answer)) => {
@@ -85,7 +85,10 @@ impl BindExchange<'_> {
                 };
                 let refused_at =
                     (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
-                let stripped = extended.and_then(|_| edit::strip_password_policy_response(&message, &answer).ok());
+                let stripped = match policy {
+                    PolicyControl::Added => edit::strip_password_policy_response(&message, &answer).ok(),
+                    PolicyControl::AsSent => None,
+                };
                 let upstream = attached.target().name.clone();
                 let has_rule = |verdict: &Verdict| worker.shared.gate.cache().has_rule_for(verdict);
                 attached.target().watch_answer(bind, verdict.as_ref(), adds, has_rule, || worker.now());

@@ -119,8 +119,7 @@ impl Inspection<'_> {
         let request = build::search(MESSAGE_ID, Search { filter, ..Search::of_entry(base, &["1.1"]) }, 0);
         let mut answer = BaseAnswer::Entry;
         if connection.is_in_step() {
-            let lacks_csn =
-                connection.search(&request, MESSAGE_ID, self.limit, |_| answer = BaseAnswer::Unsynchronized);
+            let lacks_csn = connection.search(&request, self.limit, |_| answer = BaseAnswer::Unsynchronized);
             lacks_csn.await.ok();
         }
         answer
@@ -128,7 +127,11 @@ impl Inspection<'_> {
 
     async fn read(&self, connection: &mut UpstreamConnection, base: &str) -> BaseAnswer {
         let (request, mut found) = (build::base_search(MESSAGE_ID, base, &[CONTEXT_CSN], 0), None);
-        let result = connection.search(&request, MESSAGE_ID, self.limit, |entry| found = Entry::parse(entry)).await;
+        let result = connection.search(&request, self.limit, |entry| found = Entry::parse(entry)).await;
+        let is_refused = matches!(result, Ok(Some(code::INSUFFICIENT_ACCESS_RIGHTS | code::UNWILLING_TO_PERFORM)));
+        if is_refused || (matches!(result, Ok(Some(1..))) && connection.address.after_refusal.closes()) {
+            connection.check_after_refusal(self.limit).await;
+        }
         match (found, result) {
             (Some(entry), _) if entry.values(CONTEXT_CSN).is_empty() => BaseAnswer::Entry,
             (Some(_), _) => BaseAnswer::Synchronized,

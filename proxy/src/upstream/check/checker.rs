@@ -17,6 +17,7 @@ use crate::status::rfc3339;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
+use crate::upstream::connection::implicit_login::FirstUse;
 use crate::upstream::health::address::Observation;
 use crate::upstream::health::view::{ReaderView, View};
 use crate::upstream::server::Target;
@@ -134,7 +135,11 @@ impl Round {
     async fn check_address(&self, target: &Arc<Target>, address: Arc<Address>) -> Result<(), CheckError> {
         let (clock, limit) = (self.dialer.clock, self.limit());
         let began = clock.now();
-        let read = check::read_root_at(&self.dialer, target, address.clone(), &self.targets.check_mark, limit).await;
+        // Servers are compared by what they show, so none may be read with more rights than another.
+        let is_alike = self.targets.iter().all(|other| other.has_own_identity);
+        let (mark, first_use) =
+            (&self.targets.check_mark, if is_alike { FirstUse::Check } else { FirstUse::Anonymous });
+        let read = check::read_root_at(&self.dialer, target, address.clone(), mark, first_use, limit).await;
         if !self.policy.enabled {
             check::say_goodbye(&mut read?.0).await;
             if address.health().is_down() {
@@ -167,6 +172,9 @@ impl Round {
     /// At a server that is far away, the kept connection stands for the idle ones of clients, and saves their probes.
     async fn has_survived(&self, kept: &mut UpstreamConnection) -> bool {
         let is_alive = kept.probe(self.limit()).await.is_ok();
+        if is_alive && !kept.is_in_step() {
+            return false;
+        }
         let (address, now) = (&kept.address, self.dialer.clock.now());
         match (address.distance.is_far(), is_alive) {
             (true, true) => {

@@ -16,7 +16,7 @@ use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer, Handshake};
-use super::connection::implicit_login::{self, OwnIdentityError};
+use super::connection::implicit_login::{self, FirstUse, OwnIdentityError, Shed};
 use super::connection::{ExchangeError, UpstreamConnection, race};
 use super::health::address::{AddressHealth, Observation};
 use super::health::outage::Failure;
@@ -104,7 +104,7 @@ pub async fn read_root(
     mark: &CheckMark,
     limit: Duration,
 ) -> Result<Option<Entry>, CheckError> {
-    let attempt = |address| read_root_at(dialer, target, address, mark, limit);
+    let attempt = |address| read_root_at(dialer, target, address, mark, FirstUse::Check, limit);
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (mut connection, root) = found.map_err(|errors| CheckError::most_telling(errors, limit))?;
     say_goodbye(&mut connection).await;
@@ -120,14 +120,14 @@ pub fn is_domain_controller(root: &Entry) -> bool {
 /// Returns true if a client that has not logged in finds a person.
 pub async fn shows_people(dialer: &Dialer, target: &Arc<Target>, mark: &CheckMark, limit: Duration) -> bool {
     let Ok(addresses) = dialer.addresses(target, limit).await else { return false };
-    let attempt = |address| read_root_at(dialer, target, address, mark, limit);
+    let attempt = |address| read_root_at(dialer, target, address, mark, FirstUse::Anonymous, limit);
     let Ok((mut connection, root)) = race::first_success(addresses, limit, attempt).await else { return false };
     let mut is_shown = false;
     for base in root.iter().flat_map(survey::suffixes).take(bases::MAX_BASES) {
         let filter = Filter::equals("objectClass", "person");
         let search = Search { scope: Scope::Subtree, filter, ..Search::of_entry(base, &["1.1"]) };
         let request = build::search(MESSAGE_ID, search, 2);
-        if connection.search(&request, MESSAGE_ID, limit, |_| is_shown = true).await.is_err() {
+        if connection.search(&request, limit, |_| is_shown = true).await.is_err() {
             break;
         }
     }
@@ -140,13 +140,46 @@ async fn read_root_at(
     target: &Arc<Target>,
     address: Arc<Address>,
     mark: &CheckMark,
+    first_use: FirstUse,
     limit: Duration,
 ) -> Result<(UpstreamConnection, Option<Entry>), CheckError> {
     let deadline = dialer.clock.now().after(limit);
     let mut connection = dialer.connect_at(target, address, Handshake::Full, deadline, limit).await?;
     let root = ask(&mut connection, mark, limit).await?;
-    implicit_login::shed(&mut connection, limit).await?;
+    let mut connection = replace_if_spent(dialer, connection, limit).await?;
+    if implicit_login::shed(&mut connection, first_use, limit).await? == Shed::Done && first_use == FirstUse::Check {
+        // The checks of the other servers read with the proxy's own login, and beside them this one might look empty.
+        say_goodbye(&mut connection).await;
+        connection = replace(dialer, connection, limit).await?;
+    }
     Ok((connection, root))
+}
+
+/// Opens another connection to the same address if the server may close this one for the search that it has refused.
+async fn replace_if_spent(
+    dialer: &Dialer,
+    connection: UpstreamConnection,
+    limit: Duration,
+) -> Result<UpstreamConnection, ConnectError> {
+    if connection.is_in_step() { Ok(connection) } else { replace(dialer, connection, limit).await }
+}
+
+async fn replace(
+    dialer: &Dialer,
+    connection: UpstreamConnection,
+    limit: Duration,
+) -> Result<UpstreamConnection, ConnectError> {
+    let (target, address) = (connection.target.clone(), connection.address.clone());
+    drop(connection);
+    Box::pin(dialer.connect_at(&target, address, Handshake::Resumed, dialer.clock.now().after(limit), limit)).await
+}
+
+/// What the caller wants of a new connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Order {
+    pub first_use: FirstUse,
+    /// True if the caller has its own reason to doubt that the server answers.
+    pub has_doubt: bool,
 }
 
 /// Opens a connection for a client. After `head_start`, it has begun with every address that it tries.
@@ -154,19 +187,17 @@ async fn read_root_at(
 /// The first connection to an address that has not answered a check yet reads the rootDSE before it is lent: the host
 /// name may have started to lead to this proxy a moment ago, and then every request sent there comes back. So
 /// does a connection to a server that is in doubt, because a bind that was sent cannot go on to the next server.
-/// `has_doubt` is the caller's own.
 pub async fn connect_for_client(
     dialer: &Dialer,
     target: &Arc<Target>,
     targets: &Targets,
-    has_doubt: bool,
+    order: Order,
     head_start: Duration,
     limit: Duration,
 ) -> Result<UpstreamConnection, CheckError> {
     let deadline = dialer.clock.now().after(limit);
     let addresses = dialer.addresses_for_client(target, limit).await?;
-    connect_to_one_of(addresses, dialer, target, targets, has_doubt, head_start, dialer.clock.now().until(deadline))
-        .await
+    connect_to_one_of(addresses, dialer, target, targets, order, head_start, dialer.clock.now().until(deadline)).await
 }
 
 /// Like [`connect_for_client`], with these addresses of the server.
@@ -175,7 +206,7 @@ pub async fn connect_to_one_of(
     dialer: &Dialer,
     target: &Arc<Target>,
     targets: &Targets,
-    has_doubt: bool,
+    order: Order,
     head_start: Duration,
     limit: Duration,
 ) -> Result<UpstreamConnection, CheckError> {
@@ -186,11 +217,12 @@ pub async fn connect_to_one_of(
         let mut connection = dialer.connect_at(target, address.clone(), Handshake::Resumed, deadline, limit).await?;
         let is_new_address =
             (policy.enabled || target.has_own_identity) && !target.state.has_answered_from(address.socket);
-        let needs_proof = is_new_address || has_doubt || target.state.is_in_doubt() || address.is_in_doubt();
+        let needs_proof = is_new_address || order.has_doubt || target.state.is_in_doubt() || address.is_in_doubt();
         if needs_proof {
             ask(&mut connection, &targets.check_mark, left()).await?;
+            connection = replace_if_spent(dialer, connection, left()).await?;
         }
-        implicit_login::shed(&mut connection, left()).await?;
+        implicit_login::shed(&mut connection, order.first_use, left()).await?;
         if needs_proof {
             target.observe(address, Observation::Answered);
             target.record_health(Ok(()), policy);
@@ -216,11 +248,15 @@ async fn ask(
     let keep_first = |entry: &[u8]| {
         root.get_or_insert_with(|| Entry::parse(entry).unwrap_or_default());
     };
-    match connection.search(&request, MESSAGE_ID, limit, keep_first).await? {
+    let result = connection.search(&request, limit, keep_first).await?;
+    match result {
         _ if root.is_some() => {}
         Some(code::LOOP_DETECT) => return Err(CheckError::LeadsBack),
         Some(found) if found != code::UNAVAILABLE && found != code::BUSY => {}
         found => return Err(CheckError::Unavailable(found.unwrap_or(code::PROTOCOL_ERROR))),
+    }
+    if result != Some(code::SUCCESS) {
+        connection.check_after_refusal(limit).await;
     }
     // Access rules may hide the rootDSE, or only its controls. The safe guess is then that the server has them: without
     // the password policy control, a user who must change the password would get cached answers.

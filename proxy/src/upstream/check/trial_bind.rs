@@ -93,7 +93,7 @@ pub async fn result_of_root_read(
 ) -> Option<u32> {
     let mut connection = connect(dialer, target, limit).await?;
     let request = targets.check_mark.root_search(MESSAGE_ID, &["1.1"]);
-    let result = connection.search(&request, MESSAGE_ID, limit, |_| {}).await.ok()?;
+    let result = connection.search(&request, limit, |_| {}).await.ok()?;
     say_goodbye(&mut connection).await;
     result
 }

@@ -10,7 +10,7 @@ use thiserror::Error;
 use tokio::net::{TcpSocket, TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 
-use super::{ExchangeError, UpstreamConnection, race};
+use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, race};
 use crate::clock::Clock;
 use crate::codec::{build, code, oid, result};
 use crate::metrics::ConnectFailure;
@@ -29,7 +29,6 @@ const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// Long enough for the second name server to answer if the first is silent.
 const MAX_WAIT_FOR_KNOWN_NAME: Duration = Duration::from_secs(1);
-const START_TLS_MESSAGE_ID: u32 = 1;
 
 /// Why no connection was made. No client request was sent, so another upstream may be tried.
 #[derive(Debug, Error)]
@@ -285,8 +284,8 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 
 async fn start_tls(connection: &mut UpstreamConnection, tls: &TargetTls, limit: Duration) -> Result<(), ConnectError> {
     if tls.start_tls {
-        let request = build::extended_request(START_TLS_MESSAGE_ID, oid::START_TLS, None);
-        let answered = connection.exchange(&request, START_TLS_MESSAGE_ID, limit).await;
+        let request = build::extended_request(OWN_MESSAGE_ID, oid::START_TLS, None);
+        let answered = connection.exchange(&request, limit).await;
         let (answer, peek) = answered.map_err(|error| match error {
             ExchangeError::Timeout(limit) => ConnectError::Tls(TlsFault::Silent(limit)),
             other => other.into(),

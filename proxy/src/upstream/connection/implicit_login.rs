@@ -8,11 +8,9 @@ use std::time::Duration;
 use rand::RngExt;
 use thiserror::Error;
 
-use super::{ExchangeError, UpstreamConnection};
+use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection};
 use crate::codec::bind::Bind;
 use crate::codec::{build, code, extended, oid, result};
-
-const MESSAGE_ID: u32 = 1;
 
 /// The remedy for [`OwnIdentityError::Stays`] and [`OwnIdentityError::AnyPassword`].
 const REMEDY: &str = "remove tls.certificateFile of this upstream, or end the login at the directory (389 DS: set \
@@ -53,40 +51,80 @@ pub const UNPROVEN: &str = "the directory does not answer \"Who am I?\", so a cl
                             with the rights of the proxy's own certificate or socket";
 pub const UNPROVEN_REMEDY: &str = "let the client log in, or write insecureAllowAnonymous: true at the upstream";
 
+/// What a new connection is opened for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstUse {
+    /// Requests that must run as anonymous.
+    Anonymous,
+    /// A simple bind. Whether it succeeds or not, the connection is made anonymous before it serves a client without a login.
+    Bind,
+    /// A health check, whose answers no client gets.
+    Check,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shed {
+    Done,
+    Skipped,
+}
+
 /// Ends the login that came with a new connection. The first connection to an address proves that this worked, and so does
-/// each further one until the directory has told whom it sees.
+/// each further anonymous one until the directory has told whom it sees.
+///
+/// After that proof, the other connections keep the login and stay [`super::bound_as::BoundAs::Somebody`]. A directory may
+/// count every bind against a quota: Google's allows four a second.
 ///
 /// # Errors
 /// Clients may not use the target.
-pub async fn shed(connection: &mut UpstreamConnection, limit: Duration) -> Result<(), OwnIdentityError> {
+pub async fn shed(
+    connection: &mut UpstreamConnection,
+    first_use: FirstUse,
+    limit: Duration,
+) -> Result<Shed, OwnIdentityError> {
     let target = connection.target.clone();
     if !target.has_own_identity {
-        return Ok(());
+        return Ok(Shed::Skipped);
+    }
+    let proved = target.own_identity.at(connection.address.socket);
+    let is_due = match (first_use, proved) {
+        (FirstUse::Anonymous, _) | (_, None) => true,
+        // A directory that was only too busy for the question must not stay closed to clients without a login.
+        (FirstUse::Check, Some(true)) => who_am_i(connection, limit).await?.is_some(),
+        (FirstUse::Check, Some(false)) | (FirstUse::Bind, Some(_)) => false,
+    };
+    if !is_due {
+        return Ok(Shed::Skipped);
     }
     // If the directory refuses anonymous binds, the connection can still serve binds.
     connection.become_anonymous(limit).await?;
-    let proved = target.own_identity.at(connection.address.socket);
     let hides_login = proved != Some(false) && !shows_no_login(connection, limit).await?;
     if proved.is_none() {
         prove_password_check(connection, limit).await?;
     }
     target.own_identity.note(connection.address.socket, hides_login);
-    Ok(())
+    Ok(Shed::Done)
 }
 
 /// Returns true if the directory says that the connection is anonymous, and false if it says nothing.
 async fn shows_no_login(connection: &mut UpstreamConnection, limit: Duration) -> Result<bool, OwnIdentityError> {
-    let request = build::extended_request(MESSAGE_ID, oid::WHO_AM_I, None);
-    let (answer, peek) = connection.exchange(&request, MESSAGE_ID, limit).await?;
-    if let Some(name) = extended::response_value(&answer, &peek).filter(|name| !name.is_empty()) {
-        return Err(OwnIdentityError::Stays { name: String::from_utf8_lossy(name).into_owned() });
+    match who_am_i(connection, limit).await? {
+        Some(name) if !name.is_empty() => Err(OwnIdentityError::Stays { name }),
+        told => Ok(told.is_some()),
     }
-    Ok(result::code_of(&answer, &peek) == Some(code::SUCCESS))
+}
+
+/// Returns the account, an empty name for anonymous, or `None` if the directory does not say.
+async fn who_am_i(connection: &mut UpstreamConnection, limit: Duration) -> Result<Option<String>, ExchangeError> {
+    let request = build::extended_request(OWN_MESSAGE_ID, oid::WHO_AM_I, None);
+    let (answer, peek) = connection.exchange(&request, limit).await?;
+    let name = extended::response_value(&answer, &peek).unwrap_or_default();
+    let has_told = !name.is_empty() || result::code_of(&answer, &peek) == Some(code::SUCCESS);
+    Ok(has_told.then(|| String::from_utf8_lossy(name).into_owned()))
 }
 
 async fn prove_password_check(connection: &mut UpstreamConnection, limit: Duration) -> Result<(), OwnIdentityError> {
     let (name, password): (u64, u64) = rand::rng().random();
-    let bind = Bind::simple(MESSAGE_ID, &format!("cn=bindproxy-{name:016x}"), &password.to_be_bytes());
+    let bind = Bind::simple(OWN_MESSAGE_ID, &format!("cn=bindproxy-{name:016x}"), &password.to_be_bytes());
     let (answer, peek) = connection.bind(&bind, limit).await?;
     if result::code_of(&answer, &peek) == Some(code::SUCCESS) {
         return Err(OwnIdentityError::AnyPassword);

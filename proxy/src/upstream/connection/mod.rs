@@ -3,9 +3,11 @@
 pub(crate) mod bound_as;
 pub(crate) mod connect;
 pub(crate) mod implicit_login;
-mod probe;
+mod message_ids;
+pub(super) mod probe;
 pub(crate) mod race;
 
+use std::borrow::Cow;
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
 use self::bound_as::{BoundAs, ReaderId};
+use self::message_ids::MessageIds;
 use super::server::Target;
 use super::server::addresses::Address;
 use super::server::permits::Permit;
@@ -25,15 +28,15 @@ use super::server::session_slots::SessionSlot;
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{build, code, extended, oid, op, result};
+use crate::codec::{build, code, edit, extended, oid, op, result};
 use crate::metrics::labels::PoolState;
 use crate::net::stream::Transport;
 
 /// Size limit of an answer that is read whole (to a bind or an extended operation). Search entries are streamed and
 /// have no limit here.
 pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
-/// The message ID of the proxy's own requests; nothing else is outstanding when they are sent.
-const OWN_MESSAGE_ID: u32 = 1;
+/// The message ID with which the proxy builds its own requests. The connection sends each under a new one.
+const OWN_MESSAGE_ID: u32 = message_ids::FIRST_OWN_ID;
 /// The room for a read is zeroed before and wiped after it, and most answers are short.
 const MIN_READ_BYTES: usize = 1024;
 const MAX_READ_BYTES: usize = 4096;
@@ -48,6 +51,13 @@ pub enum ServerState {
     Unchecked,
     /// A sort, a view, a transaction, an unfinished paged search, or something that the proxy does not know.
     Lasting,
+}
+
+/// Says whether the password policy control is added to a bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PolicyControl {
+    AsSent,
+    Added,
 }
 
 /// Why an exchange with a directory ended without an answer. The connection cannot be used afterwards.
@@ -75,6 +85,7 @@ pub struct UpstreamConnection {
     /// The right to keep the connection for longer than a bind takes.
     pub(super) slot: Option<SessionSlot>,
     bound_as: BoundAs,
+    pub(super) message_ids: MessageIds,
     /// The value of [`super::server::TargetState::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(super) server_state: ServerState,
@@ -110,6 +121,7 @@ impl UpstreamConnection {
             probe_with_next_search: None,
             slot: None,
             bound_as,
+            message_ids: MessageIds::default(),
             server_state: ServerState::None,
             clock,
             last_answer: clock.now(),
@@ -230,13 +242,17 @@ impl UpstreamConnection {
 
     /// Reads the rootDSE without any attribute, and returns the result code if it is readable.
     pub(super) async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
-        self.search(&probe::root_search(), OWN_MESSAGE_ID, limit, |_| {}).await
+        let code = self.search(&probe::root_search(OWN_MESSAGE_ID), limit, |_| {}).await?;
+        if code != Some(code::SUCCESS) {
+            self.check_after_refusal(limit).await;
+        }
+        Ok(code)
     }
 
     /// Returns whether the identity of the connection can find this entry. No attribute is read.
     pub(super) async fn shows_entry(&mut self, dn: &str, limit: Duration) -> Result<bool, ExchangeError> {
         let (request, mut is_found) = (build::base_search(OWN_MESSAGE_ID, dn, &["1.1"], 0), false);
-        self.search(&request, OWN_MESSAGE_ID, limit, |_| is_found = true).await?;
+        self.search(&request, limit, |_| is_found = true).await?;
         Ok(is_found)
     }
 
@@ -248,24 +264,28 @@ impl UpstreamConnection {
     pub(super) async fn search(
         &mut self,
         request: &[u8],
-        message_id: u32,
         limit: Duration,
         mut on_entry: impl FnMut(&[u8]),
     ) -> Result<Option<u32>, ExchangeError> {
         if let Some(probe_limit) = self.probe_with_next_search.take() {
             // Boxed, because this rare step would enlarge the state of every search.
-            let answered = Box::pin(self.search_with_probe(request, message_id, probe_limit, limit, on_entry)).await;
+            let answered = Box::pin(self.search_with_probe(request, probe_limit, limit, on_entry)).await;
             return answered.inspect_err(|_| self.taint());
         }
         let answering = async {
-            let (mut message, mut peek) = self.exchange(request, message_id, limit).await?;
+            let (mut message, mut peek) = self.exchange(request, limit).await?;
             while op::is_intermediate(peek.op) {
                 if peek.op == op::SEARCH_RESULT_ENTRY {
                     on_entry(&message);
                 }
-                (message, peek) = self.exchange(&[], message_id, limit).await?;
+                (message, peek) = self.answer_to(Cow::Borrowed(&[]), peek.message_id, limit).await?;
             }
-            Ok(result::code_of(&message, &peek))
+            let code = result::code_of(&message, &peek);
+            // A check looks for itself, in case the server has only restarted between two probes.
+            if code != Some(code::SUCCESS) && self.permit.is_some() && self.address.after_refusal.closes() {
+                self.taint();
+            }
+            Ok(code)
         };
         let answered = tokio::time::timeout(limit, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)));
         answered.inspect_err(|_| self.taint())
@@ -299,15 +319,20 @@ impl UpstreamConnection {
         }
     }
 
-    /// Sends `request`, which must not be a bind, and waits for the answer to `message_id`.
+    /// Sends `request`, which must not be a bind, under a new message ID, and waits for its first answer.
     ///
     /// Messages with other IDs are late answers to abandoned operations and are dropped.
     ///
     /// # Errors
     /// The directory may have carried out the request all the same.
-    pub async fn exchange(
+    pub async fn exchange(&mut self, request: &[u8], limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        let message_id = self.message_ids.next_own();
+        self.answer_to(renumbered(request, message_id), message_id, limit).await
+    }
+
+    async fn answer_to(
         &mut self,
-        request: &[u8],
+        request: Cow<'_, [u8]>,
         message_id: u32,
         limit: Duration,
     ) -> Result<(Vec<u8>, Peek), ExchangeError> {
@@ -318,18 +343,34 @@ impl UpstreamConnection {
         Ok(answer)
     }
 
-    /// Sends a bind and waits for its answer. Nothing else can make a connection anonymous.
+    /// Like [`Self::bind_with`], without a control of the proxy's.
+    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.bind_with(bind, PolicyControl::AsSent, limit).await
+    }
+
+    /// Sends a bind and returns its answer, which has the bind's message ID whichever the directory has seen. Nothing else
+    /// can make a connection anonymous.
     ///
     /// # Errors
     /// The directory may have counted the bind. The connection is never lent again.
-    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+    pub async fn bind_with(
+        &mut self,
+        bind: &Bind,
+        policy: PolicyControl,
+        limit: Duration,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
         let before = std::mem::replace(&mut self.bound_as, BoundAs::Unknown);
+        let message_id = self.message_ids.for_bind(bind.message_id());
         // A client may reuse the ID of an abandoned search, and late results of that search do not answer the bind.
         // Samba answers a bind with an unknown critical control by an ExtendedResponse.
-        let answers = |answer: &Peek| {
-            answer.message_id == bind.message_id() && matches!(answer.op, op::BIND_RESPONSE | op::EXTENDED_RESPONSE)
+        let answers = move |answer: &Peek| {
+            answer.message_id == message_id && matches!(answer.op, op::BIND_RESPONSE | op::EXTENDED_RESPONSE)
         };
-        let ((message, answer), strays) = self.exchange_for(bind.octets(), limit, answers).await?;
+        let request = octets_of(bind, message_id, policy);
+        let ((mut message, mut answer), strays) = self.exchange_for(request, limit, answers).await?;
+        if message_id != bind.message_id() {
+            message_ids::restore(&mut message, &mut answer, bind.message_id());
+        }
         if !strays {
             let code = (answer.op == op::BIND_RESPONSE).then(|| result::code_of(&message, &answer)).flatten();
             self.bound_as = before.after(bind, code);
@@ -361,15 +402,23 @@ impl UpstreamConnection {
     /// Returns the answer, and whether unrelated messages came before it.
     async fn exchange_for(
         &mut self,
-        request: &[u8],
+        request: Cow<'_, [u8]>,
         limit: Duration,
         answers: impl Fn(&Peek) -> bool,
     ) -> Result<((Vec<u8>, Peek), bool), ExchangeError> {
         let mut strays = false;
         let sent_at = (!request.is_empty() && !self.address.distance.is_near()).then(|| self.clock.now());
         let exchange = async {
-            self.transport.write_all(request).await?;
+            self.transport.write_all(&request).await?;
             self.transport.flush().await?;
+            // This saves an allocation. The read zeroes the buffer first, and so overwrites a password.
+            if let Cow::Owned(mut buffer) = request
+                && buffer.capacity() == MIN_READ_BYTES
+                && self.unread.is_empty()
+            {
+                buffer.clear();
+                self.unread = buffer;
+            }
             loop {
                 let (message, peek) = self.next_message().await?;
                 // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
@@ -393,6 +442,25 @@ impl UpstreamConnection {
         let answered = tokio::time::timeout(limit, exchange).await;
         answered.unwrap_or(Err(ExchangeError::Timeout(limit)))
     }
+}
+
+/// Returns the bind as it is sent. It is copied at most once.
+fn octets_of(bind: &Bind, message_id: u32, policy: PolicyControl) -> Cow<'_, [u8]> {
+    let octets = bind.octets();
+    if policy == PolicyControl::Added
+        && let Ok(Some(peek)) = frame::peek_tolerant(octets, octets.len())
+        && let Ok(extended) = edit::add_password_policy_request(octets, &Peek { message_id, ..peek })
+    {
+        return Cow::Owned(extended);
+    }
+    if message_id == bind.message_id() { Cow::Borrowed(octets) } else { renumbered(octets, message_id) }
+}
+
+/// Returns the request in a buffer that can take the answer afterwards.
+fn renumbered(request: &[u8], message_id: u32) -> Cow<'static, [u8]> {
+    let mut buffer = Vec::with_capacity(MIN_READ_BYTES);
+    message_ids::put_renumbered(&mut buffer, request, message_id);
+    Cow::Owned(buffer)
 }
 
 impl Drop for UpstreamConnection {

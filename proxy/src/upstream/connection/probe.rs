@@ -1,18 +1,40 @@
-//! Finds out whether a connection still leads to the directory, by a read of the rootDSE. Any result proves that.
+//! Finds out whether a connection still leads to the directory, by a read of the rootDSE. Any result proves that, but
+//! after a refusal the server may close the connection.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
-use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection};
+use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, message_ids};
 use crate::codec::frame::Peek;
 use crate::codec::{build, op, result};
+use crate::upstream::server::after_refusal::Habit;
 use crate::upstream::server::distance::SafeRest;
 
+pub(in crate::upstream) const LONGEST_PROBE: Duration = Duration::from_secs(1);
+
 impl UpstreamConnection {
+    /// Afterwards, the connection may be used only if it [is in step](Self::is_in_step).
     pub(in crate::upstream) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
         let rest = self.idle_for(self.clock.now());
         let probed = self.read_root(limit).await.map(drop);
         self.note_probe(rest, probed.is_ok());
         probed
+    }
+
+    /// Keeps the connection from being lent after a refused search, unless the server is known to leave it open. Another
+    /// probe finds that out: a look at the socket would not, because the server's close may still be on its way.
+    pub(in crate::upstream) async fn check_after_refusal(&mut self, limit: Duration) {
+        if !self.is_in_step() || self.address.after_refusal.keeps_open() {
+            return;
+        }
+        // Boxed, because this rare step would enlarge the state of every login.
+        match Box::pin(self.search(&root_search(OWN_MESSAGE_ID), limit.min(LONGEST_PROBE), |_| {})).await {
+            Ok(_) => self.address.after_refusal.note(Habit::KeepsOpen),
+            Err(ExchangeError::Lost(_) | ExchangeError::Disconnected) => {
+                self.address.after_refusal.note(Habit::Closes);
+            }
+            Err(ExchangeError::Timeout(_) | ExchangeError::Garbage(_)) => {}
+        }
     }
 
     /// Sends a probe and a search in one write, so that both take one round trip.
@@ -22,15 +44,16 @@ impl UpstreamConnection {
     pub(super) async fn search_with_probe(
         &mut self,
         request: &[u8],
-        message_id: u32,
         probe_limit: Duration,
         limit: Duration,
         mut on_entry: impl FnMut(&[u8]),
     ) -> Result<Option<u32>, ExchangeError> {
         let (rest, deadline) = (self.idle_for(self.clock.now()), self.clock.now().after(limit));
-        let is_answer = |peek: &Peek| [OWN_MESSAGE_ID, message_id].contains(&peek.message_id);
-        let both = [&root_search(), request].concat();
-        let first = self.exchange_for(&both, probe_limit, is_answer).await;
+        let (probe_id, message_id) = (self.message_ids.next_own(), self.message_ids.next_own());
+        let is_answer = |peek: &Peek| [probe_id, message_id].contains(&peek.message_id);
+        let mut both = root_search(probe_id);
+        message_ids::put_renumbered(&mut both, request, message_id);
+        let first = self.exchange_for(Cow::Owned(both), probe_limit, is_answer).await;
         self.note_probe(rest, first.is_ok());
         let (mut next, left) = (first?, self.clock.now().until(deadline));
         let answering = async {
@@ -49,7 +72,7 @@ impl UpstreamConnection {
                 if is_probed && let Some(code) = searched {
                     return Ok(code);
                 }
-                next = self.exchange_for(&[], limit, is_answer).await?;
+                next = self.exchange_for(Cow::Borrowed(&[]), limit, is_answer).await?;
             }
         };
         tokio::time::timeout(left, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)))
@@ -66,6 +89,6 @@ impl UpstreamConnection {
 }
 
 /// Returns a search for the rootDSE without any attribute.
-pub(super) fn root_search() -> Vec<u8> {
-    build::base_search(OWN_MESSAGE_ID, "", &["1.1"], 0)
+pub(super) fn root_search(message_id: u32) -> Vec<u8> {
+    build::base_search(message_id, "", &["1.1"], 0)
 }

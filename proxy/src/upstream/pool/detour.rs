@@ -78,7 +78,8 @@ impl Pool {
         }
         let (slot, permit) = (self.slot_soon(target, need.slot_kind()).await?, target.state.permits.try_take()?);
         let (targets, limit) = (self.targets(), patience.left(self.now()));
-        let opened = check::connect_to_one_of(addresses, &self.dialer, target, &targets, false, limit, limit).await;
+        let opened =
+            check::connect_to_one_of(addresses, &self.dialer, target, &targets, need.order(), limit, limit).await;
         let mut connection = opened.ok()?.admitted(permit);
         (connection.slot, connection.is_dedicated) = (Some(slot), matches!(need, Need::Dedicated(_)));
         Some(connection)

@@ -7,7 +7,7 @@ use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
-use crate::upstream::connection::{ExchangeError, UpstreamConnection};
+use crate::upstream::connection::{ExchangeError, PolicyControl, UpstreamConnection};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::session_slots::SlotKind;
@@ -65,8 +65,13 @@ impl ExclusiveConnection {
     ///
     /// # Errors
     /// The directory may have counted the bind. The connection cannot be used any more.
-    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
-        self.connection.bind(bind, limit).await
+    pub async fn bind(
+        &mut self,
+        bind: &Bind,
+        policy: PolicyControl,
+        limit: Duration,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.connection.bind_with(bind, policy, limit).await
     }
 
     #[must_use]

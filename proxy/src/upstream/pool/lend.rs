@@ -9,14 +9,13 @@ use tokio::sync::SemaphorePermit;
 use super::exclusive::ExclusiveConnection;
 use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
 use crate::upstream::check::diagnosis::diagnose;
-use crate::upstream::check::{self, CheckError};
+use crate::upstream::check::{self, CheckError, Order};
 use crate::upstream::connection::connect::ConnectError;
+use crate::upstream::connection::probe::LONGEST_PROBE;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Grant, Permit};
 use crate::upstream::server::session_slots::SessionSlot;
-
-pub(super) const LONGEST_PROBE: Duration = Duration::from_secs(1);
 
 /// How long a request waits for a server.
 #[derive(Clone, Copy, Debug)]
@@ -72,7 +71,10 @@ impl Pool {
                 None => self.wait(target, queue_timeout.min(left())).await?,
             };
             match granted {
-                Granted::Permit(permit) => break self.open(target, permit, silent.is_some(), patience).await?,
+                Granted::Permit(permit) => {
+                    let order = Order { has_doubt: silent.is_some(), ..need.order() };
+                    break self.open(target, permit, order, patience).await?;
+                }
                 // Closing it makes room for a new one.
                 Granted::Connection(_) if is_dedicated || need == Need::Unused => {}
                 Granted::Connection(mut connection) => {
@@ -96,6 +98,14 @@ impl Pool {
     pub async fn is_alive(&self, own: &mut ExclusiveConnection) -> bool {
         let limit = self.targets().policy.connect_timeout_seconds.duration();
         self.answers(&mut own.connection, limit, &mut None).await
+    }
+
+    /// Returns whether a request with this message ID may be forwarded next. If the last client has ended with the same ID,
+    /// a probe goes between the two, because only a bind can be given another.
+    pub async fn is_ready_for(&self, own: &mut ExclusiveConnection, message_id: u32) -> bool {
+        let (connection, limit) = (&mut own.connection, self.targets().policy.connect_timeout_seconds.duration());
+        !connection.message_ids.was_just_used(message_id)
+            || (Box::pin(connection.read_root(limit)).await.is_ok() && connection.is_in_step())
     }
 
     /// Returns whether the connection has answered lately, or does now: a bind that is lost on it cannot be sent again.
@@ -130,13 +140,12 @@ impl Pool {
         &self,
         target: &Arc<Target>,
         permit: Permit,
-        has_doubt: bool,
+        order: Order,
         patience: Patience,
     ) -> Result<UpstreamConnection, Failure> {
         let _turn = self.turn_to_connect(target, patience).await?;
         let (targets, limit) = (self.targets(), patience.left(self.now()));
-        let connecting =
-            check::connect_for_client(&self.dialer, target, &targets, has_doubt, patience.head_start, limit);
+        let connecting = check::connect_for_client(&self.dialer, target, &targets, order, patience.head_start, limit);
         match connecting.await {
             Ok(connection) => Ok(connection.admitted(permit)),
             Err(error) => {

@@ -22,8 +22,10 @@ use tokio::sync::Notify;
 
 use self::exclusive::ExclusiveConnection;
 use self::lend::Patience;
+use super::check::Order;
 use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
+use super::connection::implicit_login::FirstUse;
 use super::health::address::Observation;
 use super::health::advice::Advice;
 use super::health::view::is_server_fault;
@@ -68,6 +70,14 @@ impl Need {
             Self::SimpleBind(name) | Self::Read(name) | Self::Dedicated(name) => name,
             Self::OpaqueBind | Self::Anonymous | Self::Unused => None,
         }
+    }
+
+    fn order(self) -> Order {
+        let first_use = match self {
+            Self::SimpleBind(_) | Self::Read(_) | Self::Dedicated(_) => FirstUse::Bind,
+            Self::OpaqueBind | Self::Anonymous | Self::Unused => FirstUse::Anonymous,
+        };
+        Order { first_use, has_doubt: false }
     }
 
     fn is_met_by(self, connection: &UpstreamConnection) -> bool {

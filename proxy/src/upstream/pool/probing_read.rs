@@ -12,7 +12,7 @@ use bindproxy_core::time::ProcessTick;
 
 use super::Pool;
 use super::exclusive::ExclusiveConnection;
-use super::lend::LONGEST_PROBE;
+use crate::upstream::connection::probe::LONGEST_PROBE;
 use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::Target;
@@ -35,6 +35,7 @@ impl Pool {
             && self.targets.borrow().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
             && connection.has_rested_too_long(self.now())
             && !connection.has_seen_loss()
+            && !connection.address.after_refusal.closes()
     }
 
     /// Reads what the directory knows about an account. Afterwards the connection belongs to the proxy's reading account:

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::Pool;
 use super::exclusive::ExclusiveConnection;
 use super::lend::Patience;
+use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::reader::Reader;
 use crate::upstream::server::Target;
@@ -92,7 +92,12 @@ impl Pool {
         let mut connection = match idle {
             Some(mut idle) => self.answers(&mut idle, limit, &mut None).await.then_some(idle)?,
             None => self
-                .open(target, target.state.permits.try_take()?, false, Patience::of(limit, self.now()))
+                .open(
+                    target,
+                    target.state.permits.try_take()?,
+                    Need::Read(None).order(),
+                    Patience::of(limit, self.now()),
+                )
                 .await
                 .ok()?,
         };

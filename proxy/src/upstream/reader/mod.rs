@@ -274,7 +274,7 @@ impl Reader {
                 entries.extend(Entry::parse(entry));
             }
         };
-        let code = connection.search(&request, MESSAGE_ID, self.left(deadline), keep).await?;
+        let code = connection.search(&request, self.left(deadline), keep).await?;
         Ok(Answer { code: code.unwrap_or(code::PROTOCOL_ERROR), entries })
     }
 

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::{Mutex, MutexGuard};
 
+use super::after_refusal::AfterRefusal;
 use super::distance::{Distance, SafeRest};
 use crate::codec::bind::{Bind, Method};
 use crate::upstream::health::address::AddressHealth;
@@ -30,6 +31,7 @@ pub struct Address {
     last_heard: AtomicU64,
     /// When a connection last broke under a request. Whatever broke it may have taken the idle ones too.
     last_loss: AtomicU64,
+    pub after_refusal: AfterRefusal,
     pub distance: Distance,
     pub safe_rest: Mutex<SafeRest>,
     /// For the next check.
@@ -70,6 +72,7 @@ impl Address {
             connections: AtomicU32::new(0),
             last_heard: AtomicU64::new(0),
             last_loss: AtomicU64::new(0),
+            after_refusal: AfterRefusal::default(),
             distance: Distance::default(),
             safe_rest: Mutex::default(),
             suspicion: Mutex::default(),
@@ -131,6 +134,7 @@ impl Address {
     }
 
     pub fn note_loss(&self, now: ProcessTick) {
+        self.after_refusal.forget();
         self.last_loss.store(now.0, Ordering::Relaxed);
         *self.safe_rest.lock() = SafeRest::default();
     }

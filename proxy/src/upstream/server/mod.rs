@@ -1,6 +1,7 @@
 //! One directory server as all workers see it: its address, its TLS settings and its state.
 
 pub(crate) mod addresses;
+pub(crate) mod after_refusal;
 pub(crate) mod answer_fault;
 pub(crate) mod answer_watch;
 pub(crate) mod candidates;

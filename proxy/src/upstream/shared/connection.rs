@@ -93,6 +93,7 @@ struct Open {
 impl SharedConnection {
     pub fn new(bound: Serial, mut connection: UpstreamConnection, max_in_flight: usize) -> Rc<Self> {
         connection.count_as(PoolState::Shared);
+        let multiplexer = Multiplexer::after(connection.message_ids.next_own());
         Rc::new(Self {
             bound,
             target: connection.target.clone(),
@@ -106,7 +107,7 @@ impl SharedConnection {
             open: RefCell::new(Some(Box::new(Open {
                 connection,
                 outbox: Outbox::default(),
-                multiplexer: Multiplexer::default(),
+                multiplexer,
                 max_in_flight,
                 requests: Vec::new(),
                 gathered: (0, 0),
@@ -255,7 +256,8 @@ impl SharedConnection {
             open.requests.shrink_to_fit();
             // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
             let idle = now.since(*open.idle_since.get_or_insert(now)) + Duration::from_secs(2);
-            if idle >= self.target.state.keep_idle(max_idle, now) && open.multiplexer.outstanding() == 0 {
+            let is_due = idle >= self.target.state.keep_idle(max_idle, now) && open.multiplexer.outstanding() == 0;
+            if is_due && !self.address.after_refusal.closes() {
                 open.multiplexer.ping(&mut open.requests);
             }
             open.wake();
@@ -271,6 +273,11 @@ impl SharedConnection {
         open.wake();
         open.multiplexer.clients().chain(&open.turns).for_each(|queue| queue.lose());
         open.connection.count_as(PoolState::Busy);
+        open.connection.message_ids.note_own(open.multiplexer.last_id());
+        if self.address.after_refusal.closes() {
+            // The last search may have been refused, and the results on a shared connection are not looked at.
+            open.connection.server_state = ServerState::Lasting;
+        }
         is_clean.then_some(open.connection)
     }
 

@@ -1,0 +1,36 @@
+//! Remembers what a server does with a connection after it has refused a search on it. Pure.
+//!
+//! GLAuth answers the search and then closes the connection, so a bind that is sent next is lost.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Habit {
+    KeepsOpen = 1,
+    Closes = 2,
+}
+
+/// A [`Habit`], or 0 while none was seen.
+#[derive(Debug, Default)]
+pub struct AfterRefusal(AtomicU8);
+
+impl AfterRefusal {
+    pub fn note(&self, habit: Habit) {
+        self.0.store(habit as u8, Ordering::Relaxed);
+    }
+
+    #[must_use]
+    pub fn keeps_open(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == Habit::KeepsOpen as u8
+    }
+
+    #[must_use]
+    pub fn closes(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == Habit::Closes as u8
+    }
+
+    /// Has the next refusal show the habit again. The server may have been replaced.
+    pub fn forget(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
+}
