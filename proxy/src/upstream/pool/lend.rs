@@ -36,6 +36,7 @@ impl Patience {
     }
 }
 
+#[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
 enum Granted {
     Permit(Permit),
     Connection(UpstreamConnection),
