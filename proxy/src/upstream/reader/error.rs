@@ -23,7 +23,10 @@ pub enum ReadError {
     MustChange,
     #[error("{cause}; {advice}")]
     NoRights { cause: Unreadable, advice: String },
-    #[error("only OpenLDAP, 389 Directory Server, FreeIPA and Active Directory tell the state of accounts")]
+    #[error(
+        "only OpenLDAP, 389 Directory Server, FreeIPA and Active Directory tell the state of accounts; at any other, \
+         remove directory and softLockout"
+    )]
     UnknownDirectory,
     #[error("this is AD LDS, whose accounts cannot be read; remove directory and softLockout, and write lockoutPolicy")]
     Lightweight,
