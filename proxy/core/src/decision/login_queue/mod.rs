@@ -136,7 +136,7 @@ impl<W: SlotWaiter> LoginQueue<W> {
         self.succeeded_at.filter(|at| now.since(*at) <= SUCCESS_VOUCHES_FOR)?;
         // The usual speed decides, not the time that has really passed. A directory may pause just because it writes the new
         // password, and that is the worst moment for a burst.
-        self.times.median().filter(|usual| usual.saturating_mul(last.rounds) > MAX_PLANNED_WAIT)?;
+        self.times.usual().filter(|usual| usual.saturating_mul(last.rounds) > MAX_PLANNED_WAIT)?;
         self.waiting.retain(|waiting| !waiting.waiter.has_given_up());
         // A password that is not good waits here after a change, until the logins with the former one have ended.
         if self.waiting.iter().any(|waiting| !waiting.slots.is_for_good_password) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::time::ProcessTick;
 
-/// Enough that the few logins which meet a pause of the directory do not move the median.
+/// Enough that the logins which meet a pause of the directory do not change the usual time.
 const SAMPLES: usize = 15;
 /// An account is busy after so many seconds in a row, each with [`BUSY_LOGINS_PER_SECOND`]. A person who opens a page
 /// causes a burst of logins too, but not one in every second.
@@ -32,10 +32,14 @@ impl LoginTimes {
         self.noted = self.noted.wrapping_add(1);
     }
 
-    pub(super) fn median(&self) -> Option<Duration> {
+    /// Returns the time within which the fastest fifth was answered.
+    ///
+    /// On a busy machine, half of the logins may wait for the processor although the directory is near. By the median, fifty
+    /// clients would then be sent in bursts, and a change of their password would lock the account.
+    pub(super) fn usual(&self) -> Option<Duration> {
         let (mut times, count) = (self.milliseconds, self.noted.min(SAMPLES));
         times[..count].sort_unstable();
-        Some(Duration::from_millis(times[count.checked_sub(1)? / 2].into()))
+        Some(Duration::from_millis(times[count.checked_sub(1)? / 5].into()))
     }
 }
 
@@ -84,21 +88,21 @@ fn second_of(tick: ProcessTick) -> u64 {
 mod tests {
     use super::*;
 
-    fn median_of(times: impl IntoIterator<Item = u64>) -> Option<u128> {
+    fn usual_of(times: impl IntoIterator<Item = u64>) -> Option<u128> {
         let mut noted = LoginTimes::default();
         times.into_iter().for_each(|time| noted.note(Duration::from_millis(time)));
-        noted.median().map(|median| median.as_millis())
+        noted.usual().map(|usual| usual.as_millis())
     }
 
     #[test]
-    fn the_usual_time_is_the_median_of_the_last_logins() {
-        assert_eq!(median_of([]), None);
-        assert_eq!(median_of([40]), Some(40));
-        assert_eq!(median_of([900, 3]), Some(3));
-        assert_eq!(median_of([7, 900, 3, 8, 5]), Some(7));
-        assert_eq!(median_of([3; 40].into_iter().chain([900; 7])), Some(3));
-        assert_eq!(median_of([3; 40].into_iter().chain([900; 8])), Some(900));
-        assert_eq!(median_of([100_000]), Some(u16::MAX.into()));
+    fn the_usual_time_is_that_of_the_fastest_fifth_of_the_last_logins() {
+        assert_eq!(usual_of([]), None);
+        assert_eq!(usual_of([40]), Some(40));
+        assert_eq!(usual_of([7, 900, 3, 8, 5]), Some(3));
+        assert_eq!(usual_of([7, 900, 3, 8, 5, 9]), Some(5));
+        assert_eq!(usual_of([3; 40].into_iter().chain([900; 12])), Some(3));
+        assert_eq!(usual_of([3; 40].into_iter().chain([900; 13])), Some(900));
+        assert_eq!(usual_of([100_000]), Some(u16::MAX.into()));
     }
 
     /// Each number is the logins of one second, beginning with second 100.
