@@ -22,6 +22,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("d4ffb41", include_str!("fields/d4ffb41.txt")),
     ("d04a818", include_str!("fields/d04a818.txt")),
     ("64a285f", include_str!("fields/64a285f.txt")),
+    ("66ea475", include_str!("fields/66ea475.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -52,6 +53,7 @@ impl Release {
         let name = match name {
             "0.1.0" => "d04a818",
             "0.2.0" => "64a285f",
+            "0.3.0" => "66ea475",
             other => other,
         };
         let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);
