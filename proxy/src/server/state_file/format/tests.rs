@@ -152,6 +152,7 @@ fn the_files_of_all_releases_keep_the_passwords_of_names_in_each_script() {
         (true, of!("d4ffb41", 1_798_319_770_200)),
         (true, of!("d04a818", 1_798_545_800_161)),
         (true, of!("64a285f", 1_798_605_520_194)),
+        (true, of!("66ea475", 1_798_665_830_121)),
     ] {
         assert_eq!(cache.export(0, 1_000, now).facts.len(), facts.len());
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
