@@ -165,6 +165,15 @@ impl Targets {
         self.policy.connect_timeout_seconds.duration().max(self.policy.request_timeout_seconds.duration())
     }
 
+    /// Returns for how long a request waits for the silent servers of the best priority, before it also tries a standby.
+    ///
+    /// sssd waits 6 s at each proxy, and then stays offline for a minute. So this is 4 s by default, and does not grow with
+    /// `requestTimeoutSeconds`.
+    #[must_use]
+    pub fn standby_delay(&self) -> Duration {
+        (self.policy.connect_timeout_seconds.duration() + Duration::from_secs(1)).min(self.connection_wait() * 4 / 5)
+    }
+
     /// Returns the hash that decides to which upstream the binds of `name` go, or `None` if the name does not matter.
     #[must_use]
     pub fn affinity_of(&self, name: &[u8]) -> Option<NameHash> {

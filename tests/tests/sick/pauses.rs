@@ -66,7 +66,8 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
     let (Some(primary), Some(standby)) = (Server::slapd(), slapd(read_only)) else { return };
     let mut servers = [primary, Server::Slapd(standby)];
     let Some(site) = Site::new(&mut servers, true) else { return };
-    let policy = format!("{LONG_WAIT}, healthCheck: {{intervalSeconds: 300}}");
+    // The standby's turn comes a second after `connectTimeoutSeconds`, which a busy machine must not reach.
+    let policy = format!("{LONG_WAIT}, connectTimeoutSeconds: 30, healthCheck: {{intervalSeconds: 300}}");
     let (configuration, _names) = configure(&site);
     let proxy = configuration.section("upstreamPolicy", &policy).start();
     wait::until_true("the first checks", PATIENCE, || {
@@ -84,6 +85,19 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
         assert_eq!((results, writer.join().unwrap(), write_once()), (vec![0; 3], 0, 0));
     });
     assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 0, "logins at the standby");
+}
+
+/// A fraction of this wait would be longer than the test's patience.
+#[test]
+fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
+    let (Some(primary), Some(standby)) = (Server::slapd(), Server::slapd()) else { return };
+    let mut servers = [primary, standby];
+    let Some(site) = Site::new(&mut servers, true) else { return };
+    let policy = "requestTimeoutSeconds: 300, healthCheck: {enabled: false}";
+    let proxy = site.by_upstreams().section("upstreamPolicy", policy).start();
+    site.servers[0].process().freeze();
+    assert_eq!(logins(&proxy.endpoint(), 1, Duration::ZERO, || {}), [0]);
+    assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 1);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! only good server pauses for 8 s, as a virtual machine does for a snapshot. A direct client just waits and gets in.
 //! If the proxy gave the attempt up at the end of the head start, its client would get 52.
 //!
-//! A standby waits much longer for a silent server with a better priority. It is often read-only, and a writer that
+//! A standby waits longer for a silent server with a better priority. It is often read-only, and a writer that
 //! lands there because the primary has stalled for two seconds has its writes refused.
 
 use std::future::poll_fn;
@@ -110,8 +110,8 @@ impl Pool {
         if !running.iter().any(is_preferred) || targets.takes_new_clients(next) || !targets.is_standby(next) {
             return None;
         }
-        // The standbys get the last fifth of the time: 2 s by default.
-        let wait = timeouts.left(self.now()).saturating_sub(targets.connection_wait() / 5);
+        let time_for_standbys = targets.connection_wait().saturating_sub(targets.standby_delay());
+        let wait = timeouts.left(self.now()).saturating_sub(time_for_standbys);
         (!wait.is_zero()).then_some(wait)
     }
 

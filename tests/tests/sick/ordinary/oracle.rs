@@ -12,8 +12,8 @@ use crate::server::Server;
 const DIRECT_LIMIT: Duration = Duration::from_secs(8);
 /// If another server is healthy, the proxy gives up on a silent one after this time.
 const LONG_SILENCE: Duration = Duration::from_secs(10);
-/// A standby gets a client of a silent primary after 8 s. Half a second is for clients that came just before the pause.
-pub(super) const STANDBY_WAIT: Duration = Duration::from_millis(7_500);
+/// A standby gets a client of a silent primary after 4 s. Half a second is for clients that came just before the pause.
+pub(super) const STANDBY_WAIT: Duration = Duration::from_millis(3_500);
 /// A refused writer that never pauses is disconnected after 5 s, at the next of the sweeps that come every second.
 const BUSY_WRITER_WAIT: Duration = Duration::from_secs(8);
 
