@@ -15,8 +15,8 @@ pub enum End {
     Client,
     /// The client has closed its connection to a port with TLS without a word, as a probe does.
     ClosedBeforeHello,
-    /// The same with a reset, as the probes of load balancers do.
-    ResetBeforeHello,
+    /// The client has reset its connection before or during the TLS handshake, as the probes of load balancers do.
+    ResetInHandshake,
     /// A connection from outside `trustedCIDRs` has ended without a byte, as a probe does.
     LeftUntrusted,
     /// The process stops, and has logged that.
@@ -143,7 +143,8 @@ impl End {
     /// Classifies an error before the first request over TLS.
     ///
     /// With GnuTLS, libldap checks the certificate only when the handshake is complete. If it refuses it, it hangs up
-    /// without an alert or a `close_notify`, after StartTLS with an unbind in clear text.
+    /// without an alert or a `close_notify`, after StartTLS with an unbind in clear text. haproxy's `check-ssl` ends with a
+    /// reset instead, and finds nothing wrong.
     #[must_use]
     pub fn of_first_read_over_tls(error: &io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
@@ -151,6 +152,7 @@ impl End {
                 Self::Explained(Closing::TlsRejected, error.to_string())
             }
             Some(_) => Self::of_read(error),
+            None if error.kind() == io::ErrorKind::ConnectionReset => Self::Client,
             None => Closing::LeftAfterCertificate.into(),
         }
     }
@@ -163,7 +165,7 @@ impl End {
     pub fn notice(&self, has_unanswered_request: bool) -> Option<Vec<u8>> {
         let unanswered = |text| has_unanswered_request.then_some((code::UNAVAILABLE, text));
         let (code, text) = match self {
-            Self::Client | Self::ClosedBeforeHello | Self::ResetBeforeHello | Self::LeftUntrusted | Self::Panic => None,
+            Self::Client | Self::ClosedBeforeHello | Self::ResetInHandshake | Self::LeftUntrusted | Self::Panic => None,
             Self::Drain => unanswered("the proxy is shutting down; connect again"),
             Self::Closed(closing) | Self::Explained(closing, _) => {
                 CLOSINGS[*closing as usize].1.or(unanswered("the request cannot be finished; connect again"))
@@ -185,7 +187,7 @@ impl End {
             Self::ClosedBeforeHello if RETRIES.note(client) => (Closing::TlsNotBegun as usize, None),
             Self::Client
             | Self::ClosedBeforeHello
-            | Self::ResetBeforeHello
+            | Self::ResetInHandshake
             | Self::LeftUntrusted
             | Self::Drain
             | Self::Panic => return,
@@ -204,7 +206,7 @@ impl End {
     fn count(&self, metrics: &ListenerMetrics) {
         metrics.closed(match self {
             Self::Client => CloseReason::Client,
-            Self::ClosedBeforeHello | Self::ResetBeforeHello => CloseReason::TlsError,
+            Self::ClosedBeforeHello | Self::ResetInHandshake => CloseReason::TlsError,
             Self::LeftUntrusted => CloseReason::UntrustedProxyHeader,
             Self::Drain => CloseReason::Drain,
             Self::Panic => CloseReason::Panic,

@@ -54,6 +54,7 @@ fn end_of(error: &HandshakeError, tls: ListenerTls) -> End {
         HandshakeError::Failed(cause) => (cause, true),
     };
     let closing = match cause.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        None if has_sent_hello && cause.kind() == io::ErrorKind::ConnectionReset => return End::ResetInHandshake,
         // When libldap gives up on TLS, it sends no alert. It hangs up, after StartTLS with an unbind in clear text.
         None | Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) if has_sent_hello => {
             Closing::TlsRejected
@@ -62,7 +63,7 @@ fn end_of(error: &HandshakeError, tls: ListenerTls) -> End {
             return Closing::TlsNotBegun.into();
         }
         None if cause.kind() == io::ErrorKind::UnexpectedEof => return End::ClosedBeforeHello,
-        None => return End::ResetBeforeHello,
+        None => return End::ResetInHandshake,
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => Closing::NoTls,
         Some(Error::PeerIncompatible(_)) => Closing::OldTls,
         Some(Error::InvalidCertificate(_) | Error::NoCertificatesPresented) => Closing::ClientCertificate,

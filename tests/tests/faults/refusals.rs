@@ -201,11 +201,18 @@ def finish():
         closed(1.0);
         assert!(!proxy.log().contains("disconnected"), "{}", proxy.log());
 
+        let reset = "tcp.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, bytes([1, 0, 0, 0, 0, 0, 0, 0])); tcp.close()";
+        for steps in ["step()", "finish()", "finish(); tcp.recv(65536)"] {
+            hang_up(&format!("{steps}; {reset}"));
+        }
+        closed(4.0);
+        assert!(!proxy.log().contains("disconnected"), "a reset is a probe: {}", proxy.log());
+
         (0..2).for_each(|_| hang_up("step()"));
-        closed(3.0);
+        closed(6.0);
         assert!(line(&proxy, "because the client ended it").contains("127.0.0.1"));
         (0..2).for_each(|_| hang_up("finish(); tcp.shutdown(socket.SHUT_WR)\nwhile tcp.recv(65536): pass"));
-        closed(5.0);
+        closed(8.0);
         assert!(line(&proxy, "hung up right after the TLS handshake").contains("127.0.0.1"));
     }
 }
