@@ -38,6 +38,7 @@ pub mod proxy;
 pub mod reading;
 pub mod releases;
 pub mod samba;
+pub mod saslauthd;
 pub mod simulation;
 pub mod slapd;
 pub mod spray;

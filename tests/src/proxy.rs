@@ -341,6 +341,12 @@ impl Proxy {
         self.process = Some(self.configuration.launch(self));
     }
 
+    /// Kills the proxy, and starts it again at the same ports.
+    pub fn crash_and_restart(&mut self) {
+        self.process.as_mut().expect("the suite needs a proxy").kill();
+        self.process = Some(self.configuration.launch(self));
+    }
+
     /// Sends `GET path` to the admin port. Returns status and body, or `None` if the proxy does not answer.
     pub fn get(&self, path: &str) -> Option<(u16, String)> {
         scrape::get(self.admin, path)

@@ -32,6 +32,9 @@ groups:
     expr: increase(bindproxy_binds_total{decision="source_stopped"}[1h]) > 0
   - alert: BindproxyAuditEventsLost       # `bindproxy status` says why
     expr: increase(bindproxy_audit_events_total{result="dropped"}[10m]) > 0
+  - alert: BindproxyStateFileNotWritten   # a restart would lose what was learned: `bindproxy status` says why
+    expr: bindproxy_state_file_write_failing == 1
+    for: 5m
   - alert: BindproxyConfigRefused         # a changed configuration was rejected
     expr: bindproxy_config_last_reload_successful == 0
   - alert: BindproxyCertificateEnds

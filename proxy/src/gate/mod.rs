@@ -106,6 +106,11 @@ impl Gate {
     }
 
     #[must_use]
+    pub fn metrics(&self) -> &Metrics {
+        &self.metrics
+    }
+
+    #[must_use]
     pub fn sprays(&self) -> &SprayWatch {
         &self.sprays
     }

@@ -120,6 +120,7 @@ pub struct Metrics {
     audited: Vec<IntCounter>,
     unexpected: IntCounter,
     config_info: IntGaugeVec,
+    state_file_failing: IntGauge,
     config_last_success: IntGauge,
     config_last_reload_successful: IntGauge,
     reloads: Vec<IntCounter>,
@@ -201,6 +202,7 @@ impl Metrics {
             audited: each(&table::AUDIT_EVENTS, AuditResult::LABELS),
             unexpected: counter(&table::UPSTREAM_UNEXPECTED),
             config_info: registrar.gauges(&table::CONFIG_INFO),
+            state_file_failing: gauge(&table::STATE_FILE_FAILING),
             config_last_success: gauge(&table::CONFIG_LAST_SUCCESS),
             config_last_reload_successful: gauge(&table::CONFIG_LAST_RELOAD_SUCCESSFUL),
             reloads: each(&table::CONFIG_RELOADS, Reload::LABELS),
@@ -394,6 +396,10 @@ impl Metrics {
     /// Sets the gauge that is 1 while the proxy enforces, and knows that this does not keep every account open.
     pub fn lockout_at_risk(&self, at_risk: bool) {
         self.lockout_at_risk.set(i64::from(at_risk));
+    }
+
+    pub fn state_file_failing(&self, is_failing: bool) {
+        self.state_file_failing.set(i64::from(is_failing));
     }
 
     /// Records the active configuration, and the time at which it was loaded in seconds since 1970.

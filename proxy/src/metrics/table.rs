@@ -240,6 +240,9 @@ families! {
     AUDIT_EVENTS = Kind::Counter, "bindproxy_audit_events_total", [closed("result", AuditResult::LABELS)],
         "Events for the security team (`audit`), with those of the access log. Dropped ones found the output failing or too slow.";
 
+    STATE_FILE_FAILING = Kind::Gauge, "bindproxy_state_file_write_failing", [],
+        "1 while `cache.stateFile` cannot be written, so that a restart would lose what was learned since the last write.";
+
     CONFIG_INFO = Kind::Gauge, "bindproxy_config_info", [open("hash", "hash of the effective configuration")],
         "Always 1. The label is the hash of the active configuration.";
     CONFIG_RELOADS = Kind::Counter, "bindproxy_config_reloads_total", [closed("result", Reload::LABELS)],

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::ports;
 use bindproxy_tests::prometheus::{Prometheus, hasty};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::promtool;
@@ -47,6 +50,35 @@ scrape_configs:
         let firing = format!(r#"ALERTS{{alertname="{alert}",alertstate="firing"}}"#);
         wait::until_true(alert, PATIENCE, || instances(&firing) == [instance.to_string()].into());
     }
+}
+
+#[test]
+fn a_state_file_that_cannot_be_written_is_reported_until_it_can() {
+    let Some(slapd) = Slapd::shared() else { return };
+    let files = Scratch::new("state");
+    let (key, state) = (files.write("key", new_hash_key()), files.join("failures"));
+    let cache = format!("keyFile: {}, stateFile: {}", key.display(), state.display());
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", &cache).start();
+    assert_eq!(proxy.metric("bindproxy_state_file_write_failing", &[]), 0.0);
+    let scratch = Scratch::new("prometheus");
+    scratch.write("alerts.yaml", hasty(ALERTS));
+    let configuration = format!(
+        "global: {{scrape_interval: 1s, evaluation_interval: 1s}}
+rule_files: [alerts.yaml]
+scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}']}}]}}]",
+        proxy.admin_address()
+    );
+    let Some(prometheus) = Prometheus::configured(&configuration, scratch) else { return };
+    let fires =
+        || !prometheus.query(r#"ALERTS{alertname="BindproxyStateFileNotWritten",alertstate="firing"}"#).is_empty();
+
+    // This fails every write as a full disk does.
+    let obstacle = files.join("failures.new");
+    wait::until_true("a moment without a write", PATIENCE, || std::fs::create_dir(&obstacle).is_ok());
+    assert_eq!(login(&proxy.endpoint(), &slapd.add_user("full-disk", "right"), "stale"), 49);
+    wait::until_true("the alert", PATIENCE, fires);
+    std::fs::remove_dir(&obstacle).unwrap();
+    wait::until_true("the end of the alert", PATIENCE, || !fires());
 }
 
 /// The guides of the release 64a285f told people to append these, and a script of theirs may still do so.

@@ -1,38 +1,12 @@
 //! A password change passes the proxy, but takes effect later. The owner tries the new password in between.
 
-use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
-use bindproxy_tests::{ber, crowd, request};
+use bindproxy_tests::{crowd, request};
 
-/// An administrator's open transaction (RFC 5805).
-struct Transaction {
-    admin: Connection,
-    identifier: Vec<u8>,
-}
-
-impl Transaction {
-    fn start(front: &Endpoint) -> Self {
-        let mut admin = crowd::log_in(front, ADMIN, ADMIN_PASSWORD);
-        let started = admin.ask(&request::extended("1.3.6.1.1.21.1", None));
-        assert_eq!(started.code(), 0, "{started:?}");
-        Self { identifier: started.extended_value().unwrap_or_default().to_vec(), admin }
-    }
-
-    fn write(&mut self, operation: &[u8]) {
-        let control = request::control("1.3.6.1.1.21.2", true, Some(&self.identifier));
-        let answer = self.admin.ask_with(operation, &[control]);
-        assert_eq!(answer.code(), 0, "{answer:?}");
-    }
-
-    fn end(&mut self, commit: bool) {
-        let value = ber::sequence(&[&ber::boolean(commit), &ber::octets(&self.identifier)]);
-        let answer = self.admin.ask(&request::extended("1.3.6.1.1.21.3", Some(&value)));
-        assert_eq!(answer.code(), 0, "{answer:?}");
-    }
-}
+use crate::transaction::Transaction;
 
 #[test]
 fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
@@ -40,7 +14,7 @@ fn a_password_that_a_transaction_sets_works_from_the_commit_on() {
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("committed", "former"));
     assert_eq!(login(&front, &dn, "stale"), 49);
-    let mut transaction = Transaction::start(&front);
+    let mut transaction = Transaction::start(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD));
     transaction.write(&request::replace_password(&dn, "new"));
     assert_eq!(["new", "stale"].map(|password| login(&front, &dn, password)), [49; 2]);
     transaction.end(true);
@@ -54,7 +28,7 @@ fn an_aborted_transaction_forgets_nothing() {
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let (front, dn) = (proxy.endpoint(), slapd.add_user("aborted", "former"));
     assert_eq!(login(&front, &dn, "new"), 49);
-    let mut transaction = Transaction::start(&front);
+    let mut transaction = Transaction::start(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD));
     transaction.write(&request::replace_password(&dn, "new"));
     transaction.end(false);
     assert_eq!(login(&front, &dn, "new"), 49);

@@ -50,6 +50,7 @@ mod spraying;
 mod stale_password;
 mod state_file;
 mod stopped_source_reports;
+mod transaction;
 mod transparent;
 mod versions;
 

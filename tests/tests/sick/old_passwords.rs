@@ -6,6 +6,7 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use bindproxy_tests::cluster::Cluster;
+use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::releases::{self, Release};
@@ -71,7 +72,9 @@ impl Site {
             shared = with_reader(shared, &files);
         }
         let members = if programs.len() == 1 {
-            vec![shared.section("cache", cache).start()]
+            let (key, state) = (files.write("key", new_hash_key()), files.join("state"));
+            let cache = format!("{cache}, keyFile: {}, stateFile: {}", key.display(), state.display());
+            vec![shared.section("cache", &cache).start()]
         } else {
             cluster(&shared, programs, cache, &files)
         };
@@ -107,6 +110,17 @@ impl Site {
         }
     }
 
+    /// Restarts one member after the other. A single proxy has a state file, and members have none.
+    fn restart(&mut self) {
+        let peers = self.members.len() - 1;
+        for number in 0..=peers {
+            self.members[number].restart();
+            for member in self.members.iter().filter(|_| peers > 0) {
+                member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], peers as f64);
+            }
+        }
+    }
+
     /// Returns the most failures that one person has caused at all servers together.
     fn most_failures(&self) -> usize {
         let failures = |dn: &String| self.servers.iter().map(|server| server.failures(dn)).sum();
@@ -117,11 +131,12 @@ impl Site {
 fn cluster(shared: &Configuration, programs: &[PathBuf], cache: &str, files: &Scratch) -> Vec<Proxy> {
     let size = programs.len();
     let cluster = Cluster::new(files.path(), "corp", size);
-    let start = |number: usize| {
-        let seeds: Vec<_> = (0..number.max(1)).map(|earlier| cluster.address(earlier)).collect();
-        shared.clone().program(&programs[number]).member(&cluster.member(number).with_seeds(&seeds), cache).start()
-    };
-    let members: Vec<Proxy> = (0..size).map(start).collect();
+    let start =
+        |number: usize| shared.clone().program(&programs[number]).member(&cluster.member(number), cache).start();
+    let members: Vec<Proxy> = thread::scope(|scope| {
+        let starting: Vec<_> = (0..size).map(|number| scope.spawn(move || start(number))).collect();
+        starting.into_iter().map(|member| member.join().unwrap()).collect()
+    });
     for member in &members {
         member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], (size - 1) as f64);
     }
@@ -168,6 +183,71 @@ fn the_records_of_accounts_do_not_prolong_an_outage() {
     site.refused_rounds(3, Duration::from_millis(1_100));
     site.set_passwords(RIGHT);
     wait::until_true("all logins", PATIENCE, || site.round(0).iter().all(|code| *code == 0));
+}
+
+#[test]
+fn a_restart_after_the_repair_does_not_keep_the_victims_of_an_outage_out() {
+    let kill: fn(&mut Site) = |site| {
+        // The state file is written a second after a change.
+        sleep(Duration::from_secs(3));
+        site.members[0].crash_and_restart();
+    };
+    thread::scope(|scope| {
+        for (members, has_reader, restart) in
+            [(1, false, Site::restart as _), (1, true, kill), (2, false, Site::restart as _)]
+        {
+            scope.spawn(move || {
+                let Some(mut site) = Site::start(1, members, 30, BRISK_TRIES, has_reader) else { return };
+                site.set_passwords(BACKEND_DOWN);
+                site.refused_rounds(2, Duration::from_millis(1_100));
+                site.set_passwords(RIGHT);
+                restart(&mut site);
+                wait::until_true("all logins", PATIENCE, || site.round(0).iter().all(|code| *code == 0));
+            });
+        }
+    });
+}
+
+#[test]
+fn restarts_give_the_phones_of_a_mass_reset_no_more_than_three_failures() {
+    thread::scope(|scope| {
+        for (members, restarts) in [(1, 4), (3, 2)] {
+            scope.spawn(move || {
+                let Some(mut site) = Site::start(1, members, 6, BRISK_TRIES, false) else { return };
+                site.set_passwords("new");
+                for _ in 0..restarts {
+                    site.refused_rounds(3, Duration::from_millis(600));
+                    site.restart();
+                }
+                site.refused_rounds(3, Duration::from_millis(600));
+                assert_eq!(site.most_failures(), 3, "{members} members");
+            });
+        }
+    });
+}
+
+#[test]
+#[ignore = "takes ten minutes"]
+fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts() {
+    thread::scope(|scope| {
+        for (members, restarts) in [(1, 4), (3, 2)] {
+            for phones in [3, 6, 200] {
+                scope.spawn(move || {
+                    let Some(mut site) = Site::start(1, members, phones, "firstTTLSeconds: 10", false) else { return };
+                    site.set_passwords("new");
+                    // The first restart comes while most phones still have their extra try.
+                    site.refused_rounds(4, Duration::from_secs(5));
+                    for _ in 0..restarts {
+                        site.restart();
+                        site.refused_rounds(116 / restarts, Duration::from_secs(5));
+                    }
+                    let most = site.most_failures();
+                    println!("{phones} phones, {members} members, {restarts} restarts: at most {most} failures");
+                    assert!(most <= 3);
+                });
+            }
+        }
+    });
 }
 
 #[test]

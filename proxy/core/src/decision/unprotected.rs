@@ -19,7 +19,8 @@ pub enum UnprotectedAttempt {
     /// This failure may lock the account. Either the password is good but could have been changed unnoticed, or the
     /// entry lists failures that look too old to count, and nothing has confirmed the directory's clock.
     LastAttempt,
-    /// So many passwords were held back for an exempt account that the directory must decide about the next ones.
+    /// Nobody is stopped for the account, and so many passwords were held back, or are waiting, that the directory must
+    /// decide about the next ones.
     TooManyGuesses,
 }
 

@@ -53,20 +53,21 @@ impl<W> BindCache<W> {
         names.filter_map(|name| self.add_event(record_key, EventKind::Named(name), now)).collect()
     }
 
-    /// Returns the time of the last flush of a name, or of a change of its password through a member.
+    /// Returns the time of the last flush of a name, or of a write to its entry through a member.
     #[must_use]
     pub(crate) fn flushed_at(&self, name: &NameKey) -> Option<Tick> {
         self.shard(name).names.replicated_facts(name)?.flushed_at()
     }
 
-    /// Returns the last flush of this account or name. `flush --all` is left out, or it would give every account that
-    /// is under attack one more attempt beyond its budget, and its guesser a new allowance.
+    /// Returns the last flush of this account or name, or write to it through a member. The failures before it make no
+    /// password wrong, also those that reach this member later. They go on counting.
     #[must_use]
-    pub fn record_flushed_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
-        match record_key {
-            RecordKey::Account(_) => record.failures_forgotten_at(),
+    pub fn record_purged_at(&self, record_key: RecordKey, record: &Record) -> Option<Tick> {
+        let of_names = match record_key {
+            RecordKey::Account(_) => record.names().filter_map(|name| self.flushed_at(&name)).max(),
             RecordKey::Name(name) => self.flushed_at(&name),
-        }
+        };
+        of_names.max(record.failures_forgotten_at())
     }
 
     /// Like [`Self::flushed_at`], but also counts a purge that stands in for facts which a merge had no room for.

@@ -14,13 +14,14 @@ use super::cache::BindCache;
 use super::effect::StoreEffect;
 use super::fact::{Fact, FailureFact};
 use super::key::{Credential, Digest, NameKey};
-use super::record::{EventKind, FailedAttempt, Validity};
+use super::record::{FailedAttempt, Validity};
 use super::suspicion::{Recovery, Suspicion};
+use super::trust::{OUTAGE_NAMES, OUTAGE_WINDOW};
 use super::ttl::{EventTime, Ttls};
 use crate::account::decide::for_ttl;
 use crate::time::Tick;
 
-/// The facts that are copied at once when the suspected failures are withdrawn.
+/// The facts that are copied at once when the whole store is read.
 const FACTS_PER_BATCH: usize = 4096;
 
 /// The failures that were withdrawn after an outage.
@@ -44,14 +45,8 @@ impl<W> BindCache<W> {
         let Some(suspicion) = self.suspects.current(now).filter(|it| it.is_try_due(now)) else { return Vec::new() };
         let ttls = self.policy.load().ttls();
         let deserves_try = |failure: &FailureFact| {
-            // A failure that holds until the account changes was explained by a read of the account.
-            let is_explained = failure.password_version.is_some_and(|version| version != for_ttl(version));
-            let is_waiting = now < failure.expires && now.since(failure.stamp.at()) >= ttls.first_ttl;
-            let has_had_none = self.good_until(&failure.name, &failure.digest).is_some_and(|first_failure| {
-                let waits: Duration = (0..failure.level).map(|level| ttls.of_level(level)).sum();
-                failure.stamp.at().since(first_failure) >= waits
-            });
-            failure.level > 0 && is_waiting && has_had_none && !is_explained
+            let is_waiting = failure.level > 0 && now.since(failure.stamp.at()) >= ttls.first_ttl;
+            is_waiting && self.awaits_extra_try_since(failure, &ttls, now).is_some()
         };
         let suspects =
             credential.hashes().filter_map(|(name, digest)| self.good_suspect(&suspicion, &name, &digest, now));
@@ -70,26 +65,59 @@ impl<W> BindCache<W> {
             return withdrawn;
         };
         let ttls = self.policy.load().ttls();
-        let mut next = Some(0);
-        while let Some(cursor) = next {
-            let export = self.export(cursor, FACTS_PER_BATCH, now);
-            next = export.next;
-            for fact in export.facts {
-                let Fact::Failure(failure) = fact else { continue };
-                let holds = now < failure.expires || failure.password_version.is_some();
-                let good_until = self.good_until(&failure.name, &failure.digest);
-                // Another member may have been quicker, and a phone has failed again since.
-                let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
-                if holds
-                    && is_of_outage
-                    && !self.shard(&failure.name).names.is_superseded(&failure.name, &failure.digest)
-                {
-                    withdrawn.failures += 1;
-                    withdrawn.effects.extend(self.end_early(failure, now));
-                }
+        for failure in self.all_failures(now) {
+            let holds = now < failure.expires || failure.password_version.is_some();
+            let good_until = self.good_until(&failure.name, &failure.digest);
+            // Another member may have been quicker, and a phone has failed again since.
+            let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
+            if holds && is_of_outage && !self.shard(&failure.name).names.is_superseded(&failure.name, &failure.digest) {
+                withdrawn.failures += 1;
+                withdrawn.effects.extend(self.end_early(failure, now));
             }
         }
         withdrawn
+    }
+
+    /// Suspects an outage if the stored failures look like one. Call it once a process has restored its state file, or joined.
+    ///
+    /// The administrator repairs the password backend, and restarts the proxy too. The failures outlast that, but the
+    /// distrust does not, so everybody would stay refused for the TTL. Failures that have ended or have had their extra try
+    /// are no evidence: each restart after the recovery would give the phones with old passwords another attempt.
+    pub fn resume_suspicion(&self, now: Tick) {
+        let ttls = self.policy.load().ttls();
+        let with_beginning = |failure| Some((self.awaits_extra_try_since(&failure, &ttls, now)?, failure.expires));
+        let mut refused: Vec<_> = self.all_failures(now).filter_map(with_beginning).collect();
+        refused.sort_unstable_by_key(|(began, _)| *began);
+        // A name that is kept under two hashes, or was refused with LDAPv2 too, has several failures that began together.
+        refused.dedup_by_key(|(began, _)| *began);
+        for run in refused.windows(OUTAGE_NAMES) {
+            let [(first, _), .., (last, expires)] = *run else { continue };
+            if last < first.after(OUTAGE_WINDOW) {
+                self.suspects.note_failure(true, expires, &ttls, last);
+            }
+        }
+    }
+
+    /// Returns when a name's last good password began to fail, if this failure of it is live and has had no extra try.
+    fn awaits_extra_try_since(&self, failure: &FailureFact, ttls: &Ttls, now: Tick) -> Option<Tick> {
+        // A failure that holds until the account changes was explained by a read of the account.
+        let is_explained = failure.password_version.is_some_and(|version| version != for_ttl(version));
+        if is_explained || now >= failure.expires {
+            return None;
+        }
+        let first_failure = self.good_until(&failure.name, &failure.digest)?;
+        let waits: Duration = (0..failure.level).map(|level| ttls.of_level(level)).sum();
+        (failure.stamp.at().since(first_failure) >= waits).then_some(first_failure)
+    }
+
+    fn all_failures(&self, now: Tick) -> impl Iterator<Item = FailureFact> {
+        let mut next = Some(0);
+        let batches = std::iter::from_fn(move || {
+            let export = self.export(next?, FACTS_PER_BATCH, now);
+            next = export.next;
+            Some(export.facts)
+        });
+        batches.flatten().filter_map(|fact| if let Fact::Failure(failure) = fact { Some(failure) } else { None })
     }
 
     /// Notes that a password was right in an attempt that began at `sent`. Call it before its failure is removed.
@@ -139,8 +167,7 @@ impl<W> BindCache<W> {
         self.shard(name).names.good_until(name, digest)
     }
 
-    /// Ends a failure as if its TTL were over, also in the record of its account. It still counts there, because the
-    /// directory may have counted it.
+    /// Ends a failure as if its TTL were over, also in the record of its account.
     fn end_early(&self, failure: FailureFact, now: Tick) -> impl Iterator<Item = StoreEffect> + use<W> {
         let is_its_copy = |(at, failed): &(Tick, FailedAttempt)| {
             *at >= failure.stamp.at() && failed.level == failure.level && failed.validity != Validity::ThisNameOnly
@@ -148,8 +175,8 @@ impl<W> BindCache<W> {
         let in_record =
             self.record_of(&Credential::of(failure.name, failure.digest)).and_then(|(record_key, record)| {
                 let (at, failed) = record.failures().find(is_its_copy)?;
-                let ended = FailedAttempt { validity: Validity::ForTtl, until: now, ..failed };
-                self.add_event(record_key, EventKind::Failed(ended), at.next())
+                let ended = failed.ended(at, now);
+                self.add_event(record_key, ended.kind, ended.at)
             });
         self.withdraw(failure, now).into_iter().chain(in_record)
     }

@@ -4,8 +4,7 @@ use std::collections::{HashMap, VecDeque};
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::record::SourceTag;
-use crate::account::AccountId;
+use super::record::{RecordKey, SourceTag};
 
 /// What the binds in a queue wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,6 +15,8 @@ pub(crate) enum Awaited {
     /// The read that shows whether a stop still holds. If Alice's mail client opens three connections with her new
     /// password, one of them causes that read, and the other two must not be refused meanwhile.
     StopCheck,
+    /// The lock on an account for which nobody is stopped. This queue only counts its guesses, and keeps none waiting.
+    Lock,
 }
 
 impl Awaited {
@@ -24,11 +25,13 @@ impl Awaited {
             // With one, every typing error would delay the next login of its account.
             Self::Guesses => 2,
             Self::StopCheck => 1,
+            // Those beyond this go to the directory. With a few, six devices that wake up together would lock the account.
+            Self::Lock => 32,
         }
     }
 }
 
-type QueueKey = (AccountId, Awaited);
+type QueueKey = (RecordKey, Awaited);
 
 /// The queues that have a bind under way. `W` is the caller's handle for a waiting bind.
 pub(crate) struct GuessQueues<W>(Box<[Mutex<QueueShard<W>>]>);
@@ -67,8 +70,11 @@ impl<W> GuessQueues<W> {
     }
 
     #[inline]
-    pub(crate) fn lock(&self, account: AccountId, awaited: Awaited) -> LockedQueue<'_, W> {
-        LockedQueue { shard: self.0[usize::from(account.0[0]) & (self.0.len() - 1)].lock(), key: (account, awaited) }
+    pub(crate) fn lock(&self, account: RecordKey, awaited: Awaited) -> LockedQueue<'_, W> {
+        LockedQueue {
+            shard: self.0[usize::from(account.octets()[0]) & (self.0.len() - 1)].lock(),
+            key: (account, awaited),
+        }
     }
 
     /// Gives up a place. Returns the bind whose turn has come.
@@ -116,7 +122,7 @@ impl<W> LockedQueue<'_, W> {
 }
 
 impl Place {
-    pub(crate) fn is_in(&self, account: AccountId, awaited: Awaited) -> bool {
+    pub(crate) fn is_in(&self, account: RecordKey, awaited: Awaited) -> bool {
         self.key == (account, awaited)
     }
 }
@@ -161,8 +167,9 @@ impl<W: Clone> Clone for GuessQueues<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::account::AccountId;
 
-    const ALICE: AccountId = AccountId([1; 16]);
+    const ALICE: RecordKey = RecordKey::Account(AccountId([1; 16]));
 
     /// Enters a bind from each of these sources. A waiting one is known by its position.
     fn enter(queues: &GuessQueues<usize>, sources: &[u32]) -> Vec<Option<Place>> {
@@ -178,7 +185,7 @@ mod tests {
         let mut places = enter(&queues, &[7, 7, 7, 7, 7, 8, 9, 8]);
         assert!(
             queues.lock(ALICE, Awaited::Guesses).is_full()
-                && !queues.lock(AccountId([2; 16]), Awaited::Guesses).is_full()
+                && !queues.lock(RecordKey::Account(AccountId([2; 16])), Awaited::Guesses).is_full()
         );
         let mut order = vec![0];
         while let Some(next) = queues.leave(places[order[order.len() - 1]].take().unwrap()) {

@@ -109,7 +109,7 @@ impl NameFacts {
     }
 
     /// Returns the time of the last flush or password change. A purge that [`Self::join`] may have made of a displaced
-    /// fact does not count, or a third password would grant the extra attempt that only an administrator should.
+    /// fact does not count, or a third password would let a sprayed password pass, as only an administrator should.
     pub(super) fn flushed_at(&self) -> Option<Tick> {
         self.purged.tick().filter(|_| self.purged > self.others_purged.max(self.successes[1].at))
     }

@@ -297,11 +297,11 @@ impl NameTable {
         Some(MergedNameFacts { before, after })
     }
 
-    /// Treats all purges as made at `now`.
-    pub(super) fn restamp(&mut self, now: Tick) {
+    /// Moves all purges by a jump of the clock that has ended at `now`, so that each keeps its age.
+    pub(super) fn move_purges(&mut self, jump: Duration, now: Tick) {
         let raise = |past: &mut EventTime| {
-            if *past != EventTime::NEVER {
-                *past = EventTime::at(now).max(*past);
+            if let Some(tick) = past.tick() {
+                *past = EventTime::at(tick.after(jump).min(now)).max(*past);
             }
         };
         for slot in 0..self.slab.slots() {

@@ -28,6 +28,9 @@ pub struct Flushed {
 impl<W> BindCache<W> {
     /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
     /// now.
+    ///
+    /// Unlike a flush, it renews neither the budget nor the allowance of guesses. A stranger can make a write seem to
+    /// succeed, as by giving it the message ID of an abandoned search, and would then have no limit.
     pub fn password_changed(&self, name: &[u8], now: Tick) -> Vec<StoreEffect> {
         self.purge_name(name, PurgeCause::PasswordChanged, now).effects
     }
@@ -93,13 +96,24 @@ impl<W> BindCache<W> {
         let mut names: Vec<NameKey> = names.into_iter().collect();
         let mut records = self.records.write();
         for place in 0..names.len() {
-            let Some((record_key @ RecordKey::Account(_), record)) = records.of_name(names[place]) else { continue };
-            for other in record.names() {
-                names.extend((!names.contains(&other)).then_some(other));
+            // A name whose account was deleted is still linked to it, but is judged by a record of its own.
+            let own = RecordKey::Name(names[place]);
+            let linked = records.of_name(names[place]).map_or(own, |(record_key, _)| record_key);
+            let has_both = linked != own && records.get(own).is_some();
+            for record_key in [linked].into_iter().chain(has_both.then_some(own)) {
+                let record = records.get(record_key).cloned().unwrap_or_default();
+                for other in record.names() {
+                    names.extend((!names.contains(&other)).then_some(other));
+                }
+                let flush = AccountEvent { at: until, kind: EventKind::FailuresForgotten };
+                let events =
+                    if cause == PurgeCause::Flush { vec![flush] } else { record.ends_of_failures(now).collect() };
+                // Adding an event would copy the record while we still hold it.
+                drop(record);
+                for fact in events.into_iter().map(|event| AccountFact { record_key, event }) {
+                    flushed.effects.extend(records.add(&fact, now).then_some(StoreEffect::Recorded(fact)));
+                }
             }
-            let event =
-                AccountFact { record_key, event: AccountEvent { at: until, kind: EventKind::FailuresForgotten } };
-            flushed.effects.extend(records.add(&event, now).then_some(StoreEffect::Recorded(event)));
         }
         drop(records);
         for name in names {

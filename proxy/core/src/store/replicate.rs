@@ -252,12 +252,15 @@ impl<W> BindCache<W> {
         found
     }
 
-    /// Adapts the store to a jump of the cluster clock to `now`. Stored times cannot be compared with new ones any
-    /// longer, so failures are dropped, and purges count as made now. Last good passwords stay. Returns the number of
-    /// live failures that were dropped.
-    pub fn after_clock_jump(&self, now: Tick) -> usize {
+    /// Adapts the store to a `jump` of the cluster clock that has ended at `now`. Returns the number of live failures that
+    /// were dropped.
+    ///
+    /// A stored time may be right, or too early by the jump. So failures are dropped, and each purge takes the later of its
+    /// two possible times. If it stayed, a flush that was made here just after a pause of the machine would miss the failures
+    /// of that pause. If it counted as made now, last week's `flush --all` would empty the cache of every member.
+    pub fn after_clock_jump(&self, jump: Duration, now: Tick) -> usize {
         self.records.write().after_clock_jump();
-        self.shards.iter().map(|shard| shard.lock().after_clock_jump(now)).sum()
+        self.shards.iter().map(|shard| shard.lock().after_clock_jump(jump, now)).sum()
     }
 
     fn flushed_until(&self, cut: Tick) -> Option<EventTime> {

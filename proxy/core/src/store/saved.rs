@@ -122,7 +122,7 @@ impl<W> BindCache<W> {
         new
     }
 
-    /// Extends the flushes of names to their accounts, where only the saved facts know that they belong together.
+    /// Extends the purges of names to their accounts, where only the saved facts know that they belong together.
     ///
     /// The help desk flushes Alice at a new member, which has no record of her, and so purges just that name. Her failure
     /// would come back from the saved record, and under her other names.
@@ -135,8 +135,14 @@ impl<W> BindCache<W> {
                 Fact::Account(_) | Fact::Failure(_) | Fact::Name(_) | Fact::FlushedAll(_) => None,
             })
         };
+        let mut facts = Vec::new();
         let mut flushed: HashMap<RecordKey, Tick> = HashMap::new();
         for (account, name) in names() {
+            // A write purges the name too, but only a flush is in its record.
+            if let Some(at) = self.record(RecordKey::Name(name)).failures_forgotten_at() {
+                let event = AccountEvent { at, kind: EventKind::FailuresForgotten };
+                facts.push(Fact::Account(AccountFact { record_key: account, event }));
+            }
             if let Some(at) = self.flushed_at(&name)
                 && self.record(account).failures_forgotten_at() < Some(at)
             {
@@ -144,11 +150,8 @@ impl<W> BindCache<W> {
                 *latest = at.max(*latest);
             }
         }
-        let mut facts = Vec::new();
         for (record_key, name) in names() {
             let Some(&at) = flushed.get(&record_key) else { continue };
-            let event = AccountEvent { at, kind: EventKind::FailuresForgotten };
-            facts.push(Fact::Account(AccountFact { record_key, event }));
             facts.push(Fact::Name(NameFacts { purged: EventTime::at(at), ..NameFacts::nothing(name) }));
         }
         facts

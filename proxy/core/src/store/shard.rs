@@ -395,9 +395,9 @@ impl<W> Shard<W> {
         Merged { changed: true, effects, newer }
     }
 
-    /// Removes all failures, and treats every purge as made at `now`. Returns the number of live failures.
-    pub(super) fn after_clock_jump(&mut self, now: Tick) -> usize {
-        self.names.restamp(now);
+    /// Removes all failures, and moves every purge by the jump. Returns the number of live failures.
+    pub(super) fn after_clock_jump(&mut self, jump: Duration, now: Tick) -> usize {
+        self.names.move_purges(jump, now);
         self.flights.close(None, |_, _| true);
         self.flights.restamp(now);
         self.entries.clear()

@@ -14,9 +14,9 @@ use super::key::NameKey;
 use crate::time::Tick;
 
 /// This many rejected names are no coincidence.
-const OUTAGE_NAMES: usize = 3;
+pub(super) const OUTAGE_NAMES: usize = 3;
 /// Time within which the names must be rejected.
-const OUTAGE_WINDOW: Duration = Duration::from_secs(60);
+pub(super) const OUTAGE_WINDOW: Duration = Duration::from_secs(60);
 /// Number of names per upstream whose latest result is kept.
 const MAX_RECENT_RESULTS: usize = 64;
 

@@ -1,6 +1,6 @@
 //! Old passwords and an outage of the password backend look the same. A few extra tries tell them apart.
 
-use bindproxy_core::store::{Decision, LdapVersion, StoreEffect};
+use bindproxy_core::store::{Decision, LdapVersion, Role, StoreEffect};
 
 use super::world::{TTL, WRONG, World};
 
@@ -64,6 +64,17 @@ impl Site {
 
     fn refuse_all_for(&mut self, seconds: usize) {
         (0..seconds / 10).for_each(|_| _ = self.round(|_| false));
+    }
+
+    /// Replaces each member in turn by a new process that has all of its facts.
+    fn restart(&mut self) {
+        for member in &mut self.members {
+            let now = member.now;
+            let saved = member.cache.save(Role::Member, || (now, now));
+            member.cache = World::new().cache;
+            member.cache.restore(saved.into_restorable(now, now), Role::Member, now);
+            member.cache.resume_suspicion(now);
+        }
     }
 
     /// Returns the seconds from the repair until everybody gets in.
@@ -156,4 +167,60 @@ fn an_outage_does_not_inherit_the_long_pauses_of_an_earlier_suspicion() {
     }
     site.refuse_all_for(60);
     assert!((0..6).any(|_| site.round(|person| person >= 3) == 20));
+}
+
+#[test]
+fn a_restart_after_the_repair_does_not_prolong_an_outage() {
+    for members in [1, 3] {
+        for outage in [20, 60, 180] {
+            let mut site = Site::new(members, 30);
+            site.refuse_all_for(outage);
+            site.restart();
+            assert!(site.time_to_recover() <= 10, "after {outage} s at {members} members");
+        }
+    }
+}
+
+#[test]
+fn restarts_give_no_phone_more_than_three_failures() {
+    for members in [1, 3] {
+        for phones in [3, 6, 200] {
+            let mut site = Site::new(members, phones);
+            for _ in 0..30 {
+                site.refuse_all_for(20);
+                site.restart();
+            }
+            assert!(site.failures.iter().all(|failures| *failures <= 3), "{members}: {:?}", site.failures);
+        }
+    }
+}
+
+#[test]
+fn restarts_after_a_recovery_give_old_passwords_no_further_try() {
+    let mut site = Site::new(1, 30);
+    let is_accepted = |person| person >= 6;
+    site.refuse_all_for(30);
+    (0..20).for_each(|_| _ = site.round(is_accepted));
+    assert_eq!(site.round(is_accepted), 24);
+    let before = site.failures.clone();
+    for _ in 0..10 {
+        site.restart();
+        assert!(!site.members[0].cache.suspects_outage());
+        site.round(is_accepted);
+    }
+    assert_eq!(site.failures, before);
+}
+
+#[test]
+fn a_restart_suspects_no_outage_for_two_old_passwords_or_for_some_that_began_minutes_apart() {
+    for (phones, gap) in [(2, 0), (6, 40)] {
+        let mut site = Site::new(1, phones);
+        for person in 0..phones {
+            site.log_in(person, "right", false);
+            site.pass(gap);
+        }
+        site.refuse_all_for(30);
+        site.restart();
+        assert!(!site.members[0].cache.suspects_outage(), "{phones}");
+    }
 }

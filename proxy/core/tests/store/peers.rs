@@ -342,19 +342,21 @@ fn a_purge_reaches_ahead_by_what_clocks_may_differ() {
 }
 
 #[test]
-fn a_clock_jump_drops_failures_and_dates_purges_anew() {
+fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
     world.cache.password_changed(b"cn=c", world.now);
     let lease = world.lead("cn=a", "q");
+    let written_at = world.now;
     world.pass(1_000_000);
-    assert_eq!(world.cache.after_clock_jump(world.now), 1);
+    let jump = Duration::from_secs(15);
+    assert_eq!(world.cache.after_clock_jump(jump, world.now), 1);
     assert_eq!(world.cache.stats().live, 0);
     let known = world.cache.explain(NameQuery::Name(b"cn=b"), world.now).unwrap();
     assert!(known.last_good.is_some());
     let purged = world.cache.name_facts(&world.cache.name_key(b"cn=c")).unwrap().purged;
-    assert_eq!(purged, EventTime::at(world.now));
+    assert_eq!(purged, EventTime::at(written_at.after(jump)));
     let other = world.lead("cn=a", "q");
     assert!(other.is_shared(), "nobody joins an attempt from before the leap");
     let _ = (world.fault(lease), world.fault(other));

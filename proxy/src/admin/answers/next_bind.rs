@@ -85,8 +85,10 @@ impl Api {
             record: &basis.record,
             reserve: soft_lockout.map(|soft_lockout| soft_lockout.reserve),
             extra_guesses: soft_lockout.and_then(|soft_lockout| soft_lockout.guess_limit()),
-            flushed_at: gate.cache().record_flushed_at(basis.record_key, &basis.record),
-            flushed_all: gate.cache().flushed_all().tick(),
+            purged_at: gate
+                .cache()
+                .record_purged_at(basis.record_key, &basis.record)
+                .max(gate.cache().flushed_all().tick()),
             last_login,
             now: gate.time().now(),
         })

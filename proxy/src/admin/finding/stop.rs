@@ -55,7 +55,8 @@ impl Diagnosis<'_> {
              new allowance."
         ));
         steps.push(
-            "Unlocking the account in the directory does nothing about this refusal, which comes from bindproxy."
+            "Unlocking the account in the directory does nothing about this refusal, which comes from bindproxy. Flush \
+             after an unlock, and after a change of the password that has not helped within a few seconds."
                 .to_owned(),
         );
         if !stop.except_at.is_empty() {

@@ -145,8 +145,8 @@ impl Mesh {
             MetricEvent::ClockJumped => {
                 metrics.clock_jumps.inc();
                 tracing::warn!(
-                    "the cluster's time was far ahead of this member's, so its failed binds were dropped; the others \
-                     send theirs again; check the clocks of the machines"
+                    "the cluster's time was far ahead of this member's, as after a pause of its machine, or when two \
+                     clusters meet; it has dropped its failed binds, and gets back those that other members know"
                 );
             }
         }

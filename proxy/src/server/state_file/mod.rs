@@ -123,6 +123,7 @@ impl StateFile {
         let mut taken_over = self.taken_over.lock();
         let (Some(path), Some(key_file)) = (&cache.state_file, &cache.key_file) else {
             *taken_over = None;
+            self.gate.metrics().state_file_failing(false);
             return self.status.set_state_file(None);
         };
         if taken_over.as_ref().is_some_and(|taken| taken.path != *path) {
@@ -152,6 +153,7 @@ impl StateFile {
             (None, Some(_)) => tracing::info!(file = %path.display(), "cache.stateFile is written again"),
             (Some(_) | None, _) => {}
         }
+        self.gate.metrics().state_file_failing(write_error.is_some());
         let unread = taken_over.as_ref().map(|taken| taken.unread.clone()).unwrap_or_default();
         self.status.set_state_file(Some(StateFileReport { path: path.display().to_string(), unread, write_error }));
     }
@@ -204,6 +206,7 @@ impl StateFile {
         let (cache, time) = (self.gate.cache(), self.gate.time());
         let now = time.now();
         let facts = cache.restore(saved.into_restorable(now, time.host_time()), self.role, now).len();
+        cache.resume_suspicion(now);
         tracing::info!(facts, entries = cache.stats().live, "failed binds restored");
     }
 

@@ -139,11 +139,12 @@ impl World {
         ask(&AccountView {
             read: &Read { found: Found::Account(state.clone()), server, kind: Some(state.directory), lockout: None },
             record: &record,
-            flushed_at: record.failures_forgotten_at(),
             reserve: soft_lockout.as_ref().map(|it| it.reserve),
             extra_guesses: soft_lockout.and_then(|it| it.guess_limit()),
             last_login: self.failures_at(member, account, Record::Nameless).last_login,
-            flushed_all: cache.flushed_all().tick(),
+            purged_at: cache
+                .record_purged_at(RecordKey::Account(state.account), &record)
+                .max(cache.flushed_all().tick()),
             now: self.now(),
         })
     }

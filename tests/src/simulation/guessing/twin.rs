@@ -72,12 +72,11 @@ impl<Source: Ord, Password: PartialEq> Twin<Source, Password> {
         self.cleared[server].push(during);
     }
 
-    /// Notes a flush, or a change through a member.
     pub fn flushed(&mut self, during: Range<Tick>) {
         self.flushes.push(during);
     }
 
-    /// Notes a change at the directory.
+    /// Notes a change of the password, which a member sees only by a read.
     pub fn changed(&mut self, during: Range<Tick>) {
         self.changes.push(during);
     }

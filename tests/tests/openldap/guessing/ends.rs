@@ -7,6 +7,7 @@ use bindproxy_tests::guessing::{
 };
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::pasted_names::run;
 
@@ -19,7 +20,7 @@ fn the_stop_ends_when_the_lock_would_have_ended() {
 }
 
 #[test]
-fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_once() {
+fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_the_next_read() {
     let Some(site) = Site::start(&Settings::default()) else { return };
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -30,7 +31,7 @@ fn a_change_of_the_password_through_the_proxy_ends_the_stop_at_once() {
     let mut owner = front.connect_from(OWNER);
     assert_eq!(owner.bind(&dn, RIGHT), 0);
     assert_eq!(owner.ask(&request::password_modify(None, Some(RIGHT), "new")).code(), 0);
-    assert_eq!(login_from(GUESSER, &front, &dn, "new"), 0);
+    wait::until_true("the end of the stop", PATIENCE, || login_from(GUESSER, &front, &dn, "new") == 0);
 }
 
 #[test]

@@ -3,8 +3,10 @@
 //! A password is *checked* if it would have logged in, had it been the right one. So each test sends wrong passwords, and
 //! then the right one.
 
+mod crowds;
 mod detours;
 mod ends;
+mod forged_writes;
 mod limit;
 mod nobody_stopped;
 mod overtaking;

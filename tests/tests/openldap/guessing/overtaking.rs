@@ -15,7 +15,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, request};
 
 /// Opens a connection from the guesser's address for each password, and then sends all binds without waiting for an answer.
-fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec<Connection> {
+pub(super) fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec<Connection> {
     let accepted = || proxy.metric("bindproxy_connections_accepted_total", &[]);
     let before = accepted();
     let mut clients: Vec<_> = passwords.iter().map(|_| proxy.endpoint().connect_from(GUESSER)).collect();
@@ -26,7 +26,7 @@ fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec<Connection
     clients
 }
 
-fn guesses_and_the_right_password(guesses: usize) -> Vec<String> {
+pub(super) fn guesses_and_the_right_password(guesses: usize) -> Vec<String> {
     (0..guesses).map(|number| format!("guess-{number}")).chain([RIGHT.to_owned()]).collect()
 }
 

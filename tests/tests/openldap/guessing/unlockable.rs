@@ -10,7 +10,7 @@ use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 1800";
+pub(super) const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 1800";
 /// The most passwords that the proxy answers by itself: four until the directory would have locked, and half of the extra
 /// guesses.
 const HELD_BACK: usize = 24;
@@ -18,8 +18,8 @@ const HELD_BACK: usize = 24;
 const UNPROTECTED: f64 = 74.0;
 
 /// Starts a site with a policy that never locks, and returns the DN of that policy too.
-fn site_with_exemption() -> Option<(Site, String)> {
-    let site = Site::start(&Settings::default())?;
+pub(super) fn site_with_exemption(settings: &Settings) -> Option<(Site, String)> {
+    let site = Site::start(settings)?;
     let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
     let never_locks = [
         ("objectClass", "device"),
@@ -31,7 +31,7 @@ fn site_with_exemption() -> Option<(Site, String)> {
     Some((site, policy))
 }
 
-fn exempt(site: &Site, dn: &str, policy: &str) {
+pub(super) fn exempt(site: &Site, dn: &str, policy: &str) {
     site.slapd.modify(dn, &[(Change::Add, "pwdPolicySubentry", &[policy.as_bytes()])]);
 }
 
@@ -62,7 +62,7 @@ fn guesses_never_stop_the_root_dn() {
 
 #[test]
 fn guesses_never_stop_an_exempt_account() {
-    let Some((site, policy)) = site_with_exemption() else { return };
+    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, HELD_BACK, UNPROTECTED)];
     for (user, configuration, held_back, unprotected) in cases {
@@ -78,7 +78,7 @@ fn guesses_never_stop_an_exempt_account() {
 /// Its password may be checked by a backend that locks, as with `{SASL}`, and the written policy is that backend's.
 #[test]
 fn an_exempt_account_has_the_budget_of_a_written_policy() {
-    let Some((site, policy)) = site_with_exemption() else { return };
+    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));
@@ -89,7 +89,7 @@ fn an_exempt_account_has_the_budget_of_a_written_policy() {
 
 #[test]
 fn exempting_an_account_ends_its_stop() {
-    let Some((site, policy)) = site_with_exemption() else { return };
+    let Some((site, policy)) = site_with_exemption(&Settings::default()) else { return };
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let proxies = [start(&site.soft_lockout("")), start(&written)];
     let accounts = [("plain", &proxies[0]), ("written", &proxies[1])].map(|(user, proxy)| {

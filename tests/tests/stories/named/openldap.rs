@@ -1,12 +1,11 @@
 //! Cases in which a refusal or a counter of slapd does not mean what it seems to.
 
-use std::io::{Read as _, Write as _};
-use std::os::unix::net::UnixListener;
-use std::thread::{self, sleep};
+use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy_tests::free_ipa::time_after;
 use bindproxy_tests::request::Change;
+use bindproxy_tests::saslauthd;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -73,27 +72,12 @@ fn guesses_at_a_consumer_that_lags_do_not_lock() {
     assert!((1..=2).contains(&failures), "{failures} failures after {guesses} guesses");
 }
 
-/// Answers as saslauthd does: four strings, each after its length, of which the second is the password.
-fn check_passwords(listener: &UnixListener, right: &Mutex<&str>) {
-    for mut client in listener.incoming().flatten() {
-        let [_, password, _, _] = [(); 4].map(|()| {
-            let mut length = [0; 2];
-            client.read_exact(&mut length).unwrap();
-            let mut field = vec![0; u16::from_be_bytes(length).into()];
-            client.read_exact(&mut field).unwrap();
-            field
-        });
-        client.write_all(if password == right.lock().as_bytes() { b"\0\x02OK" } else { b"\0\x02NO" }).unwrap();
-    }
-}
-
 /// With `{SASL}` no attribute shows a change.
 #[test]
 fn a_password_that_is_kept_elsewhere_is_refused_no_longer_than_the_ttl() {
     static RIGHT: Mutex<&str> = Mutex::new("old");
     let files = Scratch::new("saslauthd");
-    let listener = UnixListener::bind(files.join("mux")).unwrap();
-    thread::spawn(move || check_passwords(&listener, &RIGHT));
+    saslauthd::start(&files.join("mux"), |password| password == RIGHT.lock().as_bytes());
     let Some(slapd) = openldap::start(Settings { saslauthd: Some(files.join("mux")), ..Settings::default() }) else {
         return;
     };

@@ -9,7 +9,6 @@ use bindproxy_tests::simulation::guessing::{Proof, Tally, Terms, Twin};
 
 use super::history::{Event, History, Login, ROUNDING, SEEN};
 use super::owner::assumed_policy;
-use crate::fixture::Place;
 use crate::setup::{Kind, Policy, Rights};
 use crate::tap::Span;
 
@@ -67,10 +66,10 @@ pub(super) fn may_be_stopped(history: &History, login: &Login) -> bool {
     let change_clears = matches!(history.kind, Kind::OpenLdap | Kind::DirectoryServer389) && history.shows_state();
     for &(event, span) in &history.events {
         match event {
-            Event::Flush | Event::Change(Place::Proxy) => twin.flushed(known(span, history.hearing())),
-            Event::Change(Place::Elsewhere) if history.shows_state() => twin.changed(known(span, SEEN)),
+            Event::Flush => twin.flushed(known(span, history.hearing())),
+            Event::Change(_) if history.shows_state() => twin.changed(known(span, SEEN)),
             Event::Unlock if sees_counter && history.had_locked(span.began) => cleared.push(known(span, 0.0)),
-            Event::Change(Place::Elsewhere) | Event::Unlock | Event::Restart | Event::Rename => {}
+            Event::Change(_) | Event::Unlock | Event::Restart | Event::Rename => {}
         }
         if matches!(event, Event::Change(_)) && change_clears {
             cleared.push(known(span, SEEN));

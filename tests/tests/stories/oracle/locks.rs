@@ -3,7 +3,6 @@
 
 use super::Said;
 use super::history::{Event, Failure, History};
-use crate::fixture::Place;
 use crate::setup::Rights;
 
 /// Judges a lock that came about through the proxies.
@@ -19,9 +18,9 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     if was_good && setup.rights == Rights::NoChange && said.last_attempt && !said.safe {
         return Ok(());
     }
-    // If the counter is hidden, the proxies have only their own count of failures. A flush, a password change through
-    // the proxy, or a restart that loses their state resets it while the directory may go on counting.
-    let overruled = history.last(|event| matches!(event, Event::Flush | Event::Change(Place::Proxy)));
+    // If the counter is hidden, the proxies have only their own count of failures. A flush, or a restart that loses
+    // their state, resets it while the directory may go on counting.
+    let overruled = history.last(|event| event == Event::Flush);
     let before = before_the_lock(history).map_or(0.0, |failure| failure.span.began);
     let lost_count = setup.rights == Rights::NoCounter && (history.forgot() > 0.0 || overruled > before);
     if setup.reserve.is_some() && history.knows_policy() && !lost_count {

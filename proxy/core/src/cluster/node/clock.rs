@@ -32,10 +32,9 @@ impl Node {
             self.restoring.follow_clock(step.now, theirs);
         }
         if jumps {
-            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Facts
-            // that void failures stay and count as made now. Failures are dropped, which costs additional attempts but never
-            // refuses a right password.
-            if step.cache.after_clock_jump(theirs) > 0 {
+            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown.
+            // Dropping the failures costs additional attempts, but never refuses a right password.
+            if step.cache.after_clock_jump(step.now.until(theirs), theirs) > 0 {
                 step.count(MetricEvent::ClockJumped);
             }
             self.sync_with_all_members();

@@ -121,6 +121,7 @@ impl Node {
         self.standing = MemberPhase::Joined;
         self.announce_standing(step);
         self.restore(step);
+        step.cache.resume_suspicion(step.now);
         step.effects.push(NodeEffect::MembersChanged);
         // The snapshot may lack facts that a member learned while it had no connection to this node.
         self.sync_with_all_members();

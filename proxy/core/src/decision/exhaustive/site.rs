@@ -203,10 +203,9 @@ impl ModelSite {
         let account = AccountView {
             read: &read,
             record: &cache.record(record_key),
-            flushed_at: cache.record(record_key).failures_forgotten_at(),
             reserve: self.protection.soft_lockout.as_ref().map(|it| it.reserve),
             extra_guesses: self.protection.guess_limit(),
-            flushed_all: None,
+            purged_at: None,
             last_login: cache.explain(NameQuery::Keys(&*NAME_KEYS), self.now).and_then(|it| it.last_good),
             now: self.now,
         };

@@ -248,11 +248,11 @@ impl<D: Driver> FlowContext<'_, D> {
         if self.refuses_name(record_key, &read) {
             return self.refuse(self.refusal(read.kind), RefusalReason::NoAccount);
         }
-        let guard = self.guard(record_key, &record, &read);
+        let guard = self.guard(&record, &read);
         let is_stale = class == PasswordClass::Stale && !matches!(guard, Guard::NoLockout);
         let spent = if let Guard::SoftLockout(budget) = &guard { Some(budget.count.spent()) } else { None };
         if rule(class, &evidence, self.flow.source.tag(), &guard) == Ruling::Send {
-            let limit = self.limit(record_key, &record, state);
+            let limit = self.limit(&record, state);
             let has_given_up = limit.is_some_and(|limit| limit.leaves_it_to_directory());
             let too_many = has_given_up.then_some(UnprotectedAttempt::TooManyGuesses);
             let unprotected = UnprotectedAttempt::of_read(&read).or(too_many);

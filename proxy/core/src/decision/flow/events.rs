@@ -203,7 +203,8 @@ impl<D: Driver> FlowContext<'_, D> {
         // A success is dated one tick after it was sent, which may be later than `now`. The failure must sort after it,
         // or it would count as cleared by that login.
         let at = self.now.max(record.last_success().map_or(Tick(0), Tick::next));
-        let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(target, state, at));
+        let purged_at = self.cache.record_purged_at(target.record_key, record);
+        let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(target, state, purged_at, at));
         // This may be the first read that shows a change. Record that now, so that the next password waits for the
         // logins that are still in flight with the former one.
         let has_logins = is_former || record.last_success().is_some();
@@ -250,10 +251,15 @@ fn validity(
 /// Alice's good password has failed, although her entry shows the same version as when it succeeded. Without this
 /// event, a new password that she has tried too early would stay wrong for a day. If another password has succeeded
 /// since, the change is dated at that success, so that the other password stays good.
-fn unseen_change(target: &TargetRecord, state: &AccountState, failed_at: Tick) -> Option<(EventKind, Tick)> {
+fn unseen_change(
+    target: &TargetRecord,
+    state: &AccountState,
+    purged_at: Option<Tick>,
+    failed_at: Tick,
+) -> Option<(EventKind, Tick)> {
     let (record, version) = (&target.record, state.password_version);
     let good = record.good_password(target.password).filter(|good| good.version == Some(version))?;
-    if state.directory.spares_former_password() || record.failures_forgotten_at() >= Some(good.at) {
+    if state.directory.spares_former_password() || purged_at >= Some(good.at) {
         return None;
     }
     let followed_at = record.last_success().filter(|at| *at > good.at);

@@ -44,38 +44,26 @@ impl<D: Driver> FlowContext<'_, D> {
             state,
             version: state.map(|state| state.password_version),
             threshold: read.policy().map(|policy| policy.max_failures),
-            forgotten_at: self.cache.record_flushed_at(record_key, record).max(cache.flushed_all().tick()),
+            forgotten_at: cache.record_purged_at(record_key, record).max(cache.flushed_all().tick()),
             name,
             now,
         }
     }
 
-    pub(super) fn guard<'r>(&self, record_key: RecordKey, record: &'r Record, read: &'r Read) -> Guard<'r> {
+    pub(super) fn guard<'r>(&self, record: &'r Record, read: &'r Read) -> Guard<'r> {
         let Some(policy) = read.policy() else { return Guard::NoLockout };
-        let (count, forgotten_at) =
-            (self.count(policy, record, read), self.cache.record_flushed_at(record_key, record));
-        let limit = self.limit(record_key, record, read.state());
+        let (count, flushed_at) = (self.count(policy, record, read), record.failures_forgotten_at());
+        let limit = self.limit(record, read.state());
         match self.flow.protection.enforced_soft_lockout() {
-            Some(it) => Guard::of_soft_lockout(Budget { count, reserve: it.reserve, forgotten_at, limit }),
-            None => Guard::Retries(Budget { count, reserve: RETRY_RESERVE, forgotten_at, limit }),
+            Some(it) => Guard::of_soft_lockout(Budget { count, reserve: it.reserve, flushed_at, limit }),
+            None => Guard::Retries(Budget { count, reserve: RETRY_RESERVE, flushed_at, limit }),
         }
     }
 
     /// Returns `None` if guessing is not limited.
-    pub(super) fn limit<'r>(
-        &self,
-        record_key: RecordKey,
-        record: &'r Record,
-        state: Option<&'r AccountState>,
-    ) -> Option<GuessLimit<'r>> {
+    pub(super) fn limit<'r>(&self, record: &'r Record, state: Option<&'r AccountState>) -> Option<GuessLimit<'r>> {
         let extra = self.flow.protection.guess_limit()?;
-        Some(GuessLimit {
-            record,
-            extra,
-            state,
-            flushed_at: self.cache.record_flushed_at(record_key, record),
-            now: self.now,
-        })
+        Some(GuessLimit { record, extra, state, flushed_at: record.failures_forgotten_at(), now: self.now })
     }
 
     /// Returns true if a password is known to have been right for the name, or in this record of its account.

@@ -23,20 +23,14 @@ impl<D: Driver> FlowContext<'_, D> {
         // A guess that gets an error is not forwarded, so it leaves the counter at 0. If that passed for a reset, each
         // such guess would wipe out those before it, and a guesser who only gets errors would have no limit.
         let was_emptied = failures.map(|failures| failures.spent() == 0 && bind == BindAfterRead::IsJudged);
-        let event = self.limit(record_key, &record, read.state()).and_then(|it| it.event_of_read(was_emptied));
+        let event = self.limit(&record, read.state()).and_then(|it| it.event_of_read(was_emptied));
         drop(record);
         self.add_events(record_key, event);
     }
 
     /// Returns the events that count this password, unless it is no guess or has been counted.
-    pub(super) fn events_of_guess(
-        &self,
-        record_key: RecordKey,
-        record: &Record,
-        password: PasswordTags,
-        read: &Read,
-    ) -> Vec<AccountEvent> {
-        let Some((limit, policy)) = self.limit(record_key, record, read.state()).zip(read.policy()) else {
+    pub(super) fn events_of_guess(&self, record: &Record, password: PasswordTags, read: &Read) -> Vec<AccountEvent> {
+        let Some((limit, policy)) = self.limit(record, read.state()).zip(read.policy()) else {
             return Vec::new();
         };
         let version = read.state().map(|state| state.password_version);
@@ -63,7 +57,7 @@ impl<D: Driver> FlowContext<'_, D> {
             let record_key = RecordKey::Account(state.account);
             let password = self.select_record(record_key);
             self.note_read_for_limit(record_key, read, BindAfterRead::GetsError);
-            let events = self.events_of_guess(record_key, &self.cache.record(record_key), password, read);
+            let events = self.events_of_guess(&self.cache.record(record_key), password, read);
             self.add_events(record_key, events);
             self.out.effects.extend(self.cache.link_names(self.flow.credential.name, state, self.now));
         }

@@ -59,7 +59,7 @@ impl<D: Driver> FlowContext<'_, D> {
     ) -> Option<u32> {
         let began_at = record.hold_began(spent).is_none().then_some(spent);
         let tries = record.held(password).map_or(0, |held| held.tries).saturating_add(1);
-        let counted = self.events_of_guess(record_key, &record, password, read);
+        let counted = self.events_of_guess(&record, password, read);
         // Adding an event would copy the record while we still hold it.
         drop(record);
         self.add_events(record_key, counted);

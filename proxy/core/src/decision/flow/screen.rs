@@ -8,12 +8,14 @@ use std::time::Duration;
 use super::guesses::BindAfterRead;
 use super::{FlowContext, Stage, waiter};
 use crate::account::AccountId;
+use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::Read;
 use crate::decision::judge::{GuessLimit, StoppedBind, is_uncounted};
 use crate::decision::step::{Driver, RefusalReason, Step};
+use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::guess_queue::{Awaited, LockedQueue};
 use crate::store::record::{Record, RecordKey};
-use crate::store::{Credential, Source};
+use crate::store::{Credential, PasswordTags, Source};
 use crate::time::Tick;
 
 /// What the first look at a bind's account has shown.
@@ -41,7 +43,7 @@ pub(super) fn first_screening<'a, D: Driver>(
         Some(StoppedBind { first: None }) if !driver.accounts().is_stop_check_due(account, now) => Screening::Stopped,
         Some(_) => Screening::Open(account),
         None => {
-            let queue = driver.cache().guess_queues.lock(account, Awaited::Guesses);
+            let queue = driver.cache().guess_queues.lock(RecordKey::Account(account), Awaited::Guesses);
             if queue.is_full() { Screening::Open(account) } else { Screening::Passed(account, record, queue) }
         }
     }
@@ -69,7 +71,10 @@ pub(super) fn needs_place<D: Driver>(driver: &D, credential: &Credential, accoun
     if driver.cache().is_last_good(credential) || !can_be_stopped(driver, credential) {
         return false;
     }
-    let password = driver.cache().password_tags(RecordKey::Account(account), driver.request().secret);
+    is_new_guess(record, driver.cache().password_tags(RecordKey::Account(account), driver.request().secret))
+}
+
+fn is_new_guess(record: &Record, password: PasswordTags) -> bool {
     let version = record.last_version();
     let has_failed = version.is_some_and(|version| record.failure_under(password, version).is_some());
     !has_failed && is_uncounted(record, password, version)
@@ -105,14 +110,42 @@ impl<D: Driver> FlowContext<'_, D> {
         None
     }
 
+    /// Sends a new guess to the directory at once, if nobody is stopped for its account and too many wait for `lock`.
+    ///
+    /// The good password waits for nothing there, so that a stranger cannot slow a service down. Of 300 passwords that he
+    /// sends at once, the right one would log in while the others still queue. Directly, it would meet a locked account.
+    pub(super) fn send_if_too_many_wait(&mut self, lock: AccountLock) -> Option<Step<D::Ticket>> {
+        let (AccountLock::Budget(record_key), None) = (lock, &self.flow.place) else { return None };
+        self.flow.protection.guess_limit()?;
+        let credential = &self.flow.credential;
+        if account_of(self.driver, credential).is_some() && can_be_stopped(self.driver, credential) {
+            return None;
+        }
+        // Without a login, no password is good, and the right one queues like the others.
+        if self.flow.admission.is_good || self.flow.admission.is_last_good || !self.knows_login(Some(record_key)) {
+            return None;
+        }
+        let password = self.select_record(record_key);
+        if !is_new_guess(&self.cache.record(record_key), password) {
+            return None;
+        }
+        let queue = self.cache.guess_queues.lock(record_key, Awaited::Lock);
+        if queue.is_full() {
+            drop(queue);
+            return Some(self.send(self.forwarded(None), Some(UnprotectedAttempt::TooManyGuesses)));
+        }
+        self.flow.place = Some(queue.enter(self.flow.source.tag(), || self.driver.new_waiter().0));
+        None
+    }
+
     /// Takes a place in this queue, and gives up any other. Returns `None` if it is the bind's turn.
     fn wait_for_turn(&mut self, account: AccountId, awaited: Awaited) -> Option<Step<D::Ticket>> {
-        if self.flow.place.as_ref().is_some_and(|place| place.is_in(account, awaited)) {
+        if self.flow.place.as_ref().is_some_and(|place| place.is_in(RecordKey::Account(account), awaited)) {
             return None;
         }
         self.leave_queue();
         let mut ticket = None;
-        let queue = self.cache.guess_queues.lock(account, awaited);
+        let queue = self.cache.guess_queues.lock(RecordKey::Account(account), awaited);
         self.flow.place = Some(queue.enter(self.flow.source.tag(), || waiter(self.driver, &mut ticket)));
         let ticket = ticket?;
         self.flow.stage = Stage::AwaitingTurn(account);
@@ -147,7 +180,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(effect) = stopped.first.and_then(|event| self.cache.add_event(record_key, event.kind, event.at)) {
             self.out.effects.push(effect);
             let record = self.cache.record(record_key);
-            self.flow.new_stop = self.limit(record_key, &record, None).and_then(|limit| limit.stop()).map(Box::new);
+            self.flow.new_stop = self.limit(&record, None).and_then(|limit| limit.stop()).map(Box::new);
         }
         // An identical bind from another source must not get this answer, so the lease ends without one.
         self.flow.abandon(self.cache, self.now, self.out);

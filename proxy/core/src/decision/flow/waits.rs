@@ -143,6 +143,9 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     pub(super) fn wait_for_lock(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
+        if let Some(step) = self.send_if_too_many_wait(lock) {
+            return step;
+        }
         (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
         // A bind that waits for a lock loses its place in a burst, and has to get a slot again.
         if self.flow.admission.concurrency == Concurrency::Burst {

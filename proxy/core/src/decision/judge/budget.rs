@@ -31,8 +31,8 @@ pub(in crate::decision) struct Budget<'a> {
     pub count: FailureCount<'a>,
     /// As configured. See [`crate::account::LockoutPolicy::reserve`].
     pub reserve: u32,
-    /// The last flush, or change of the password through a member.
-    pub forgotten_at: Option<Tick>,
+    /// The last flush of this account. No write counts as one, because a stranger can make his seem to succeed.
+    pub flushed_at: Option<Tick>,
     /// `None` if guessing is not limited.
     pub limit: Option<GuessLimit<'a>>,
 }
@@ -116,7 +116,7 @@ impl Budget<'_> {
     /// is more likely hers, and the phone's old password would take the attempt from it.
     pub(super) fn is_stale_freed_by_flush(&self, password: PasswordTags) -> bool {
         let FailureCount { record, state, now, .. } = self.count;
-        let Some((flushed, state)) = self.forgotten_at.zip(state) else { return false };
+        let Some((flushed, state)) = self.flushed_at.zip(state) else { return false };
         let is_unused = record.last_success().max(self.last_failure()) < Some(flushed);
         let is_waiting =
             |held: HeldPassword| !held.presented.is_stale && held.tries > 1 && self.is_since_change(&held.presented);
@@ -127,8 +127,8 @@ impl Budget<'_> {
             && !held_since_login.any(is_waiting)
     }
 
-    /// A change of the password through a member forgets the failures as a flush does. If it counted as one, the phone's old
-    /// password would take the attempt that the change has given to the new one.
+    /// The help desk sets a new password, and flushes in the same breath. If that freed stale passwords, the phone's old one
+    /// would take the attempt that the change has given to the new one.
     fn is_flush_after_change(&self, flushed: Tick, state: &AccountState, password: PasswordTags) -> bool {
         let record = self.count.record;
         let unseen = record.last_unseen_change();
@@ -144,7 +144,7 @@ impl Budget<'_> {
     /// Where the counter is hidden, the members do not see that the help desk has unlocked the account, and would keep
     /// Alice out. So they believe a flush that comes after the last failure.
     fn is_own_count_overruled(&self) -> bool {
-        self.count.counter().is_none() && self.forgotten_at >= self.last_failure() && self.has_attempt_of_flush()
+        self.count.counter().is_none() && self.flushed_at >= self.last_failure() && self.has_attempt_of_flush()
     }
 
     /// Returns true if an exempt account gets the attempt of a change or a flush although its counter is at the threshold.
@@ -164,7 +164,7 @@ impl Budget<'_> {
     /// This is how the help desk lets Alice try her new password after an attack has spent the budget. The attempt
     /// expires, so that it does not stay open for the next attack.
     fn has_attempt_of_flush(&self) -> bool {
-        let (Some(flushed), FailureCount { record, now, .. }) = (self.forgotten_at, self.count) else { return false };
+        let (Some(flushed), FailureCount { record, now, .. }) = (self.flushed_at, self.count) else { return false };
         let is_used = record.last_success() > Some(flushed)
             || record.failures().any(|(at, failed)| at > flushed && self.is_beyond_budget(&failed));
         now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && !is_used
@@ -241,7 +241,7 @@ impl Budget<'_> {
         if self.limit.is_some_and(|limit| limit.has_stopped_within(source, lately)) {
             return true;
         }
-        let renewed = record.last_success().max(self.forgotten_at);
+        let renewed = record.last_success().max(self.flushed_at);
         let mut failed = record.failures().filter(|(at, _)| Some(*at) > renewed).map(|(_, failed)| failed.presented);
         failed.any(|it| is_other(&it) && !it.is_stale && self.is_since_change(&it))
             && !self.has_held_long_enough(self.count.spent())
@@ -255,7 +255,7 @@ impl Budget<'_> {
     /// attempt.
     pub(super) fn is_repeated(&self, password: PasswordTags) -> bool {
         let Some(held) = self.count.record.held(password) else { return false };
-        let has_paused = self.count.now >= held.at.after(MIN_RETYPE_PAUSE) || self.forgotten_at >= Some(held.at);
+        let has_paused = self.count.now >= held.at.after(MIN_RETYPE_PAUSE) || self.flushed_at >= Some(held.at);
         has_paused && self.is_since_change(&held.presented)
     }
 

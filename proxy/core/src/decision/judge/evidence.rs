@@ -19,7 +19,7 @@ pub(in crate::decision) struct Evidence<'a> {
     pub version: Option<PasswordVersion>,
     /// `None` if no policy is known that locks the account.
     pub threshold: Option<u32>,
-    /// The last flush, or change of the password through a member.
+    /// The last flush, also of everything, or write to the account through a member.
     pub forgotten_at: Option<Tick>,
     pub name: NameMemory,
     pub now: Tick,

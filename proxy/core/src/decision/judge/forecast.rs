@@ -29,9 +29,8 @@ pub struct AccountView<'a> {
     pub reserve: Option<u32>,
     /// `softLockout.extraGuesses`, or `None` if guessing is not limited.
     pub extra_guesses: Option<u32>,
-    /// The last flush of the account, or change of its password through a member.
-    pub flushed_at: Option<Tick>,
-    pub flushed_all: Option<Tick>,
+    /// The last flush of everything, or write to the account through a member.
+    pub purged_at: Option<Tick>,
     /// The time since the last login, which only the names know: a routine login changes no record.
     pub last_login: Option<Duration>,
     pub now: Tick,
@@ -74,7 +73,7 @@ impl<'a> AccountView<'a> {
     /// Returns the sources from which every password is refused.
     #[must_use]
     pub fn stop(&self) -> Option<Stop> {
-        self.limit(self.flushed_at)?.stop()
+        self.limit(self.record.failures_forgotten_at())?.stop()
     }
 
     fn limit(&self, flushed_at: Option<Tick>) -> Option<GuessLimit<'a>> {
@@ -119,14 +118,15 @@ impl<'a> AccountView<'a> {
             }
         }
         let is_failing = |it: &PresentedPassword| {
-            self.judge(UNKNOWN_PASSWORD, it.source, self.flushed_at).1 == Ruling::Refuse(Reason::NotRepeated)
+            self.judge(UNKNOWN_PASSWORD, it.source, self.record.failures_forgotten_at()).1
+                == Ruling::Refuse(Reason::NotRepeated)
         };
         let unknown = self.outlook(UNKNOWN_PASSWORD, UNKNOWN_SOURCE);
         Forecast { unknown, has_failing_source: tried.iter().any(is_failing), known }
     }
 
     pub(in crate::decision) fn outlook(&self, password: PasswordTag, source: SourceTag) -> Outlook {
-        let (class, now) = self.judge(password, source, self.flushed_at);
+        let (class, now) = self.judge(password, source, self.record.failures_forgotten_at());
         Outlook { class, now, after_flush: self.judge(password, source, Some(self.now)).1 }
     }
 
@@ -148,7 +148,7 @@ impl<'a> AccountView<'a> {
         }
         let guard = self.count().map_or(Guard::NoLockout, |count| {
             let limit = self.limit(flushed);
-            let budget = Budget { count, reserve: reserve.unwrap_or(RETRY_RESERVE), forgotten_at: flushed, limit };
+            let budget = Budget { count, reserve: reserve.unwrap_or(RETRY_RESERVE), flushed_at: flushed, limit };
             if reserve.is_some() { Guard::of_soft_lockout(budget) } else { Guard::Retries(budget) }
         });
         let class = classify(&evidence);
@@ -166,7 +166,7 @@ impl<'a> AccountView<'a> {
             state,
             version: state.map(|state| state.password_version),
             threshold: self.read.policy().map(|policy| policy.max_failures),
-            forgotten_at: flushed.max(self.flushed_all),
+            forgotten_at: flushed.max(self.purged_at),
             name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
             now: self.now,
         }

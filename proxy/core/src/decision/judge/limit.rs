@@ -22,7 +22,7 @@ pub(in crate::decision) struct GuessLimit<'a> {
     pub extra: u32,
     /// `None` if the account has not been read.
     pub state: Option<&'a AccountState>,
-    /// The last flush, or change of the password through a member.
+    /// The last flush of this account.
     pub flushed_at: Option<Tick>,
     pub now: Tick,
 }

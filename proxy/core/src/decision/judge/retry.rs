@@ -86,9 +86,9 @@ impl AccountView<'_> {
             return NextTry::Refused;
         }
         let judged = |(password, source)| {
-            let evidence = self.evidence(password, self.flushed_at);
+            let evidence = self.evidence(password, self.record.failures_forgotten_at());
             let name = NameMemory { failure, current, hits: cached.hits, ..evidence.name };
-            match self.judge_by(Evidence { name, ..evidence }, source, self.flushed_at).1 {
+            match self.judge_by(Evidence { name, ..evidence }, source, self.record.failures_forgotten_at()).1 {
                 Ruling::Send => NextTry::Forwarded,
                 Ruling::Refuse(_) => NextTry::Refused,
             }

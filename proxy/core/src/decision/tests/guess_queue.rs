@@ -4,6 +4,7 @@ use super::bind::Bind;
 use super::site::Site;
 use crate::account::AccountPolicy;
 use crate::account::Kind::OpenLdap;
+use crate::decision::Found;
 use crate::decision::ask_owner::Permit;
 use crate::decision::step::{FlowError, RefusalReason, Step, StepResult};
 
@@ -141,5 +142,53 @@ fn binds_of_a_stopped_source_wait_for_the_read_that_may_end_the_stop() {
         assert_eq!(is_refused(&first, RefusalReason::Stopped), !has_changed);
         second.tell(site, first.release());
         assert_eq!(is_refused(&second, RefusalReason::Stopped), !has_changed, "without a read of its own");
+    }
+}
+
+/// Begins so many guesses, none of which gets the lock on the account.
+fn crowd(site: &mut Site, guesses: usize) -> Vec<Bind> {
+    (0..guesses).map(|number| Bind::begin(site, "a", format!("guess {number}").leak())).collect()
+}
+
+fn is_sent(bind: &Bind) -> bool {
+    matches!(bind.step, Step::Send { .. })
+}
+
+#[test]
+fn where_nobody_is_stopped_32_guesses_wait_and_the_next_go_ahead_of_the_good_password() {
+    let kinds: [fn(&mut Site); 3] = [
+        |site| site.found = Some(Found::Nobody),
+        |site| site.found = Some(Found::Unreadable),
+        |site| site.state.policy = AccountPolicy::Exempt(site.state.policy.limits().unwrap()),
+    ];
+    for kind in kinds {
+        let site = &mut Site::soft(OpenLdap, 5);
+        kind(site);
+        assert!(site.sends(1, "right"));
+        let mut guesses = crowd(site, 40);
+        assert_eq!(guesses.iter().map(is_sent).collect::<Vec<_>>(), [&[false; 32][..], &[true; 8]].concat());
+        let right = Bind::begin(site, "a", "right");
+        assert!(matches!(right.step, Step::TakeSlot(_)), "{:?}", right.step);
+
+        assert!(is_sent(&guesses.remove(0).prepare(site)));
+        assert!(!is_sent(&Bind::begin(site, "a", "takes the free place")));
+    }
+}
+
+#[test]
+fn any_number_of_guesses_wait_where_the_right_password_would_not_overtake_them() {
+    let without_login: fn(&mut Site) = |site| {
+        site.found = Some(Found::Nobody);
+        site.guess(1);
+    };
+    let without_limit: fn(&mut Site) = |site| {
+        site.found = Some(Found::Nobody);
+        site.allow(-1);
+        site.sends(1, "right");
+    };
+    for prepare in [without_login, without_limit, |site| assert!(site.sends(1, "right"))] {
+        let site = &mut Site::soft(OpenLdap, 5);
+        prepare(site);
+        assert!(!crowd(site, 40).iter().any(is_sent));
     }
 }

@@ -12,4 +12,5 @@ mod parallel;
 mod site;
 mod spent;
 mod steps;
+mod writes;
 mod wrong;

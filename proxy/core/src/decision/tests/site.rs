@@ -170,14 +170,13 @@ impl Site {
 
     pub(super) fn view<T>(&self, last_login: Option<Duration>, ask: impl FnOnce(&AccountView<'_>) -> T) -> T {
         let reserve = self.protection.soft_lockout.as_ref().map(|it| it.reserve);
-        let flushed_all = self.cache.flushed_all().tick();
+        let purged_at = self.cache.record_purged_at(RecordKey::Account(self.state.account), &self.record());
         ask(&AccountView {
             read: &self.read(),
-            flushed_at: self.record().failures_forgotten_at(),
             record: &self.record(),
             reserve,
             extra_guesses: self.protection.guess_limit(),
-            flushed_all,
+            purged_at: purged_at.max(self.cache.flushed_all().tick()),
             last_login,
             now: self.now,
         })

@@ -67,7 +67,7 @@ pub enum EventKind {
     },
     /// The password was changed, although the entry goes on showing this same version.
     ChangedUnseen(PasswordVersion),
-    /// A flush, or a change of the password through a member.
+    /// A flush. The releases up to 0.3.0 also record it for a write through a member.
     FailuresForgotten,
     /// A read showed this version for the first time, so the good passwords may be outdated.
     Changed(PasswordVersion),
@@ -106,6 +106,14 @@ pub struct FailedAttempt {
     /// The server whose counter was seen to include it. This must stay the last field: events are compared field by
     /// field, and the copy that has a server must win against the one that has none.
     pub shown_by: Option<ServerTag>,
+}
+
+impl FailedAttempt {
+    /// Returns the event that replaces this failure of the time `at`, as if its TTL were over. It still counts, because
+    /// the directory may have counted it.
+    pub(in crate::store) fn ended(self, at: Tick, now: Tick) -> AccountEvent {
+        AccountEvent { at: at.next(), kind: EventKind::Failed(Self { validity: Validity::ForTtl, until: now, ..self }) }
+    }
 }
 
 /// For how long a failure holds under the other names of its account. A change of the account ends each of them.

@@ -130,6 +130,19 @@ impl Record {
         })
     }
 
+    /// Returns the events that end the failures which may still make a password wrong.
+    pub(super) fn ends_of_failures(&self, now: Tick) -> impl Iterator<Item = AccountEvent> {
+        let holds = move |failed: &FailedAttempt| match failed.validity {
+            _ if self.good_password(PasswordTags { current: failed.presented.password, previous: None }).is_some() => {
+                false
+            }
+            Validity::ThisNameOnly => false,
+            Validity::ForTtl => now < failed.until,
+            Validity::Settling | Validity::UntilChange => true,
+        };
+        self.failures().filter(move |(_, failed)| holds(failed)).map(move |(at, failed)| failed.ended(at, now))
+    }
+
     /// Returns the passwords that were held back, the latest first.
     pub fn held_back(&self) -> impl Iterator<Item = HeldPassword> {
         self.parts().1.iter().rev().filter_map(|event| match event.kind {
@@ -249,6 +262,8 @@ impl Record {
         self.latest(|kind| matches!(kind, EventKind::ChangedUnseen(_)).then_some(())).map(|(at, ())| at)
     }
 
+    /// Returns the last flush of this account or name. `flush --all` is left out, or it would give every account that
+    /// is under attack one more attempt beyond its budget, and its guesser a new allowance.
     #[must_use]
     pub fn failures_forgotten_at(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::FailuresForgotten).then_some(())).map(|(at, ())| at)

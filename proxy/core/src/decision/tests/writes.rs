@@ -1,0 +1,145 @@
+//! A write through the proxy ends the remembered failures, and renews nothing. It may only have seemed to succeed.
+
+use std::time::Duration;
+
+use super::site::Site;
+use crate::account::Kind::OpenLdap;
+use crate::decision::Found;
+use crate::store::{BindCache, FlushScope, Role, StorePolicy, fixture};
+
+const MAIL: u8 = 1;
+const WIKI: u8 = 2;
+
+type Write = fn(&mut Site);
+
+/// An unlock or a rename, and a new password. The directory changes nothing.
+const WRITES: [Write; 2] = [unlock, |site| {
+    site.wait(0.01);
+    site.cache.password_set(b"a", site.now);
+}];
+
+fn unlock(site: &mut Site) {
+    site.wait(0.01);
+    site.cache.password_changed(b"a", site.now);
+}
+
+fn without_account(found: Found) -> Site {
+    let mut site = Site::soft(OpenLdap, 5);
+    site.found = Some(found);
+    assert!(site.sends(WIKI, "right"));
+    site
+}
+
+/// Lets `site` start from the state file of `earlier`.
+fn restore(site: &mut Site, earlier: &BindCache<()>) {
+    site.wait(1.0);
+    let saved = earlier.save(Role::Member, || (site.now, site.now));
+    site.cache.restore(saved.into_restorable(site.now, site.now), Role::Member, site.now);
+}
+
+#[test]
+fn a_write_before_each_guess_gives_no_more_guesses() {
+    for write in WRITES {
+        let mut site = Site::with_good_password(OpenLdap);
+        let mut guess = || {
+            write(&mut site);
+            site.guess(MAIL)
+        };
+        let checked = (0..200).take_while(|_| !guess().ends_with("stopped")).count();
+        assert_eq!(checked, 26);
+        write(&mut site);
+        assert!(!site.sends(MAIL, "right") && site.sends(WIKI, "right"));
+    }
+}
+
+#[test]
+fn where_the_counter_is_hidden_only_a_flush_gives_an_attempt_that_may_lock() {
+    for write in WRITES {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.state.failures = None;
+        assert!(site.sends(WIKI, "right"));
+        let mut sent = 0;
+        for source in 10..20 {
+            write(&mut site);
+            sent += usize::from(site.guess(source).ends_with("send"));
+        }
+        assert!((3..=4).contains(&sent), "{sent}");
+        site.flush();
+        assert!(site.guess(20).ends_with("send"));
+    }
+}
+
+#[test]
+fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_none_from_a_write() {
+    for (write, found) in WRITES.into_iter().zip([Found::Nobody, Found::Unreadable]) {
+        let mut site = without_account(found);
+        assert_eq!(site.scattered_guesses(), 3);
+        write(&mut site);
+        assert!(!site.guess(MAIL).ends_with("send"));
+        site.flush();
+        assert!(site.guess(WIKI).ends_with("send"));
+    }
+}
+
+#[test]
+fn writes_do_not_keep_the_guesses_at_a_name_without_an_account_from_the_directory() {
+    for write in WRITES {
+        let mut site = without_account(Found::Nobody);
+        let mut guess = || {
+            write(&mut site);
+            site.guess(MAIL)
+        };
+        assert_eq!((0..100).filter(|_| guess().ends_with("held")).count(), 24);
+    }
+}
+
+#[test]
+fn a_write_ends_a_failure_under_every_name_and_it_goes_on_counting() {
+    for write in WRITES {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.state.failures = None;
+        assert!(site.sends(WIKI, "guess") && site.sends(MAIL, "early"));
+        write(&mut site);
+        assert_eq!(site.view(None, |view| view.spent()), Some(2));
+        site.right = "early";
+        assert!(site.bind("another name", "early").ends_with("send"));
+    }
+}
+
+#[test]
+fn a_failure_stays_ended_when_the_name_has_forgotten_the_write() {
+    let mut site = Site::reading(OpenLdap, 5);
+    let minute = Duration::from_secs(60);
+    site.cache.set_policy(StorePolicy { ttl: minute, max_ttl: minute, ..fixture::policy() });
+    assert!(site.sends(MAIL, "early"));
+    unlock(&mut site);
+    site.wait(600.0);
+    site.cache.sweep(site.now, 100);
+    assert_eq!(site.cache.stats().names, 0);
+    assert!(site.sends(MAIL, "early"));
+}
+
+#[test]
+fn a_write_ends_a_failure_that_arrives_later() {
+    let mut site = Site::reading(OpenLdap, 5);
+    assert!(site.sends(MAIL, "early"));
+    let unreachable = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));
+    unlock(&mut site);
+    restore(&mut site, &unreachable);
+    assert!(site.bind("another name", "early").ends_with("send"));
+}
+
+#[test]
+fn a_state_file_takes_the_flush_of_a_new_member_for_one_and_its_write_for_none() {
+    for is_flush in [false, true] {
+        let mut site = Site::with_good_password(OpenLdap);
+        assert_eq!(site.guesses_until_stopped(MAIL), 26);
+        let earlier = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));
+        unlock(&mut site);
+        if is_flush {
+            site.cache.flush(FlushScope::Name(b"a"), site.now);
+        }
+        restore(&mut site, &earlier);
+        assert_eq!(site.sends(MAIL, "right"), is_flush);
+    }
+}

@@ -1,0 +1,130 @@
+//! A write that only seems to succeed gives a guesser nothing. Neither does a real unlock, because the proxy cannot tell
+//! the two apart.
+
+use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, PEOPLE, Settings, Slapd};
+use bindproxy_tests::{crowd, front};
+
+use crate::every_directory::pasted_names::run;
+use crate::transaction::Transaction;
+
+/// An address book, to which the colleague may write.
+const BOOK: &str = "ou=book,ou=people,dc=example,dc=org";
+
+/// Writes to the entry of this user, or seems to.
+type Write = fn(&Endpoint, &str);
+
+fn unlock(user: &str) -> Vec<u8> {
+    request::modify(&Slapd::dn(user), &[(Change::Replace, "pwdAccountLockedTime", &[])])
+}
+
+fn under_the_id_of_an_abandoned_search(front: &Endpoint, write: &[u8]) {
+    let search = request::search("", Scope::Base, &request::present("objectClass"), &["1.1"], 0);
+    let mut client = front.connect();
+    // slapd may stop the search before it has answered, so try a few times.
+    for id in (1..20).step_by(2) {
+        client.send(&request::message(id, &search));
+        std::thread::yield_now();
+        client.send(&[request::message(id + 1, &request::abandon(id)), request::message(id, write)].concat());
+    }
+    client.send(&request::message(100, &search));
+    while client.frame().message_id() != 100 {}
+}
+
+fn in_a_transaction_that_a_bind_discards(front: &Endpoint, user: &str) {
+    let colleague = Slapd::dn("colleague");
+    let mut discarded = Transaction::start(crowd::log_in(front, &colleague, RIGHT));
+    discarded.write(&unlock(user));
+    assert_eq!(discarded.client.bind(&colleague, RIGHT), 0);
+    let mut committed = Transaction::start(discarded.client);
+    committed.write(&request::modify(BOOK, &[(Change::Replace, "description", &[b"mine"])]));
+    committed.end(true);
+}
+
+fn by_a_rename_in_an_address_book(front: &Endpoint, user: &str) {
+    let mut colleague = crowd::log_in(front, &Slapd::dn("colleague"), RIGHT);
+    front::add(&mut colleague, &format!("uid=card,{BOOK}"), &[("objectClass", "account")]);
+    assert_eq!(colleague.ask(&request::modify_dn(&format!("uid=card;{BOOK}"), &format!("uid={user}"))).code(), 0);
+    assert_eq!(colleague.ask(&request::delete(&format!("uid={user},{BOOK}"))).code(), 0);
+}
+
+const WRITES: [(&str, Write); 5] = [
+    ("unlock", |front, user| under_the_id_of_an_abandoned_search(front, &unlock(user))),
+    ("password", |front, user| {
+        under_the_id_of_an_abandoned_search(front, &request::replace_password(&Slapd::dn(user), "his"));
+    }),
+    ("transaction", in_a_transaction_that_a_bind_discards),
+    ("rename", by_a_rename_in_an_address_book),
+    ("real", |front, user| assert_eq!(crowd::log_in(front, ADMIN, ADMIN_PASSWORD).ask(&unlock(user)).code(), 0)),
+];
+
+/// Starts a site at which the reader cannot see the accounts whose names begin with `hidden`.
+fn site() -> Option<Site> {
+    let access = vec![
+        format!("to dn.subtree={BOOK} by users write"),
+        format!("to dn.regex=^uid=hidden[^,]*,{PEOPLE}$ by anonymous auth by * none"),
+        "to * by * read".to_owned(),
+    ];
+    let site = Site::start(&Settings { access, ..Settings::default() })?;
+    front::add(&mut site.slapd.admin(), BOOK, &[("objectClass", "organizationalUnit")]);
+    site.add_account("colleague");
+    Some(site)
+}
+
+/// Writes before every second guess, so that the count before a prevented lock would never add up.
+fn guess_and_write(front: &Endpoint, user: &str, guesses: usize, write: Write) {
+    for first in (0..guesses).step_by(2) {
+        guess(front, &Slapd::dn(user), first..first + 2);
+        write(front, user);
+    }
+}
+
+#[test]
+fn no_write_renews_the_allowance_or_ends_a_stop() {
+    let Some(site) = site() else { return };
+    let proxy = start(&site.soft_lockout(""));
+    let front = proxy.endpoint();
+    let mut guessed = Vec::new();
+    for (user, write) in WRITES {
+        let dn = site.add_known_account(user, &front);
+        guess_and_write(&front, user, 40, write);
+        if login_from(GUESSER, &front, &dn, RIGHT) == 0 {
+            guessed.push(user);
+        }
+        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0, "{user}");
+    }
+    assert!(guessed.is_empty(), "the guesser has logged in as {guessed:?}");
+}
+
+#[test]
+fn a_stop_needs_a_flush_after_an_unlock() {
+    let Some(site) = site() else { return };
+    let proxy = start(&site.soft_lockout(""));
+    let front = proxy.endpoint();
+    let dn = site.add_known_account("alice", &front);
+    guess(&front, &dn, 0..GUESSES);
+    assert_eq!(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD).ask(&unlock("alice")).code(), 0);
+    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert!(run(&proxy, &["explain", &dn]).contains("Flush after an unlock"));
+    run(&proxy, &["flush", &dn]);
+    assert_eq!(login_from(GUESSER, &front, &dn, RIGHT), 0);
+}
+
+#[test]
+fn no_write_gives_an_attempt_to_an_account_that_the_reader_cannot_see_and_a_flush_does() {
+    let Some(site) = site() else { return };
+    let proxy = start(&site.soft_lockout(""));
+    let front = proxy.endpoint();
+    let dn = site.add_known_account("hidden", &front);
+    guess_and_write(&front, "hidden", 20, by_a_rename_in_an_address_book);
+    assert!(site.slapd.refused_binds(&dn) <= 3 && !site.slapd.locked(&dn), "{}", site.slapd.refused_binds(&dn));
+
+    assert_eq!(login_from([127, 0, 0, 9].into(), &front, &dn, "takes the last attempt"), 49);
+    let reset = request::replace_password(&dn, "new");
+    assert_eq!(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD).ask(&reset).code(), 0);
+    assert_eq!(login_from(OWNER, &front, &dn, "new"), 49, "the proxy cannot see the reset");
+    run(&proxy, &["flush", &dn]);
+    assert_eq!(login_from(OWNER, &front, &dn, "new"), 0);
+}
