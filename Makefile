@@ -121,10 +121,11 @@ outage: ## 1,000 clients log in while all servers are silent for two minutes: so
 	@cargo build --locked --package bindproxy --bins
 	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --ignored outage::
 
-sick-table: ## what clients suffer from each way to fail, and on ordinary days, beside haproxy
+sick-table: ## what clients suffer from each way to fail, and on ordinary days, beside haproxy; and real programs, beside direct twins (needs root)
 	@.ci/need cargo cc
-	@.ci/packages $(ALL_PACKAGES) tests/bench/packages.txt
+	@.ci/packages $(ALL_PACKAGES) tests/packages-failover.txt
 	@cargo build --locked --package bindproxy --bins
+	@cargo test --locked --package bindproxy-tests --test clients -- --nocapture --ignored beside_their_twins
 	@cargo test --locked --package bindproxy-tests --test sick -- --nocapture --test-threads 1 --ignored beside_haproxy
 
 SERVERS ?= opendj apacheds glauth

@@ -18,7 +18,9 @@ use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 const REQUESTS: usize = 16;
 
-struct Apache {
+pub(crate) const INTRODUCTION: &str = "`/etc/apache2/conf-available/company-login.conf`";
+
+pub(crate) struct Apache {
     _process: Process,
     scratch: Scratch,
     port: u16,
@@ -26,6 +28,14 @@ struct Apache {
 
 impl Apache {
     fn start(page: &Page, front: &Endpoint, more: &str) -> Self {
+        let mut login = page.settings(INTRODUCTION, front);
+        if front.url().starts_with("ldap://") {
+            login = login.replace("?uid\"", "?uid\" STARTTLS");
+        }
+        Self::configured(&login, more)
+    }
+
+    pub(crate) fn configured(login: &str, more: &str) -> Self {
         let scratch = Scratch::new("apache");
         std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
         scratch.write("htdocs/index.html", "welcome\n");
@@ -36,10 +46,6 @@ impl Apache {
                 .iter()
                 .map(|name| format!("LoadModule {name}_module /usr/lib/apache2/modules/mod_{name}.so\n"))
                 .collect();
-        let mut login = page.settings("`/etc/apache2/conf-available/company-login.conf`", front);
-        if front.url().starts_with("ldap://") {
-            login = login.replace("?uid\"", "?uid\" STARTTLS");
-        }
         let file = scratch.write(
             "httpd.conf",
             format!(
@@ -60,7 +66,7 @@ impl Apache {
     }
 
     /// The status of a request as this user.
-    fn get(&self, user: &str, password: &str) -> String {
+    pub(crate) fn get(&self, user: &str, password: &str) -> String {
         process::run(
             Command::new("curl")
                 .args(["-s", "-o", "/dev/null", "-w", "%{http_code}", "-u"])

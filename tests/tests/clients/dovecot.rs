@@ -24,16 +24,22 @@ use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
 
 const PHONE: &str = "10.1.2.3";
 
-struct Dovecot {
+pub(crate) const INTRODUCTION: &str = "`/etc/dovecot/dovecot-ldap.conf.ext`";
+
+pub(crate) struct Dovecot {
     process: Process,
     scratch: Scratch,
 }
 
 impl Dovecot {
     fn start(page: &Page, front: &Endpoint) -> Self {
+        Self::configured(page, &page.settings(INTRODUCTION, front))
+    }
+
+    pub(crate) fn configured(page: &Page, settings: &str) -> Self {
         let scratch = Scratch::new("dovecot");
         std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
-        let ldap = scratch.write("ldap.conf.ext", page.settings("`/etc/dovecot/dovecot-ldap.conf.ext`", front));
+        let ldap = scratch.write("ldap.conf.ext", settings);
         let logging = page.block("`/etc/dovecot/conf.d/10-logging.conf`");
         let port = ports::free();
         let directory = scratch.path().display();
@@ -65,8 +71,8 @@ impl Dovecot {
         Self { process, scratch }
     }
 
-    /// Whether a login succeeds, by the server's own word.
-    fn login(&self, user: &str, password: &str) -> bool {
+    /// Returns what `doveadm` says about a login.
+    pub(crate) fn try_login(&self, user: &str, password: &str) -> String {
         let (_, output) =
             process::outcome(Command::new("/usr/bin/doveadm").arg("-c").arg(self.scratch.join("dovecot.conf")).args([
                 "auth",
@@ -76,6 +82,12 @@ impl Dovecot {
                 user,
                 password,
             ]));
+        output
+    }
+
+    /// Whether a login succeeds, by the server's own word.
+    fn login(&self, user: &str, password: &str) -> bool {
+        let output = self.try_login(user, password);
         let (succeeded, failed) = (output.contains("auth succeeded"), output.contains("auth failed"));
         assert!(succeeded != failed, "{output}\n{}", self.process.log());
         succeeded

@@ -1,14 +1,43 @@
 //! The connection pool of JNDI, through which Keycloak and most Java programs talk to a directory.
 
+use std::io::Read as _;
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::process::Command;
 
 use bindproxy_tests::ldap::Endpoint;
+use bindproxy_tests::process::Process;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{self, PEOPLE, Settings, Slapd};
-use bindproxy_tests::{packages, pool, process};
+use bindproxy_tests::{packages, pool, ports, process};
+
+use crate::page::SERVICE_PASSWORD;
 
 const JAVA: &str = "/usr/bin/java";
+
+/// An application with timeouts of 5 s, which logs one user in.
+pub(crate) struct Application {
+    _process: Process,
+    _scratch: Scratch,
+    address: SocketAddr,
+}
+
+impl Application {
+    pub(crate) fn start(urls: &str, ca_file: &Path, user: &str, password: &str) -> Self {
+        let (scratch, address) = (Scratch::new("jndi"), ports::free_address());
+        let mut java = Command::new(JAVA);
+        java.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx64m"]);
+        java.arg(scratch.write("Logins.java", include_str!("Logins.java")));
+        java.args([&address.port().to_string(), urls]).arg(ca_file);
+        java.args([&Slapd::dn("jndi"), SERVICE_PASSWORD, &Slapd::dn(user), password]);
+        Self { _process: Process::start("java", &mut java, &scratch.join("log")), _scratch: scratch, address }
+    }
+
+    pub(crate) fn login(&self) -> bool {
+        TcpStream::connect(self.address).and_then(|mut stream| stream.read_exact(&mut [0])).is_ok()
+    }
+}
 
 #[test]
 fn a_pool_of_ten_sorts_pages_and_reads_20_megabytes() {

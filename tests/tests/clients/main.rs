@@ -5,10 +5,13 @@
 
 mod apache;
 mod dovecot;
+mod failover;
 mod freeradius;
 mod freeradius_file;
+mod haproxy;
 mod jndi;
 mod ldap_utils;
+mod nslcd;
 mod page;
 mod postfix;
 mod postgresql;

@@ -11,6 +11,8 @@ use serde_json::Value;
 
 /// The address of the proxy on the pages.
 pub const PROXY: &str = "ldaps://bindproxy.example.org";
+/// The address of the second proxy, on the pages that name one.
+const SECOND_PROXY: &str = ", ldaps://bindproxy2.example.org";
 /// The authority of its certificate.
 pub const AUTHORITY: &str = "/etc/ssl/certs/example-ca.pem";
 /// The password of the service accounts.
@@ -49,10 +51,14 @@ impl Page {
 
     /// Returns the first code block after this text, with the address and authority of a running proxy.
     pub fn settings(&self, introduction: &str, front: &Endpoint) -> String {
+        self.settings_for(introduction, &front.url(), front.ca_file.as_ref().expect("an endpoint with TLS"))
+    }
+
+    /// The same with one address or several, written as the application wants them.
+    pub fn settings_for(&self, introduction: &str, urls: &str, ca_file: &Path) -> String {
         let block = self.block(introduction);
         assert!(block.contains(PROXY) && block.contains(AUTHORITY), "{}: {block}", self.name);
-        let authority = front.ca_file.as_ref().expect("an endpoint with TLS").display().to_string();
-        block.replace(PROXY, &front.url()).replace(AUTHORITY, &authority)
+        block.replace(SECOND_PROXY, "").replace(PROXY, urls).replace(AUTHORITY, &ca_file.display().to_string())
     }
 
     /// Starts a proxy with the `sources` of the page. The application runs on this machine.

@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::group::{GROUPS, Group};
@@ -39,7 +40,9 @@ mount --rbind dev /dev
 exec /usr/sbin/sssd --interactive --logger=stderr
 "#;
 
-struct Sssd {
+pub(crate) const INTRODUCTION: &str = "`/etc/sssd/sssd.conf`";
+
+pub(crate) struct Sssd {
     process: Process,
     scratch: Scratch,
     /// What programs in the namespace know as `/dev/log`.
@@ -48,8 +51,12 @@ struct Sssd {
 
 impl Sssd {
     fn start(page: &Page, front: &Endpoint, more: &str) -> Self {
+        Self::configured(&(page.settings(INTRODUCTION, front) + "\n" + more))
+    }
+
+    pub(crate) fn configured(settings: &str) -> Self {
         let scratch = Scratch::new("sssd");
-        let settings = scratch.write("etc/sssd.conf", page.settings("`/etc/sssd/sssd.conf`", front) + "\n" + more);
+        let settings = scratch.write("etc/sssd.conf", settings);
         std::fs::set_permissions(settings, PermissionsExt::from_mode(0o600)).expect("hide the password");
         scratch.write("pam.d/login", "auth required pam_sss.so\n");
         std::fs::create_dir(scratch.join("dev")).expect("make a directory");
@@ -66,32 +73,38 @@ impl Sssd {
     }
 
     /// Returns true if this user may log in.
-    fn login(&self, user: &str, password: &str) -> bool {
-        let (status, _) = process::outcome(
-            Command::new("nsenter")
-                .arg("--mount")
-                .arg(format!("--target={}", self.process.id()))
-                .args(["sh", "-c", "echo \"$1\" | pamtester -I rhost=\"$2\" login \"$0\" authenticate"])
-                .args([user, password, DESK]),
-        );
-        // The queue of a socket is short, and a full one would block the next login.
+    pub(crate) fn login(&self, user: &str, password: &str) -> bool {
+        let mut command = Command::new("nsenter");
+        command.arg("--mount").arg(format!("--target={}", self.process.id()));
+        command.args(["sh", "-c", "echo \"$1\" | pamtester -I rhost=\"$2\" login \"$0\" authenticate"]);
+        command.args([user, password, DESK]);
+        thread::scope(|scope| {
+            let login = scope.spawn(|| process::outcome(&mut command).0.success());
+            // The queue of a socket is short, and a full one would block the login.
+            while !login.is_finished() {
+                self.copy_syslog();
+                thread::sleep(Duration::from_millis(20));
+            }
+            self.copy_syslog();
+            login.join().expect("the thread of a login")
+        })
+    }
+
+    fn copy_syslog(&self) {
         let mut log = OpenOptions::new().create(true).append(true).open(self.scratch.join("auth.log")).expect("a log");
         let mut message = [0; 4096];
         while let Ok(length) = self.syslog.recv(&mut message) {
             log.write_all(&message[..length]).and_then(|()| log.write_all(b"\n")).expect("write to the log");
         }
-        status.success()
     }
 }
 
-#[test]
-fn a_stale_password_counts_once_and_searches_can_be_cached() {
-    if !packages::installed(&["/usr/sbin/sssd", "/usr/share/doc/sssd-ldap", "/usr/bin/pamtester"]) {
-        return;
-    }
-    let Some(slapd) = Slapd::shared() else { return };
-    let page = Page::read("sssd.md");
-    slapd.add_user("sssd", SERVICE_PASSWORD);
+pub(crate) fn is_installed() -> bool {
+    packages::installed(&["/usr/sbin/sssd", "/usr/share/doc/sssd-ldap", "/usr/bin/pamtester"])
+}
+
+/// Adds `unixuser`, whose password is `right`.
+pub(crate) fn add_unix_user(slapd: &Slapd) -> String {
     let dn = slapd.add_user("unixuser", "right");
     slapd.modify(
         &dn,
@@ -102,6 +115,15 @@ fn a_stale_password_counts_once_and_searches_can_be_cached() {
             (Change::Add, "homeDirectory", &[b"/"]),
         ],
     );
+    dn
+}
+
+#[test]
+fn a_stale_password_counts_once_and_searches_can_be_cached() {
+    let Some(slapd) = is_installed().then(Slapd::shared).flatten() else { return };
+    let page = Page::read("sssd.md");
+    slapd.add_user("sssd", SERVICE_PASSWORD);
+    let dn = add_unix_user(slapd);
     let proxy = page.proxy(slapd);
     let sssd = Sssd::start(&page, &proxy.ldaps(), "");
     wait::until_true("the first login", Duration::from_secs(30), || sssd.login("unixuser", "right"));
