@@ -1,7 +1,10 @@
 //! The limits of a configuration file. They keep a huge, deeply nested or alias-laden file from using up time or
 //! memory.
 
+use std::collections::HashMap;
+
 use serde_saphyr::budget::{Budget, BudgetBreach};
+use serde_saphyr::granit_parser::{Event, Parser};
 
 use super::problem::Problem;
 
@@ -36,6 +39,45 @@ pub(super) fn of_file() -> Option<Budget> {
     }
 }
 
+/// Refuses a file whose aliases stand for too many values. The parser would find that only by writing them out, which takes
+/// seconds.
+pub(super) fn check_aliases(text: &str) -> Result<(), Problem> {
+    if text.contains('*') && count_values(text) > MAX_VALUES { Err(too_many_values()) } else { Ok(()) }
+}
+
+/// Counts up to the first mistake or excess, which the parser then reports.
+fn count_values(text: &str) -> usize {
+    let mut count = 0;
+    let mut size_by_anchor = HashMap::new();
+    let mut open_collections = Vec::new();
+    for (event, _) in Parser::new_from_str(text).map_while(Result::ok) {
+        match event {
+            Event::Scalar(_, _, anchor, _) => {
+                size_by_anchor.insert(anchor, 1);
+                count += 1;
+            }
+            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+                open_collections.push((anchor, count));
+                count += 1;
+            }
+            Event::SequenceEnd | Event::MappingEnd => {
+                size_by_anchor.extend(open_collections.pop().map(|(anchor, before)| (anchor, count - before)));
+            }
+            Event::Alias(anchor) => count += size_by_anchor.get(&anchor).unwrap_or(&0),
+            _ => {}
+        }
+        if count > MAX_VALUES || open_collections.len() > MAX_DEPTH_LEVELS {
+            break;
+        }
+    }
+    count
+}
+
+fn too_many_values() -> Problem {
+    let cause = format!("with its aliases written out, the file has more than {MAX_VALUES} names and values");
+    Problem::new("", cause, "write fewer")
+}
+
 /// Returns the problem if `error` is about a limit.
 pub(super) fn reached(error: &serde_saphyr::Error) -> Option<Problem> {
     use serde_saphyr::Error::{AliasError, AliasReplayLimitExceeded, Budget};
@@ -48,11 +90,32 @@ pub(super) fn reached(error: &serde_saphyr::Error) -> Option<Problem> {
             format!("with its aliases written out, the file has more than {MAX_EXPANDED_BYTES} bytes"),
             "write fewer aliases of long texts",
         ),
-        Budget { .. } | AliasReplayLimitExceeded { .. } => (
-            format!("with its aliases written out, the file has more than {MAX_VALUES} names and values"),
-            "write fewer",
-        ),
+        Budget { .. } | AliasReplayLimitExceeded { .. } => return Some(too_many_values()),
         _ => return None,
     };
     Some(Problem::new("", cause, remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::de::IgnoredAny;
+
+    use super::*;
+
+    #[test]
+    fn values_are_counted_as_the_parser_counts_them() {
+        for text in [
+            "a: [1, 2]",
+            "a: &x 1\nb: *x",
+            "a: &x [1, {b: 2}]\nc: &y [*x, *x]\nd: [*y, *x]",
+            "a: &x {b: 1}\nc: {<<: *x}",
+        ] {
+            let is_within = |max_nodes| {
+                let options = serde_saphyr::options! { budget: serde_saphyr::budget! { max_nodes: max_nodes } };
+                serde_saphyr::from_str_with_options::<IgnoredAny>(text, options).is_ok()
+            };
+            let count = count_values(text);
+            assert!(is_within(count) && !is_within(count - 1), "{text}: {count}");
+        }
+    }
 }

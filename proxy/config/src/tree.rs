@@ -46,7 +46,9 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
         let cause = format!("line {} holds a zero byte, as if UTF-16 was appended", before.split('\n').count());
         return Err(Problem::new("", cause, "save the whole file as UTF-8; `>>` of PowerShell writes UTF-16"));
     }
-    let root = parse_within(&syntax::with_plain_spaces(text), limit::of_file())?;
+    let text = syntax::with_plain_spaces(text);
+    limit::check_aliases(&text)?;
+    let root = parse_within(&text, limit::of_file())?;
     root.check_names()?;
     Ok(root)
 }
