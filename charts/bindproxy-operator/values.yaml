@@ -134,7 +134,7 @@ affinity: {}
 topologySpreadConstraints: []
 # -- Priority class of the operator's pods.
 priorityClassName: ""
-# -- Set to `false` to run the operator's pods in a user namespace.
+# -- Set to `false` to run the operator's pods, and those of `helm test`, in a user namespace.
 hostUsers: null
 # -- Update strategy of the operator's Deployment.
 updateStrategy:

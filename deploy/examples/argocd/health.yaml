@@ -7,7 +7,11 @@ data:
     local status = obj.status or {}
     if status.observedGeneration ~= obj.metadata.generation then return health end
     for _, condition in ipairs(status.conditions or {}) do
-      if condition.type == "Ready" then
+      local state = condition.type .. "=" .. condition.status .. "/" .. (condition.reason or "")
+      -- The change has failed for good, although the pods go on with what they had.
+      if state == "ConfigApplied=False/Rejected" or state == "Progressing=False/Stalled" then
+        return {status = "Degraded", message = condition.message}
+      elseif condition.type == "Ready" then
         health.message = condition.message
         if condition.status == "True" then health.status = "Healthy"
         elseif condition.reason == "Paused" or condition.reason == "ScaledToZero" then health.status = "Suspended"

@@ -131,6 +131,50 @@ fn flux_waits_for_a_bind_proxy_that_the_operator_has_not_seen() {
     assert_eq!(new["status"]["observedGeneration"], -1);
 }
 
+mod slow {
+    use std::process::Command;
+
+    use super::*;
+
+    /// Runs the example's script, as Argo CD does, for conditions that are written as in the manual.
+    fn health_in_argo_cd(observed_generation: u32, conditions: &[&str]) -> String {
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/argocd/health.yaml");
+        let patch: Value = serde_saphyr::from_str(&fs::read_to_string(file).unwrap()).unwrap();
+        let script = patch["data"]["resource.customizations.health.bindproxy.io_BindProxy"].as_str().unwrap();
+        let in_lua = |condition: &&str| {
+            let [kind, status, reason] = condition.split(['=', '/']).collect::<Vec<_>>()[..] else { panic!() };
+            format!("{{type = '{kind}', status = '{status}', reason = '{reason}', message = '{reason}'}}")
+        };
+        let conditions = conditions.iter().map(in_lua).collect::<Vec<_>>().join(", ");
+        let program = format!(
+            "obj = {{metadata = {{generation = 2}}, status = {{observedGeneration = {observed_generation}, conditions = \
+             {{{conditions}}}}}}}\nlocal health = (function()\n{script}\nend)()\nio.write(health.status, ': ', health.message)"
+        );
+        let output = Command::new("lua5.1").args(["-e", &program]).output().expect("the package lua5.1");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    #[test]
+    fn argo_cd_shows_a_failed_change_as_degraded_in_any_order_of_the_conditions() {
+        for (ready, other, health) in [
+            ("Ready=False/ConfigPending", "ConfigApplied=False/Rejected", "Degraded: Rejected"),
+            ("Ready=False/ConfigPending", "Progressing=False/Stalled", "Degraded: Stalled"),
+            ("Ready=True/Ready", "Progressing=False/Stalled", "Degraded: Stalled"),
+            ("Ready=False/NotAccepted", "ConfigApplied=True/Applied", "Degraded: NotAccepted"),
+            ("Ready=False/ConfigPending", "ConfigApplied=False/Pending", "Progressing: ConfigPending"),
+            ("Ready=False/PodsNotReady", "Progressing=True/RollingUpdate", "Progressing: PodsNotReady"),
+            ("Ready=True/Ready", "Progressing=False/Complete", "Healthy: Ready"),
+            ("Ready=False/ScaledToZero", "ConfigApplied=True/ScaledToZero", "Suspended: ScaledToZero"),
+            ("Ready=False/Paused", "Progressing=False/Complete", "Suspended: Paused"),
+        ] {
+            assert_eq!(health_in_argo_cd(2, &[ready, other]), health);
+            assert_eq!(health_in_argo_cd(2, &[other, ready]), health);
+        }
+        assert_eq!(health_in_argo_cd(1, &["ConfigApplied=False/Rejected"]), "Progressing: not reconciled yet");
+    }
+}
+
 /// By default Argo CD copies each object into one of its annotations, which together may have 256 KiB.
 #[test]
 fn argo_cd_can_apply_the_definition() {

@@ -13,6 +13,9 @@ spec:
   activeDeadlineSeconds: 120
   automountServiceAccountToken: false
   enableServiceLinks: false
+  {{- if not (kindIs "invalid" .root.Values.hostUsers) }}
+  hostUsers: {{ .root.Values.hostUsers }}
+  {{- end }}
   {{- with .root.Values.imagePullSecrets }}
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}

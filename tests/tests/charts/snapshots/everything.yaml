@@ -699,6 +699,7 @@ spec:
   activeDeadlineSeconds: 120
   automountServiceAccountToken: false
   enableServiceLinks: false
+  hostUsers: false
   imagePullSecrets:
     - name: registry
   securityContext:
@@ -750,6 +751,7 @@ spec:
   activeDeadlineSeconds: 120
   automountServiceAccountToken: false
   enableServiceLinks: false
+  hostUsers: false
   imagePullSecrets:
     - name: registry
   securityContext:
