@@ -44,12 +44,11 @@ advisories: ## checks both lock files against RustSec's advisories of today (nee
 	@cargo deny --locked --all-features check advisories
 	@cargo deny --locked --all-features --manifest-path proxy/fuzz/Cargo.toml check advisories
 
-# ARGS may name any suite, so with them everything is installed and built.
 test: ## the quick tests, with a real OpenLDAP, which it installs (ARGS: run `cargo test` with these instead)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
-	$(TIMED) "Debian packages" .ci/packages $(if $(ARGS),$(ALL_PACKAGES),tests/packages.txt); \
-	$(TIMED) "build programs and tests" .ci/test $(if $(ARGS),slow,quick) --build; \
+	$(TIMED) "Debian packages" .ci/packages $(if $(ARGS),<(.ci/test --packages $(ARGS)),tests/packages.txt); \
+	$(TIMED) "build programs and tests" .ci/test $(if $(ARGS),--build $(ARGS),quick --build); \
 	$(TIMED) "run tests" .ci/test $(or $(ARGS),quick)
 
 test-slow: ## all other tests that need no cluster: 389 DS, Samba, real clients, networks, earlier releases (needs root)

@@ -15,6 +15,7 @@
 pub mod active_directory;
 pub mod browser;
 pub mod conversation;
+pub mod coverage;
 pub mod crowd;
 pub mod dashboard;
 pub mod differential;

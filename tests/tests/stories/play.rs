@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use bindproxy_tests::coverage::Coverage;
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::spray;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -25,8 +26,10 @@ const SPRAYED: &str = "sprayed-guess";
 const MANY_SOURCES: Range<usize> = 50..190;
 
 /// What has happened in stories that have kept their promises.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Played {
+    /// Most rules of the oracle excuse a slow login.
+    pub(crate) coverage: Coverage,
     pub(crate) logins: usize,
     /// The guesses of attacks that are known to have been checked.
     pub(crate) checked: usize,
@@ -60,7 +63,11 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
             play.lines.join("\n")
         ));
     }
-    Ok(Played { logins: play.logins, checked: play.checked, stopped: play.history.stopped })
+    let slow = play.history.logins.iter().filter(|login| login.was_slow()).count();
+    let mut coverage = Coverage::default();
+    coverage.add_judged(play.history.logins.len() - slow);
+    coverage.add_excused("slow", slow);
+    Ok(Played { coverage, logins: play.logins, checked: play.checked, stopped: play.history.stopped })
 }
 
 struct Play {

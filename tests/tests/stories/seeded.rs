@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use bindproxy_tests::coverage::{Coverage, Run};
 use bindproxy_tests::wait::Stopwatch;
 use parking_lot::Mutex;
 
@@ -107,14 +108,12 @@ fn answers_are_true(kind: Kind, test: &str, usual: Range<u64>) {
         }
     });
     let outcomes = outcomes.into_inner();
-    let answers: usize = outcomes.iter().flatten().sum();
+    let mut coverage = Coverage::default();
+    outcomes.iter().flatten().for_each(|story| coverage += story.clone());
     let broken = outcomes.iter().filter(|outcome| outcome.is_none()).count();
-    println!(
-        "{test}: {} stories from seed {} on, {answers} answers checked, {broken} broken",
-        outcomes.len(),
-        seeds.start
-    );
+    println!("{test}: {} stories from seed {} on, {broken} broken; answers: {coverage}", outcomes.len(), seeds.start);
     assert_eq!(broken, 0, "stories with a false statement");
+    coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
 }
 
 fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: Range<u64>) {
@@ -123,6 +122,7 @@ fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: R
     let (watch, mut next, mut logins, mut broken) = (Stopwatch::start(), seeds.start, 0, 0);
     let mut checked = 0;
     let mut stopped = 0;
+    let mut coverage = Coverage::default();
     while next < seeds.end && time.is_none_or(|time| watch.elapsed() < time) {
         let round = next..seeds.end.min((next / ROUND + 1) * ROUND);
         next = round.end;
@@ -132,6 +132,7 @@ fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: R
                     logins += played.logins;
                     checked += played.checked;
                     stopped += played.stopped;
+                    coverage += played.coverage;
                 }
                 Err(report) => {
                     println!("{test}, seed {seed}: {report}\nreplay: make stories DIRECTORY={test} SEED={seed}\n");
@@ -142,11 +143,12 @@ fn promises_hold(directory: Option<&'static dyn Directory>, test: &str, usual: R
         let (stories, seconds) = (next - seeds.start, watch.elapsed().as_secs());
         println!(
             "{test}: {stories} stories from seed {} on, {logins} logins, {checked} guesses checked, \
-             {stopped} right passwords stopped, {broken} broken, {seconds} s",
+             {stopped} right passwords stopped, {broken} broken, {seconds} s; {coverage}",
             seeds.start
         );
     }
     assert_eq!(broken, 0, "stories with a broken promise");
+    coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
 }
 
 fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64, Result<Played, String>)> {

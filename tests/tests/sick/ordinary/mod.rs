@@ -14,11 +14,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use bindproxy_tests::coverage::{Coverage, Run};
 use bindproxy_tests::wait::Stopwatch;
 use parking_lot::Mutex;
 
 use self::day::{Access, Day, Servers, Tally};
 use self::disturbance::Disturbance;
+use self::oracle::Verdict;
 use crate::haproxy::Front;
 use crate::seeded::asked;
 
@@ -51,8 +53,19 @@ fn what_succeeds_directly_succeeds_through_the_proxy() {
             scope.spawn(move || player(seed, disturbances));
         }
     });
-    println!("all rounds: {:?}", tally.lock());
+    let (tally, mut coverage) = (tally.into_inner(), Coverage::default());
+    for (verdict, count) in &tally {
+        match verdict {
+            Verdict::NoWorse | Verdict::Harmed => coverage.add_judged(*count),
+            excuse => coverage.add_excused(&format!("{excuse:?}"), *count),
+        }
+    }
+    println!("all rounds: {coverage}");
     assert_eq!(broken.into_inner(), 0, "days on which the proxy did harm");
+    // No day is played if slapd is missing, and that is allowed.
+    if !tally.is_empty() {
+        coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
+    }
 }
 
 /// A short pause of the only server, and two days on which writers can be left behind at a standby.

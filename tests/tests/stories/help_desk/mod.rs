@@ -7,6 +7,7 @@ mod story;
 use std::thread;
 use std::time::Duration;
 
+use bindproxy_tests::coverage::Coverage;
 use bindproxy_tests::reading::ask;
 use serde_json::Value;
 
@@ -23,8 +24,8 @@ const HEARD: Duration = Duration::from_millis(1_500);
 /// After this time, no change is fresh and all short TTLs are over.
 const STEADY: Duration = Duration::from_millis(SHORT_MAX_TTL_SECONDS * 1_000 + 600);
 
-/// Returns the number of answers that were checked. The error has the false statements and the story.
-pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<usize, String> {
+/// Returns how many answers were checked. The error has the false statements and the story.
+pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<Coverage, String> {
     let (setup, steps) = story::draw(seed, directory.rights());
     let fixture = Fixture::set(directory, &format!("h{seed:x}"), setup.clone());
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
@@ -33,7 +34,7 @@ pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<usize
         passwords,
         truth: Truth::new(setup.clone()),
         lines: Vec::new(),
-        checked: 0,
+        coverage: Coverage::default(),
         falsehoods: Vec::new(),
     };
     for &step in &steps {
@@ -41,7 +42,7 @@ pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<usize
         play.step(step);
     }
     if play.falsehoods.is_empty() {
-        return Ok(play.checked);
+        return Ok(play.coverage);
     }
     Err(format!("{}\n{setup:?}\n{}", play.falsehoods.join("\n"), play.lines.join("\n")))
 }
@@ -52,7 +53,7 @@ struct Play {
     passwords: Vec<String>,
     truth: Truth,
     lines: Vec<String>,
-    checked: usize,
+    coverage: Coverage,
     falsehoods: Vec<String>,
 }
 
@@ -106,9 +107,8 @@ impl Play {
         let has_error = |server: &Value| server["error"].is_string();
         let is_whole = explained["missing"][0].is_null() && report["devices"]["missing"][0].is_null();
         if status != 200 || !is_whole || explained["directories"].as_array().unwrap().iter().any(has_error) {
-            return;
+            return self.coverage.add_excused("incomplete answer", 1);
         }
-        self.checked += 1;
         let mut found = self.truth.judge_history(&explained, &report, counter);
 
         let failed = self.truth.last_remembered().filter(|_| probe == Probe::Failed);
@@ -128,7 +128,10 @@ impl Play {
             gets_in = again.code == 0;
         }
         // A slow bind may have been decided without the state of the account.
-        if !is_slow {
+        if is_slow {
+            self.coverage.add_excused("slow bind", 1);
+        } else {
+            self.coverage.add_judged(1);
             found.extend(before.judge_forecast(&explained, &bind, gets_in, is_late));
         }
         let at = self.fixture.tap.now();

@@ -30,7 +30,7 @@ pub(crate) struct Login {
 }
 
 impl Login {
-    pub(super) fn was_slow(&self) -> bool {
+    pub(crate) fn was_slow(&self) -> bool {
         self.span.ended - self.span.began > SLOW
     }
 }
