@@ -1,5 +1,6 @@
 //! Turns a bind name into a search for its account.
 
+use bindproxy_codec::code;
 use bindproxy_codec::search::{Entry, Filter, Scope, Search, names};
 
 use super::directory::Directory;
@@ -70,6 +71,15 @@ pub fn is_compat_entry(entry: &Entry, directory: &Directory) -> bool {
     directory.kind == Kind::FreeIpa && free_ipa::real_dn(&entry.dn).is_some()
 }
 
+/// Returns the result code of a search, with "no such object" where Windows says that in its own way.
+///
+/// For a base such as `cn=admin`, which is in no naming context and names no domain to refer to, it answers result 1
+/// with ERROR_DS_MISSING_SUPREF. Any other result 1 may be a fault, and the account may well exist.
+#[must_use]
+pub fn search_code(code: u32, diagnostic: &[u8]) -> u32 {
+    if code == code::OPERATIONS_ERROR && diagnostic.starts_with(b"000020D6") { code::NO_SUCH_OBJECT } else { code }
+}
+
 /// Returns the part of `<GUID=...>;<SID=...>;CN=...` by which Samba finds the account. A search takes only one part.
 fn first_id(name: &str) -> Option<&str> {
     let ids = || name.split(';').take_while(|part| part.starts_with('<') && part.ends_with('>'));
@@ -114,6 +124,15 @@ mod tests {
             assert_eq!(base(name, Kind::OpenLdap, false).is_some(), name.contains('='), "{name}");
         }
         assert_eq!(Lookup::of(b"uid=\xFF", &Directory::new(Kind::OpenLdap, None)), None);
+    }
+
+    #[test]
+    fn of_the_operations_errors_of_windows_only_one_means_that_there_is_no_entry() {
+        let missing = b"000020D6: SvcErr: DSID-031007E5, problem 5012 (DIR_ERROR), data 0\n\0";
+        assert_eq!([search_code(1, missing), search_code(80, missing)], [32, 80]);
+        for other in ["00002120: SvcErr: DSID-031402FD, problem 5012 (DIR_ERROR), data 0", "not 000020D6", ""] {
+            assert_eq!(search_code(1, other.as_bytes()), 1, "{other}");
+        }
     }
 
     #[test]

@@ -68,7 +68,8 @@ const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 ///
 /// Active Directory's sub-codes are the Win32 error codes 1317 (0x525), 1326 (0x52e) and so on. It sends 530 to 533 and
 /// 773 only after it has found the password right. This is not reliable for a disabled account (533), so that changes
-/// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password.
+/// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password. A member of
+/// Protected Users gets 52f for every simple bind, also with a wrong password.
 ///
 /// The texts of the other directories are matched narrowly, because similar ones mean a locked or expired account.
 #[rustfmt::skip]
@@ -84,6 +85,8 @@ const TABLE: &[(AnswerPattern, Vendors, VerdictClass)] = &[
     (AnswerPattern::AdData(b"533"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account disabled
     (AnswerPattern::AdData(b"701"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account expired
     (AnswerPattern::AdData(b"775"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account locked
+    (AnswerPattern::AdData(b"52f"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // account restriction
+    (AnswerPattern::AdData(b"569"),   Vendors::ActiveDirectory, VerdictClass::NotAboutPassword),   // logon type not granted
     (AnswerPattern::AdData(b"51f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // no logon servers
     (AnswerPattern::AdData(b"54f"),   Vendors::All,             VerdictClass::NotAboutPassword),   // internal error
     (AnswerPattern::Empty,            Vendors::Others,          VerdictClass::WrongPassword),
@@ -249,6 +252,17 @@ mod tests {
         // NTLM binds get another prefix.
         let ntlm = b"8009030C: LdapErr: DSID-0C0904DC, comment: AcceptSecurityContext error, data 52e, v1db1";
         assert_eq!(rules(VerdictPreset::Auto).classify(&verdict(49, ntlm)), VerdictClass::WrongPassword);
+    }
+
+    #[test]
+    fn a_restricted_account_gets_a_known_answer_that_says_nothing_about_its_password() {
+        for preset in [VerdictPreset::Auto, VerdictPreset::ActiveDirectory] {
+            assert_eq!(["52f", "569", "568"].map(|data| rules(preset).has_rule_for(&ad(data))), [true, true, false]);
+            assert_eq!(
+                ["52f", "569"].map(|data| rules(preset).classify(&ad(data))),
+                [VerdictClass::NotAboutPassword; 2]
+            );
+        }
     }
 
     #[test]

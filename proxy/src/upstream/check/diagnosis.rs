@@ -6,6 +6,7 @@ use std::time::Duration;
 use bindproxy_status::UpstreamReason;
 
 use super::CheckError;
+use crate::codec::code;
 use crate::codec::frame::FrameError;
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
@@ -125,11 +126,23 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             }
             ConnectError::Timeout(_) => "correct host and port, or open the firewall".to_owned(),
             ConnectError::Tls(fault) => return of_tls(target, fault),
-            ConnectError::StartTlsRefused { .. } => "write tls.mode: LDAPS and port: 636".to_owned(),
+            ConnectError::StartTlsRefused { code, diagnostic: _ } => of_start_tls(*code).to_owned(),
             ConnectError::StartTls(error) => return of_exchange(target, error),
         },
     };
     Some(remedy)
+}
+
+/// A server without a certificate fails with LDAPS too. A domain controller of Windows then answers "unavailable", and
+/// slapd answers as if it did not know StartTLS.
+fn of_start_tls(result: u32) -> &'static str {
+    match result {
+        code::UNAVAILABLE => "give the server a certificate, because a domain controller answers so while it has none",
+        code::PROTOCOL_ERROR => {
+            "give the server a certificate if it has none, or else write tls.mode: LDAPS and port: 636"
+        }
+        _ => "write tls.mode: LDAPS and port: 636",
+    }
 }
 
 fn of_exchange(target: &Target, error: &ExchangeError) -> Option<String> {
@@ -231,6 +244,14 @@ mod tests {
         assert_eq!(reason, UpstreamReason::TLSVerifyFailed);
         assert!(detail.contains("uid=alice"), "{detail}");
         assert_eq!(public_text, "StartTLS was refused with result 53; write tls.mode: LDAPS and port: 636");
+    }
+
+    #[test]
+    fn a_server_that_may_lack_a_certificate_is_told_to_get_one() {
+        let [windows, slapd] =
+            [52, 2].map(|code| fault(ConnectError::StartTlsRefused { code, diagnostic: String::new() }).public_text);
+        assert!(windows.contains("give the server a certificate") && !windows.contains("LDAPS"), "{windows}");
+        assert!(slapd.contains("give the server a certificate if it has none, or else write tls.mode"), "{slapd}");
     }
 
     #[test]

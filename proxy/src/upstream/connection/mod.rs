@@ -265,8 +265,19 @@ impl UpstreamConnection {
         &mut self,
         request: &[u8],
         limit: Duration,
-        mut on_entry: impl FnMut(&[u8]),
+        on_entry: impl FnMut(&[u8]),
     ) -> Result<Option<u32>, ExchangeError> {
+        let (done, peek) = self.search_until_done(request, limit, on_entry).await?;
+        Ok(result::code_of(&done, &peek))
+    }
+
+    /// Like [`Self::search`], but returns the whole SearchResultDone.
+    pub(super) async fn search_until_done(
+        &mut self,
+        request: &[u8],
+        limit: Duration,
+        mut on_entry: impl FnMut(&[u8]),
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
         if let Some(probe_limit) = self.probe_with_next_search.take() {
             // Boxed, because this rare step would enlarge the state of every search.
             let answered = Box::pin(self.search_with_probe(request, probe_limit, limit, on_entry)).await;
@@ -286,7 +297,7 @@ impl UpstreamConnection {
             if code != Some(code::SUCCESS) && self.permit.is_some() && self.address.after_refusal.closes() {
                 self.taint();
             }
-            Ok(code)
+            Ok((message, peek))
         };
         let answered = tokio::time::timeout(limit, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)));
         answered.inspect_err(|_| self.taint())

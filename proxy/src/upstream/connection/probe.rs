@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, message_ids};
 use crate::codec::frame::Peek;
-use crate::codec::{build, op, result};
+use crate::codec::{build, op};
 use crate::upstream::server::after_refusal::Behavior;
 use crate::upstream::server::distance::SafeIdleTime;
 
@@ -48,7 +48,7 @@ impl UpstreamConnection {
         probe_limit: Duration,
         limit: Duration,
         mut on_entry: impl FnMut(&[u8]),
-    ) -> Result<Option<u32>, ExchangeError> {
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
         let (idle_time, deadline) = (self.idle_for(self.clock.now()), self.clock.now().after(limit));
         let (probe_id, message_id) = (self.message_ids.next_own(), self.message_ids.next_own());
         let is_answer = |peek: &Peek| [probe_id, message_id].contains(&peek.message_id);
@@ -66,12 +66,12 @@ impl UpstreamConnection {
                 }
                 match (peek.message_id == message_id, op::is_intermediate(peek.op)) {
                     (true, true) if peek.op == op::SEARCH_RESULT_ENTRY => on_entry(&message),
-                    (true, false) => searched = Some(result::code_of(&message, &peek)),
+                    (true, false) => searched = Some((message, peek)),
                     (false, false) => is_probed = true,
                     (_, true) => {}
                 }
-                if is_probed && let Some(code) = searched {
-                    return Ok(code);
+                if is_probed && let Some(done) = searched {
+                    return Ok(done);
                 }
                 next = self.exchange_for(Cow::Borrowed(&[]), limit, is_answer).await?;
             }

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::people::People;
 use bindproxy_core::account::policy_discovery::Configured;
-use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout};
+use bindproxy_core::account::{AccountState, ClockLead, Directory, Lockout, lookup};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
@@ -41,7 +41,7 @@ use self::to_recheck::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;
 use crate::clock::Clock;
 use crate::codec::search::{Entry, Search};
-use crate::codec::{build, code};
+use crate::codec::{build, code, result};
 use crate::config::{Loaded, RequestPasswordPolicy, SoftLockout};
 use crate::metrics::{AccountRead, AccountReads, Metrics};
 
@@ -280,8 +280,10 @@ impl Reader {
                 entries.extend(Entry::parse(entry));
             }
         };
-        let code = connection.search(&request, self.left(deadline), keep).await?;
-        Ok(Answer { code: code.unwrap_or(code::PROTOCOL_ERROR), entries })
+        let (done, peek) = connection.search_until_done(&request, self.left(deadline), keep).await?;
+        let code = result::code_of(&done, &peek).unwrap_or(code::PROTOCOL_ERROR);
+        let diagnostic = result::parse(&done, &peek).map(|result| result.diagnostic).unwrap_or_default();
+        Ok(Answer { code: lookup::search_code(code, diagnostic), entries })
     }
 
     async fn take<'s>(
