@@ -230,22 +230,23 @@ fn a_server_counts_once_however_many_proxies_find_it_down_or_sick() {
     assert_shows("Upstreams by proxy", &series, &states);
 }
 
-/// The gauge is also 0 at a site that has neither `directory` nor `lockoutPolicy`, which must not be red for ever. Such
-/// a site reads no accounts. The figure is 0 for "at risk", 1 for "not confirmed" and 2 for "safe".
+/// Both gauges are 0 in shadow mode and while an upstream is down, also at a site that reads accounts. The figure is 0
+/// for "at risk", 1 for "not confirmed" and 2 for "safe".
 #[test]
-fn one_unsafe_pod_puts_a_site_at_risk_unless_the_site_reads_no_accounts() {
+fn a_site_is_at_risk_only_if_a_pod_knows_a_risk_and_safe_only_if_all_are() {
     let series = [
         (r#"bindproxy_lockout_safe{bindproxy="safe",pod="0"}"#, "1x5"),
-        (r#"bindproxy_account_reads_total{bindproxy="safe",pod="0",result="ok"}"#, "7x5"),
-        (r#"bindproxy_lockout_safe{bindproxy="written-policy",pod="0"}"#, "1x5"),
-        (r#"bindproxy_account_reads_total{bindproxy="written-policy",pod="0",result="ok"}"#, "0x5"),
-        (r#"bindproxy_lockout_safe{bindproxy="cache-only",pod="0"}"#, "0x5"),
-        (r#"bindproxy_account_reads_total{bindproxy="cache-only",pod="0",result="ok"}"#, "0x5"),
+        (r#"bindproxy_lockout_at_risk{bindproxy="safe",pod="0"}"#, "0x5"),
+        (r#"bindproxy_lockout_safe{bindproxy="shadow",pod="0"}"#, "0x5"),
+        (r#"bindproxy_lockout_at_risk{bindproxy="shadow",pod="0"}"#, "0x5"),
+        (r#"bindproxy_account_reads_total{bindproxy="shadow",pod="0",result="ok"}"#, "7x5"),
+        (r#"bindproxy_lockout_safe{bindproxy="without-the-other-gauge",pod="0"}"#, "0x5"),
         (r#"bindproxy_lockout_safe{bindproxy="one-unsafe-pod",pod="0"}"#, "1x5"),
+        (r#"bindproxy_lockout_at_risk{bindproxy="one-unsafe-pod",pod="0"}"#, "0x5"),
         (r#"bindproxy_lockout_safe{bindproxy="one-unsafe-pod",pod="1"}"#, "0x5"),
-        (r#"bindproxy_account_reads_total{bindproxy="one-unsafe-pod",pod="0",result="ok"}"#, "7x5"),
+        (r#"bindproxy_lockout_at_risk{bindproxy="one-unsafe-pod",pod="1"}"#, "1x5"),
     ];
-    assert_figure("Safe from an old password", &series[..4], 2.0);
+    assert_figure("Safe from an old password", &series[..2], 2.0);
     assert_figure("Safe from an old password", &series[..6], 1.0);
     assert_figure("Safe from an old password", &series, 0.0);
 }
