@@ -20,6 +20,7 @@ use crate::upstream::check::diagnosis::diagnose;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::implicit_login::{WHO_AM_I_UNANSWERED, WHO_AM_I_UNANSWERED_REMEDY};
 use crate::upstream::discover::endpoints::Endpoints;
+use crate::upstream::pdc_emulator;
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::targets::Targets;
@@ -271,8 +272,11 @@ async fn check_server(
         findings.push(Finding {
             result: if safety.is_safe() { CheckResult::Good } else { CheckResult::Warning },
             about: format!("lockout at {}", target.name),
-            message: Some(safety.to_string()),
+            message: Some(safety.in_check()),
         });
+    }
+    if let Some(warning) = directory.as_ref().and_then(|directory| pdc_emulator::warning(targets, target, directory)) {
+        findings.push(Finding::warning(format!("priority of {}", target.name), &warning));
     }
     let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
     if let Some((settings, directory)) = soft_lockout.zip(directory) {

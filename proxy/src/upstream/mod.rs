@@ -11,6 +11,7 @@ pub(crate) mod connection;
 pub(crate) mod discover;
 pub(crate) mod groups;
 pub(crate) mod health;
+pub(crate) mod pdc_emulator;
 pub(crate) mod pool;
 pub(crate) mod reader;
 pub mod select;

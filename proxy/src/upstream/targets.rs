@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::safety::TtlRange;
-use bindproxy_core::account::{Kind, Lockout};
+use bindproxy_core::account::{AccountId, Kind, Lockout};
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
@@ -187,6 +187,23 @@ impl Targets {
         first(TargetState::is_healthy).or_else(|| first(TargetState::is_up))
     }
 
+    /// Returns the servers to which the next unknown password of `account` may go, among those that are `reachable`.
+    #[must_use]
+    pub fn next_for_password(
+        &self,
+        account: Option<AccountId>,
+        reachable: impl Fn(&Target) -> bool,
+    ) -> Vec<&Arc<Target>> {
+        let has_soft_lockout = self.reader.as_ref().is_some_and(|reader| reader.soft_lockout.is_some());
+        if let Some(account) = account.filter(|_| has_soft_lockout && self.counts_per_server()) {
+            let order = |is_usable| self.order(Some(NameHash::of_account(account)), 0, is_usable);
+            return Vec::from_iter(order(TargetState::is_healthy).chain(order(|_| true)).find(|it| reachable(it)));
+        }
+        let all = self.list.iter().filter(|target| reachable(target));
+        let (best, others): (Vec<_>, Vec<_>) = all.partition(|target| self.takes_new_clients(target));
+        if best.is_empty() { others } else { best }
+    }
+
     /// Returns whether a client that could not keep its connection would keep one after its next bind.
     #[must_use]
     pub fn has_room_again(&self, held: &HeldByClients) -> bool {
@@ -226,12 +243,23 @@ impl Targets {
         !self.is_best(target, |_| true)
     }
 
+    /// Returns true if no server has a better priority than `target`, even if the strategy ignores priorities. The binds
+    /// that are tied to an account go by them with every strategy.
+    #[must_use]
+    pub fn has_best_priority(&self, target: &Arc<Target>) -> bool {
+        self.is_best_by(Strategy::Affinity, target, |_| true)
+    }
+
     /// Returns true if `target` is usable, and no usable server has a better priority.
     fn is_best(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
+        self.is_best_by(self.policy.strategy, target, is_usable)
+    }
+
+    fn is_best_by(&self, strategy: Strategy, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
         let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target, is_usable)) else {
             return false;
         };
-        let has_priorities = match self.policy.strategy {
+        let has_priorities = match strategy {
             Strategy::Priority | Strategy::Affinity => true,
             Strategy::RoundRobin | Strategy::LeastConnections => false,
         };

@@ -10,6 +10,7 @@ use bindproxy_status::{Access, AccessReason, Safety, UnprotectedReason};
 use thiserror::Error;
 
 use super::connection::connect::{ConnectError, Dialer};
+use super::pdc_emulator;
 use super::reader::search::Found;
 use super::reader::{ReadError, Reader, access};
 use super::server::Target;
@@ -32,6 +33,18 @@ pub enum InquiryError {
     Connect(#[from] ConnectError),
     #[error(transparent)]
     Read(#[from] ReadError),
+}
+
+impl InquiryError {
+    /// Returns true if the survey of `target` has failed because no client could log in there either.
+    fn is_outage(&self, target: &Target) -> bool {
+        match self {
+            Self::Connect(_) | Self::Read(ReadError::TakesNoBinds(_)) => true,
+            // An anonymous reader sends no bind that would show it.
+            Self::Read(ReadError::Exchange(_)) => !target.state.is_up(),
+            Self::Read(_) => false,
+        }
+    }
 }
 
 /// Finds out how the directory locks accounts, and whether they can be read.
@@ -86,8 +99,8 @@ pub async fn run(
         let targets = current();
         let limit = targets.policy.request_timeout_seconds.duration();
         let has_no_server = targets.iter().len() == 0 && !targets.upstreams().is_empty();
-        let mut all_safe = !has_no_server || safety(&targets, None).is_safe();
-        let mut any_at_risk = has_no_server && safety(&targets, None).is_at_risk();
+        let mut all_safe = !has_no_server || safety_while_down(&targets).is_safe();
+        let mut any_at_risk = has_no_server && safety_while_down(&targets).is_at_risk();
         let (mut lockouts, mut interval) = (Vec::new(), POLICY_DISCOVERY_INTERVAL);
         for target in targets.representatives() {
             let surveyed = match (&targets.reader, permits.try_take()) {
@@ -99,7 +112,11 @@ pub async fn run(
                 interval = INTERVAL_WHILE_REFUSED;
             }
             lockouts.push(lockout(&targets, directory));
-            let safety = safety(&targets, directory);
+            let safety = match &surveyed {
+                Some(Err(error)) if error.is_outage(target) => safety_while_down(&targets),
+                Some(_) | None => safety(&targets, directory),
+            };
+            let role_warning = directory.and_then(|directory| pdc_emulator::warning(&targets, target, directory));
             all_safe &= safety.is_safe();
             any_at_risk |= safety.is_at_risk();
             let access = match (surveyed, &targets.reader) {
@@ -107,7 +124,7 @@ pub async fn run(
                 (Some(Ok(directory)), Some(reader)) => reader.access_to(&directory),
                 (None, _) | (Some(Ok(_)), None) => continue,
             };
-            let result = (access, safety);
+            let result = (access, safety, role_warning);
             if logged.get(&target.name) != Some(&result) {
                 report(&target.name, &result);
                 logged.insert(target.name.clone(), result);
@@ -144,10 +161,10 @@ async fn wait_for_next_round(current: &impl Fn() -> Arc<Targets>, surveyed: &Arc
     }
 }
 
-/// The access to accounts, and the effect of an old password.
-type SurveyResult = (Access, Safety);
+/// The access to accounts, the effect of an old password, and the warning about the PDC emulator.
+type SurveyResult = (Access, Safety, Option<String>);
 
-fn report(upstream: &str, (access, safety): &SurveyResult) {
+fn report(upstream: &str, (access, safety, role_warning): &SurveyResult) {
     match &access.message {
         Some(problem) if access.is_readable() => {
             tracing::warn!(upstream, "the state of accounts can be read, but {problem}");
@@ -159,6 +176,9 @@ fn report(upstream: &str, (access, safety): &SurveyResult) {
         tracing::info!(upstream, "{safety}");
     } else {
         tracing::warn!(upstream, "{safety}");
+    }
+    if let Some(warning) = role_warning {
+        tracing::warn!(upstream, "{warning}");
     }
 }
 
@@ -175,15 +195,11 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
     let gap = readable.map_or(soft_lockout.map(|_| UnprotectedReason::Unreadable), |it| access::gap(it, soft_lockout));
     let lockout =
         lockout(targets, directory).filter(|_| directory.is_none_or(|it| it.policies.covers_default_policy()));
-    // Nothing that is hidden matters where no policy locks, but those of other domains are not known either.
+    // Nothing that is hidden matters where no policy locks.
     let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
-    match (lockout, gap) {
+    let own = match (lockout, gap) {
         (Some(Lockout::After(_)), _) if targets.in_shadow => Safety::Shadow,
-        (Some(lockout), Some(gap))
-            if lockout != Lockout::Never || hides_policy || gap == UnprotectedReason::OtherDomains =>
-        {
-            Safety::Unprotected { gap }
-        }
+        (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy => Safety::Unprotected { gap },
         _ if has_too_many_logins(targets) => Safety::Unprotected { gap: UnprotectedReason::TooManyLogins },
         // Failures are remembered until the account changes if that can be seen, and that they were counted.
         (Some(lockout), _) => {
@@ -192,6 +208,24 @@ pub fn safety(targets: &Targets, directory: Option<&Directory>) -> Safety {
         }
         (None, _) if targets.reader.is_some() => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
+    };
+    // Other domains come last. They are no known risk, and must not hide one, such as a threshold of 1 in this domain.
+    if own.is_safe() && readable.is_some_and(|it| access::has_other_domains(it, soft_lockout)) {
+        return Safety::Unprotected { gap: UnprotectedReason::OtherDomains };
+    }
+    own
+}
+
+/// Like [`safety`], for a server that takes no binds.
+///
+/// A written policy would otherwise be judged as if the accounts could not be read, and the reboot of one domain
+/// controller would raise the alarm. Without `directory`, nothing depends on the server.
+#[must_use]
+pub fn safety_while_down(targets: &Targets) -> Safety {
+    if targets.reader.is_some() && targets.lockout.is_some() && !targets.in_shadow {
+        Safety::Down
+    } else {
+        safety(targets, None)
     }
 }
 

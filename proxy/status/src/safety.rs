@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::unprotected_reason::UnprotectedReason;
 
+const UNPROTECTED: &str = "not every account is protected";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "reason", rename_all_fields = "camelCase")]
 pub enum Safety {
@@ -19,10 +21,12 @@ pub enum Safety {
     ThresholdTooLow { failures: Option<u32>, max_failures: u32 },
     /// Every bind of a listener in shadow mode reaches the directory.
     Shadow,
-    /// For some account, the proxy does not see enough to keep it open.
+    /// For some account, the proxy does not see enough to keep it open. With other domains, that is not known.
     Unprotected { gap: UnprotectedReason },
     /// `directory` is configured, but shows no policy.
     PolicyUnreadable,
+    /// The server takes no binds, so it locks nobody, and it does not show whether its accounts can be read.
+    Down,
     /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.
     #[serde(other)]
     NotAsked,
@@ -37,16 +41,39 @@ impl Safety {
             | Self::Shadow
             | Self::Unprotected { .. }
             | Self::PolicyUnreadable
+            | Self::Down
             | Self::NotAsked => false,
         }
     }
 
-    /// Returns whether an account is known to be at risk. Shadow mode and an unknown policy are neither this nor safe.
+    /// Returns whether an account is known to be at risk. Shadow mode, an unknown policy and a server that is down are
+    /// neither this nor safe.
     #[must_use]
     pub fn is_at_risk(self) -> bool {
         match self {
+            // An old password of a trusted domain is remembered like any other. Only that domain's policy is unknown.
+            Self::Unprotected { gap: UnprotectedReason::OtherDomains } => false,
             Self::ThresholdTooLow { .. } | Self::Unprotected { .. } => true,
-            Self::NoLockout | Self::Safe { .. } | Self::Shadow | Self::PolicyUnreadable | Self::NotAsked => false,
+            Self::NoLockout
+            | Self::Safe { .. }
+            | Self::Shadow
+            | Self::PolicyUnreadable
+            | Self::Down
+            | Self::NotAsked => false,
+        }
+    }
+
+    /// Returns the worst of several: a known risk, then whatever is not safe.
+    pub fn worst(all: impl Iterator<Item = Self>) -> Option<Self> {
+        all.min_by_key(|safety| (!safety.is_at_risk(), safety.is_safe()))
+    }
+
+    /// Returns the text for `check --connect`, which prints the remedy for a gap itself.
+    #[must_use]
+    pub fn in_check(self) -> String {
+        match self {
+            Self::Unprotected { gap } if gap != UnprotectedReason::TooManyLogins => format!("{UNPROTECTED}: {gap}"),
+            _ => self.to_string(),
         }
     }
 
@@ -60,6 +87,7 @@ impl Safety {
             Self::Shadow => "Shadow",
             Self::Unprotected { .. } => "Unprotected",
             Self::PolicyUnreadable => "PolicyUnreadable",
+            Self::Down => "Down",
             Self::NotAsked => "NotAsked",
         }
     }
@@ -93,15 +121,16 @@ impl fmt::Display for Safety {
                  bindproxy; write cache.mode: Enforce when the report shows no refused right password",
             ),
             Self::Unprotected { gap: gap @ UnprotectedReason::TooManyLogins } => {
-                write!(f, "not every account is protected: {gap}; the log names it, exempt it from the lockout policy")
+                write!(f, "{UNPROTECTED}: {gap}; the log names it, exempt it from the lockout policy")
             }
             Self::Unprotected { gap } => {
-                write!(f, "not every account is protected: {gap}; `bindproxy check --connect` says what to do")
+                write!(f, "{UNPROTECTED}: {gap}; `bindproxy check --connect` says what to do")
             }
             Self::PolicyUnreadable => f.write_str(
                 "the directory does not show its lockout policy; write it as lockoutPolicy, or let the reader account \
                  see it",
             ),
+            Self::Down => f.write_str("the server takes no binds, so it locks nobody; its accounts are checked when it is back"),
             Self::NotAsked => f.write_str(
                 "the lockout policy is not known; write lockoutPolicy, or directory so that bindproxy reads it",
             ),

@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 
-use bindproxy_status::Safety;
+use bindproxy_status::{Safety, UnprotectedReason};
 
 use super::judgement::{Judgement, Status};
 use super::situation::Situation;
@@ -21,7 +21,7 @@ pub enum Reason {
     Shadow,
     /// The directory hides something that the pods need to protect an account.
     Unprotected,
-    /// `spec.directory` is set, but the directory does not show its lockout policy.
+    /// `spec.directory` is set, but the directory does not show its lockout policy, or a server is down.
     PolicyUnreadable,
     /// Neither `spec.directory` nor `spec.lockoutPolicy` is set.
     NotAsked,
@@ -54,8 +54,9 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
         Safety::NoLockout => (Status::True, Reason::NoLockout),
         Safety::ThresholdTooLow { .. } => (Status::False, Reason::ThresholdTooLow),
         Safety::Shadow => (Status::False, Reason::Shadow),
+        Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => (Status::Unknown, Reason::Unprotected),
         Safety::Unprotected { .. } => (Status::False, Reason::Unprotected),
-        Safety::PolicyUnreadable => (Status::Unknown, Reason::PolicyUnreadable),
+        Safety::PolicyUnreadable | Safety::Down => (Status::Unknown, Reason::PolicyUnreadable),
         Safety::NotAsked => (Status::Unknown, Reason::NotAsked),
     };
     Judgement { status, reason, message: format!("{place}: {safety}") }
@@ -67,7 +68,9 @@ fn severity(safety: Safety) -> (u8, Reverse<u32>) {
         Safety::NoLockout => (0, Reverse(0)),
         Safety::Safe { failures: _, max_failures: _, old_passwords } => (1, Reverse(old_passwords)),
         Safety::NotAsked => (2, Reverse(0)),
-        Safety::PolicyUnreadable => (3, Reverse(0)),
+        Safety::PolicyUnreadable | Safety::Down | Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => {
+            (3, Reverse(0))
+        }
         Safety::Unprotected { .. } => (4, Reverse(0)),
         Safety::ThresholdTooLow { .. } => (5, Reverse(0)),
         Safety::Shadow => (6, Reverse(0)),

@@ -8,7 +8,7 @@ use super::clock::ClockLead;
 use super::expiry::ExpiryPolicy;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
-use super::policy::Policies;
+use super::policy::{self, Policies};
 use super::state::Unreadable;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,9 +50,18 @@ pub struct Domain {
     pub is_samba: bool,
     /// The name of the controller that has answered the policy discovery.
     pub controller: Option<String>,
+    /// The name of the controller to which all others pass their failures, and which locks by the sum. `None` if it
+    /// cannot be read, and at Samba, whose controllers each count by themselves.
+    pub pdc_emulator: Option<String>,
 }
 
 impl Domain {
+    /// Returns whether the controller with this name is the PDC emulator, if that is known and matters.
+    #[must_use]
+    pub fn is_pdc_emulator(&self, controller: &str) -> Option<bool> {
+        Some(policy::folded(self.pdc_emulator.as_ref()?) == policy::folded(controller))
+    }
+
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {
         [&self.netbios, &self.dns].into_iter().filter(|name| !name.is_empty())
     }

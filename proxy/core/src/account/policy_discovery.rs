@@ -61,7 +61,7 @@ pub struct Configured {
 /// A question to the directory about itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyDiscoveryQuery {
-    /// The policy of the accounts that name none.
+    /// The policy of the accounts that name none. The entry of a domain also names its PDC emulator.
     DefaultPolicy,
     /// Any Kerberos principal, by which FreeIPA is known if its rootDSE does not tell.
     Principal,
@@ -170,10 +170,8 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
             ask(PolicyDiscoveryQuery::Time, time);
         }
         Kind::ActiveDirectory => {
-            ask(
-                PolicyDiscoveryQuery::DefaultPolicy,
-                vec![Search::of_entry(default, &active_directory::DOMAIN_POLICY_ATTRIBUTES)],
-            );
+            let attributes = [&active_directory::DOMAIN_POLICY_ATTRIBUTES[..], &[controller::PDC_EMULATOR]].concat();
+            ask(PolicyDiscoveryQuery::DefaultPolicy, vec![Search::of_entry(default, &attributes)]);
             let partitions = format!("CN=Partitions,{}", root.text("configurationNamingContext").unwrap_or_default());
             let named = Filter::any(["nETBIOSName", "uPNSuffixes"].map(Filter::present));
             let attributes = ["nETBIOSName", "dnsRoot", "uPNSuffixes"];
@@ -198,6 +196,9 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
     match question {
         PolicyDiscoveryQuery::DefaultPolicy => {
             let read = if directory.kind == Kind::ActiveDirectory {
+                if !directory.domain.is_samba {
+                    directory.domain.pdc_emulator = first.text(controller::PDC_EMULATOR).map(str::to_owned);
+                }
                 active_directory::policy(first, active_directory::DOMAIN_POLICY_ATTRIBUTES)
             } else {
                 policies.ignores_references =
@@ -449,6 +450,19 @@ mod tests {
         let mut windows = entry(&root);
         windows.attributes[0].1.push(b"1.2.840.113556.1.4.1920".to_vec());
         assert!(begin(&windows, &Configured::default(), ASKED).unwrap().is_read_only());
+    }
+
+    #[test]
+    fn the_pdc_emulator_is_known_only_at_windows_and_only_if_the_domain_names_it() {
+        let is_pdc_emulator = |vendor, domain: &[(&str, &str)]| {
+            let root = [("supportedCapabilities", ACTIVE_DIRECTORY), ("vendorName", vendor)];
+            let domain = survey(&root, &[(PolicyDiscoveryQuery::DefaultPolicy, domain)]).domain;
+            ["cn=ntds settings,cn=dc1", "CN=NTDS Settings,CN=DC2"].map(|name| domain.is_pdc_emulator(name))
+        };
+        let role = [("fSMORoleOwner", "CN=NTDS Settings,CN=DC1")];
+        assert_eq!(is_pdc_emulator("", &role), [Some(true), Some(false)]);
+        assert_eq!(is_pdc_emulator("", &[]), [None; 2]);
+        assert_eq!(is_pdc_emulator("Samba Team (https://www.samba.org)", &role), [None; 2]);
     }
 
     #[test]

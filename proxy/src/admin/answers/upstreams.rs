@@ -1,7 +1,7 @@
 //! Sums up the servers of one upstream for `/api/v1/status`, `/statusz` and the metrics.
 
 use bindproxy_core::time::ProcessTick;
-use bindproxy_status::{EndpointHealth, UpstreamHealth, UpstreamReason};
+use bindproxy_status::{EndpointHealth, Safety, UpstreamHealth, UpstreamReason};
 
 use crate::admin::api::{EndpointReport, UpstreamReport};
 use crate::admin::logins::Logins;
@@ -65,6 +65,8 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
     let accesses = servers.iter().filter_map(|target| reader?.public_access(&target.name));
     let directories = servers.iter().filter_map(|target| reader?.directory(&target.name));
     let safeties = directories.map(|directory| unpooled_reads::safety(targets, Some(&directory)));
+    let unread =
+        if reason.is_up() { unpooled_reads::safety(targets, None) } else { unpooled_reads::safety_while_down(targets) };
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
         name: upstream.configured.name.clone(),
@@ -72,7 +74,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
         reason,
         message,
         accounts: accesses.min_by_key(|access| (access.is_readable(), access.message.is_none())),
-        lockout: safeties.min_by_key(|safety| safety.is_safe()).or_else(|| Some(unpooled_reads::safety(targets, None))),
+        lockout: Some(Safety::worst(safeties).unwrap_or(unread)),
         endpoints: listed
             .map(|target| EndpointHealth { address: target.endpoint.to_string(), reason: target.verdict().0 })
             .collect(),

@@ -85,8 +85,7 @@ fn proxies(cluster: &ClusterReport) -> Markup {
 /// Renders the card that says whether people are protected. It links to the details in [`arithmetic`].
 pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
     let Report { total, by_day, .. } = report;
-    let safeties = || pod.upstreams.iter().filter_map(|upstream| upstream.lockout);
-    let worst = safeties().find(|safety| !safety.is_safe()).or_else(|| safeties().next());
+    let worst = Safety::worst(pod.upstreams.iter().filter_map(|upstream| upstream.lockout));
     html! {
         section.card aria-labelledby="p" {
             div.head { h2 id="p" { "Is it protecting people?" } }
@@ -121,11 +120,9 @@ fn headline_count(count: u64, [noun, outcome]: [&str; 2], report: &Report, now: 
 
 fn tag(safety: Safety) -> Markup {
     html! {
-        @match safety {
-            Safety::NoLockout | Safety::Safe { .. } => span.tag.good { "Safe" },
-            Safety::ThresholdTooLow { .. } | Safety::Shadow | Safety::Unprotected { .. } => span.tag.bad { "Not safe" },
-            Safety::PolicyUnreadable | Safety::NotAsked => span.tag.warn { "Not known" },
-        }
+        @if safety.is_safe() { span.tag.good { "Safe" } }
+        @else if safety.is_at_risk() || safety == Safety::Shadow { span.tag.bad { "Not safe" } }
+        @else { span.tag.warn { "Not known" } }
     }
 }
 

@@ -23,18 +23,11 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
             let advice = grant::policy_advice(kind, reader, !directory.policies.covers_default_policy());
             no_rights(format!("{gap}, so softLockout cannot keep to it; {advice}"))
         }
-        (
-            Ok(()),
-            None
-            | Some(
-                UnprotectedReason::HiddenPolicy
-                | UnprotectedReason::OtherDomains
-                | UnprotectedReason::ReadOnlyController,
-            ),
-        ) => {
+        (Ok(()), None | Some(UnprotectedReason::HiddenPolicy | UnprotectedReason::ReadOnlyController)) => {
             let tracks = directory.tracks_passwords || kind != Kind::DirectoryServer389;
             let mut remarks = Vec::from_iter((!tracks).then(|| untracked(soft_lockout)));
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
+            remarks.extend(has_other_domains(directory, soft_lockout).then(other_domains));
             remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
             Access {
                 reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
@@ -66,6 +59,20 @@ fn read_only(soft_lockout: Option<&SoftLockout>) -> String {
     )
 }
 
+fn other_domains() -> String {
+    format!(
+        "{}, so guesses under several spellings of a name can lock those accounts; give each domain a proxy of its own, \
+         and write softLockout.unresolvedNames: Refuse only then, because it refuses their right passwords too",
+        UnprotectedReason::OtherDomains
+    )
+}
+
+/// Returns true if each spelling of a name from another domain gets a budget of the soft lockout.
+pub(crate) fn has_other_domains(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> bool {
+    directory.gaps.contains(&UnprotectedReason::OtherDomains)
+        && soft_lockout.is_some_and(|it| it.unresolved_names == UnresolvedNames::Limit)
+}
+
 /// Returns the worst reason why an account of the directory may be locked although the proxy reads it.
 pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> Option<UnprotectedReason> {
     let rank = |gap: &UnprotectedReason| match gap {
@@ -75,25 +82,20 @@ pub(crate) fn gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> 
         | UnprotectedReason::Unreadable
         | UnprotectedReason::TooManyLogins => Some(0),
         UnprotectedReason::HiddenPolicy => Some(1),
-        // Only the soft lockout needs to know the account of a name.
-        UnprotectedReason::OtherDomains => {
-            soft_lockout.filter(|it| it.unresolved_names == UnresolvedNames::Limit).map(|_| 2)
-        }
+        // It says nothing about the accounts of this directory.
+        UnprotectedReason::OtherDomains => None,
         // Only the soft lockout needs the counter.
-        UnprotectedReason::ReadOnlyController => soft_lockout.map(|_| 3),
+        UnprotectedReason::ReadOnlyController => soft_lockout.map(|_| 2),
     };
     directory.gaps.iter().filter_map(|gap| Some((rank(gap)?, *gap))).min().map(|(_, gap)| gap)
 }
 
 fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
     let mut remarks = Vec::new();
-    match gap(directory, soft_lockout) {
-        Some(gap @ UnprotectedReason::HiddenPolicy) if directory.policies.covers_default_policy() => {
-            remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
-        }
-        Some(gap @ UnprotectedReason::OtherDomains) => remarks
-            .push(format!("{gap}; give each domain a proxy of its own, and write softLockout.unresolvedNames: Refuse")),
-        Some(_) | None => {}
+    if let Some(gap @ UnprotectedReason::HiddenPolicy) = gap(directory, soft_lockout)
+        && directory.policies.covers_default_policy()
+    {
+        remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
     }
     let Some((settings, strictest)) = soft_lockout.zip(directory.policy()) else { return remarks };
     let (threshold, reserve) = (strictest.max_failures, strictest.reserve(settings.reserve));

@@ -42,6 +42,9 @@ pub enum ReadError {
     OtherServer,
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
+    /// The login of a survey was neither accepted nor refused.
+    #[error(transparent)]
+    TakesNoBinds(Box<Self>),
 }
 
 impl ReadError {
@@ -49,7 +52,7 @@ impl ReadError {
     #[must_use]
     pub fn is_temporary(&self) -> bool {
         match self {
-            Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) => true,
+            Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) | Self::TakesNoBinds(_) => true,
             Self::NotFound
             | Self::OtherServer
             | Self::CredentialsRefused(_)
@@ -64,6 +67,7 @@ impl ReadError {
     /// Returns the reason for readers without a token. It contains no names, and is the same for every attempt.
     pub(super) fn access(&self) -> Access {
         let (reason, message) = match self {
+            Self::TakesNoBinds(cause) => return cause.access(),
             Self::CredentialsRefused(_) | Self::MustChange => (AccessReason::CredentialsRefused, self.to_string()),
             Self::NoRights { cause, advice: _ } => (AccessReason::NoRights, cause.to_string()),
             Self::AnonymousRefused => (AccessReason::NoRights, self.to_string()),

@@ -138,7 +138,10 @@ impl Reader {
         depth: Depth,
         deadline: ProcessTick,
     ) -> Result<Directory, ReadError> {
-        self.log_in(connection, deadline).await?;
+        self.log_in(connection, deadline).await.map_err(|error| match error {
+            ReadError::Failed(_) | ReadError::Exchange(_) => ReadError::TakesNoBinds(Box::new(error)),
+            other => other,
+        })?;
         let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
         let answer = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
         let root = answer.entries.first().ok_or(match answer.code {

@@ -1,5 +1,7 @@
 //! The conditions about accounts, of which the pods report what they know.
 
+use bindproxy_status::UnprotectedReason;
+
 use super::*;
 
 const SAFE: Safety = Safety::Safe { failures: 1, max_failures: 5, old_passwords: 4 };
@@ -65,6 +67,21 @@ fn the_worst_report_counts_and_is_named() {
         message(&case, ConditionType::LockoutSafe),
         "dc1 in corp-2: an old password costs 3 failures, and 5 lock the account, so it stays open with up to 1 old password"
     );
+}
+
+#[test]
+fn a_trust_and_a_server_that_is_down_are_unknown_and_hide_no_risk() {
+    let unprotected = |gap| Safety::Unprotected { gap };
+    let report = |upstream, lockout| reports(upstream, Some(AccessReason::Readable), None, lockout);
+    for (lockout, expected) in [
+        (unprotected(UnprotectedReason::OtherDomains), "LockoutSafe=Unknown/Unprotected"),
+        (Safety::Down, "LockoutSafe=Unknown/PolicyUnreadable"),
+    ] {
+        let case = reading_accounts().with_pod(0, report(0, lockout));
+        check("alone", &case, expected);
+        let case = case.with_pod(0, report(1, unprotected(UnprotectedReason::HiddenCounter)));
+        check("beside a risk", &case, "LockoutSafe=False/Unprotected");
+    }
 }
 
 #[test]

@@ -1,0 +1,30 @@
+//! Warns if the soft lockout reads its counters at a domain controller of Windows that does not show all failures.
+
+use std::sync::Arc;
+
+use bindproxy_core::account::{Directory, controller};
+use bindproxy_terminal::safe;
+
+use super::server::Target;
+use super::targets::Targets;
+
+/// Returns the problem and its remedy if `target` gets unknown passwords although the PDC emulator is another server.
+///
+/// Alice fails three times at her desktop, whose controller passes the failures to the PDC emulator. A third controller
+/// still shows 0, so the soft lockout would forward the guesses that lock her account.
+///
+/// Health plays no part: while the PDC emulator is down, there is nothing to correct in the configuration.
+#[must_use]
+pub fn warning(targets: &Targets, target: &Arc<Target>, directory: &Directory) -> Option<String> {
+    let domain = &directory.domain;
+    let has_soft_lockout = targets.reader.as_ref()?.soft_lockout.is_some();
+    if !has_soft_lockout || domain.is_pdc_emulator(domain.controller.as_ref()?)? || !targets.has_best_priority(target) {
+        return None;
+    }
+    let (owner, dns) = (safe(controller::short_name(domain.pdc_emulator.as_ref()?)), safe(&domain.dns));
+    Some(format!(
+        "this controller has the best priority, but only the PDC emulator {owner} counts the failures at all controllers, \
+         so guesses can lock accounts despite softLockout; list {owner} in upstreams, by host or as discover.srv: \
+         _ldap._tcp.pdc._msdcs.{dns}, and write priority: 1 at all others"
+    ))
+}
