@@ -192,6 +192,21 @@ impl Script for FailTogether {
     }
 }
 
+#[test]
+fn the_counter_of_a_standby_holds_nothing_back_while_the_primary_is_healthy() {
+    let (Some(mut primary), Some(standby)) = (directory("1800"), directory("1800")) else { return };
+    let dn = Slapd::dn("alice");
+    (0..4).for_each(|_| assert_eq!(login(&standby.endpoint(), &dn, "typo"), 49));
+    let configuration = protecting(&primary, "reserve: 2").upstream("standby", &standby.endpoint(), "priority: 1");
+    let proxy = configuration.start();
+    assert_eq!((explain(&proxy)["canLogIn"].as_bool(), bind(&proxy, MAIL, RIGHT)), (Some(true), 0));
+
+    primary.stop();
+    let proxy = configuration.start();
+    assert_eq!((explain(&proxy)["finding"].as_str(), bind(&proxy, MAIL, RIGHT)), (Some("heldBack"), 49));
+    assert_eq!(standby.failures(&dn), 4);
+}
+
 mod slow {
     use super::*;
 

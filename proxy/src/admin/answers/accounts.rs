@@ -11,6 +11,7 @@ use crate::admin::api::{AccountReport, DirectoryReport};
 use crate::admin::finding::Account;
 use crate::upstream::reader::ReadError;
 use crate::upstream::reader::search::Found;
+use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 
@@ -18,6 +19,8 @@ use crate::upstream::unpooled_reads::{self, InquiryError};
 pub(super) struct Asked {
     pub(super) upstream: String,
     pub(super) state: Result<AccountState, InquiryError>,
+    /// False for a spare, whose counter the next password does not meet.
+    pub(super) is_next: bool,
 }
 
 /// Asks every upstream, because each server may count failures by itself. Returns nothing if `directory` is not
@@ -38,7 +41,16 @@ pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
     for (upstream, asking) in asked {
         // A task that panicked has no answer.
         let Ok(state) = asking.await else { continue };
-        answers.push(Asked { upstream, state });
+        answers.push(Asked { upstream, state, is_next: false });
+    }
+    let is_reachable = |target: &Target| {
+        answers
+            .iter()
+            .any(|asked| *asked.upstream == *target.name && !matches!(asked.state, Err(InquiryError::Connect(_))))
+    };
+    let next = lookup.targets.next_for_password(id(&answers), is_reachable);
+    for asked in &mut answers {
+        asked.is_next = next.iter().any(|target| *target.name == *asked.upstream);
     }
     answers
 }
@@ -54,10 +66,13 @@ pub(super) fn evidence(
     report_of: impl Fn(&AccountState, &str) -> AccountReport,
     was_searched: bool,
 ) -> (Account, Vec<DirectoryReport>) {
-    let report = |Asked { upstream, state }: &Asked| DirectoryReport {
-        upstream: upstream.clone(),
-        account: state.as_ref().ok().map(|state| report_of(state, upstream)),
-        error: state.as_ref().err().map(InquiryError::to_string),
+    let report = |Asked { upstream, state, is_next }: &Asked| {
+        let account = state.as_ref().ok().map(|state| report_of(state, upstream));
+        DirectoryReport {
+            upstream: upstream.clone(),
+            account: if *is_next { account } else { account.map(AccountReport::of_spare) },
+            error: state.as_ref().err().map(InquiryError::to_string),
+        }
     };
     let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
     let reports: Vec<AccountReport> = directories.iter().filter_map(|directory| directory.account.clone()).collect();

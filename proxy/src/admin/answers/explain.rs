@@ -209,6 +209,11 @@ impl Api {
         if surveyed.as_ref().is_some_and(|(directory, _)| directory.domain.is_samba) {
             report.server.product = Some(Product::Samba);
         }
+        report.server.is_pdc_emulator = surveyed.as_ref().and_then(|(directory, _)| {
+            // One address may lead to another controller than the one that the survey has met.
+            let met = directory.domain.controller.as_deref()?;
+            directory.domain.is_pdc_emulator(state.server.as_deref().unwrap_or(met))
+        });
         report.server.is_clock_unknown =
             !surveyed.is_some_and(|(directory, reader)| reader.knows_clock(server, &directory));
         report

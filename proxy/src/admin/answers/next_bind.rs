@@ -42,10 +42,11 @@ impl Api {
         self.basis(Found::Account(state.clone()), server, RecordKey::Account(state.account))
     }
 
-    /// Returns a basis for each server that has answered. Where no account was found, each name has a record of its own.
+    /// Returns a basis for each server that has answered and may get the next password. Where no account was found, each
+    /// name has a record of its own.
     pub(super) fn bases(&self, asked: &[Asked], names: &[NameKey]) -> Vec<Basis> {
         let mut bases = Vec::new();
-        for Asked { upstream, state } in asked {
+        for Asked { upstream, state, is_next: _ } in asked.iter().filter(|asked| asked.is_next) {
             let found = match state {
                 Ok(state) => {
                     bases.push(self.basis_of_account(state, upstream));

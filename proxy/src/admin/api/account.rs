@@ -91,6 +91,8 @@ pub struct ServerFacts {
     pub product: Option<Product>,
     /// True if the ages of failures were worked out with this host's clock, which may differ from the server's.
     pub is_clock_unknown: bool,
+    /// `None` unless it is a domain controller of Windows, and its domain shows who has the role.
+    pub is_pdc_emulator: Option<bool>,
 }
 
 /// The kinds of servers, as far as their logs differ.

@@ -68,6 +68,12 @@ impl Account {
         self.reports().iter().find_map(|report| report.server.product)
     }
 
+    /// Returns true if only domain controllers were read that show no failures but their own.
+    pub(super) fn lacks_pdc_emulator(&self) -> bool {
+        let has = |role| self.reports().iter().any(|report| report.server.is_pdc_emulator == Some(role));
+        has(false) && !has(true)
+    }
+
     pub(super) fn has_one_server(&self) -> bool {
         matches!(self, Self::Read { reports, unread } if reports.len() + unread.len() == 1)
     }
@@ -117,6 +123,14 @@ fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
 }
 
 impl AccountReport {
+    /// Leaves out what the proxy would refuse by this server's counter, because the next password goes elsewhere.
+    ///
+    /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 goes on showing 3, but holds nothing back.
+    #[must_use]
+    pub fn of_spare(self) -> Self {
+        Self { held_back: None, refusals: Refusals::default(), stop: None, ..self }
+    }
+
     #[must_use]
     pub fn of(state: &AccountState, protection: Protection) -> Self {
         let text = |time: DirectoryTime| rfc3339(time.unix_seconds());
@@ -152,7 +166,7 @@ impl AccountReport {
             max_failures: state.policy.limits().map(|policy| policy.max_failures),
             failures_within_seconds: state.failures_began.map(age),
             last_failure_seconds_ago: state.last_failure.map(age),
-            server: ServerFacts { product: Some(product), is_clock_unknown: false },
+            server: ServerFacts { product: Some(product), ..ServerFacts::default() },
             ..Self::default()
         };
         match state.status {

@@ -52,7 +52,7 @@ pub(super) enum Unknown<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Returns the worst that any server says, because the next bind may go there.
+    /// Returns the worst that any server says. The report of a spare has its locks, but holds nothing back.
     fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let unknown = |why| Self::Unknown(why, failed.seen());
         let (reports, unread) = match account {

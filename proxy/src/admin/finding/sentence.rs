@@ -13,13 +13,18 @@ use crate::admin::words::{capitalised, counted, length, shortened};
 pub(super) const MAX_STEPS: usize = 5;
 
 pub(super) const FLUSH: &str = "make bindproxy forget the failed logins (flush)";
+const WITHOUT_PDC_EMULATOR: &str = "The PDC emulator was not read, so failures at other controllers are not seen.";
 const TYPED_TWICE: &str = "the password typed carefully, and once more after a few seconds";
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
     #[must_use]
     pub fn sentence(&self, who: &str) -> String {
-        let who = &*shortened(who);
+        let sentence = self.sentence_with_numbers(&shortened(who));
+        if self.account.lacks_pdc_emulator() { format!("{sentence} {WITHOUT_PDC_EMULATOR}") } else { sentence }
+    }
+
+    fn sentence_with_numbers(&self, who: &str) -> String {
         let numbers = self.surplus.and_then(Surplus::in_words);
         if let Some(stop) = self.account.stop() {
             let numbers = numbers.map(|numbers| format!(" {}.", capitalised(&numbers))).unwrap_or_default();

@@ -30,7 +30,7 @@ pub(super) struct Surplus<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Counter {
     Exactly(u32),
-    /// Another server did not show its counter.
+    /// Another server did not show its counter, or was not asked.
     AtLeast(u32),
     /// The account is locked, and no server shows its counter.
     Hidden,
@@ -45,13 +45,12 @@ impl<'a> Surplus<'a> {
         let highest = reports.iter().max_by_key(|report| {
             (report.failures, report.locked, report.failures_within_seconds.unwrap_or(u64::MAX))
         })?;
+        let has_all_counters = unread.is_empty() && reports.iter().all(|report| !report.failures_hidden);
         let counter = match highest.failures {
             0 if !highest.locked => return None,
             0 if highest.failures_hidden => Counter::Hidden,
             0 => Counter::Expired,
-            count if unread.is_empty() && reports.iter().all(|report| !report.failures_hidden) => {
-                Counter::Exactly(count)
-            }
+            count if has_all_counters && !account.lacks_pdc_emulator() => Counter::Exactly(count),
             count => Counter::AtLeast(count),
         };
         let period = Period::of(highest, failed, account.has_one_server());

@@ -360,6 +360,25 @@ fn the_highest_counter_counts_and_a_login_resets_only_that_of_a_single_server() 
 }
 
 #[test]
+fn without_the_pdc_emulator_the_counter_is_only_a_lower_bound() {
+    let told = |roles: &[Option<bool>]| {
+        let report = |role: &Option<bool>| {
+            let mut report = counting(3);
+            report.server.is_pdc_emulator = *role;
+            report
+        };
+        sentence(&Account::Read { reports: roles.iter().map(report).collect(), unread: Vec::new() }, &failed(&[], &[]))
+    };
+    let complete = "Alice can log in, but the directory counts 3 failures, and bindproxy knows of none.";
+    assert_eq!([told(&[None]), told(&[Some(false), Some(true)])], [complete; 2]);
+    assert_eq!(
+        told(&[Some(false), Some(false)]),
+        "Alice can log in, but the directory counts at least 3 failures, and bindproxy knows of none. The PDC emulator was \
+         not read, so failures at other controllers are not seen."
+    );
+}
+
+#[test]
 fn a_lock_is_judged_by_the_highest_counter() {
     let reports = [1, 5].map(|failures| AccountReport { locked: true, ..counting(failures) }).to_vec();
     let (account, typo) = (Account::Read { reports, unread: Vec::new() }, failed(&[device(0, 1, 1)], &[1]));
