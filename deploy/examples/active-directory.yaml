@@ -1,4 +1,4 @@
-# Active Directory (or a Samba AD domain): all domain controllers that DNS lists.
+# Active Directory (or a Samba AD domain): the PDC emulator, and the other domain controllers as spares.
 # yaml-language-server: $schema=../bindproxy.schema.json
 #
 # Files in the same folder: server.crt and server.key (for clients), ad-ca.crt (the root of the
@@ -16,15 +16,22 @@ serverTLS:
   certificateFile: server.crt
   keyFile: server.key
 upstreams:
-# Domain controllers forward failed logins to the PDC emulator, so it does not matter which one is used.
+# At Windows, only the PDC emulator counts the failures at all controllers, so it comes first. DNS follows the role.
 # For a fixed server, write `host: dc1.corp.example` instead of `discover`.
 # The certificate that Samba makes for itself fails with caFile: see "Pinning a certificate" in docs/upstreams.md.
+- name: pdc
+  discover: {srv: _ldap._tcp.pdc._msdcs.corp.example}
+  port: 636
+  tls: {mode: LDAPS, caFile: ad-ca.crt}
+# These take over while it is down. The record lists the PDC emulator again, which does no harm.
 - name: corp
   discover: {srv: _ldap._tcp.dc._msdcs.corp.example}
+  priority: 1
   port: 636
   tls: {mode: LDAPS, caFile: ad-ca.crt}
 upstreamPolicy:
-  strategy: LeastConnections
+  # All logins and searches go to the PDC emulator. If that is far away or busy, see "A Windows domain with several
+  # controllers" in docs/directories.md.
   # Domain controllers close idle connections after MaxConnIdleTime, 900 seconds by default.
   idleTimeoutSeconds: 600
 cache:
