@@ -214,7 +214,7 @@ impl Entry {
         }
     }
 
-    fn operation(&self) -> Vec<u8> {
+    pub(crate) fn operation(&self) -> Vec<u8> {
         let attribute = |(name, values): &(String, Vec<Vec<u8>>)| {
             let values: Vec<u8> = values.iter().flat_map(ber::octets).collect();
             ber::sequence(&[&ber::octets(name), &ber::element(element::SET, &values)])

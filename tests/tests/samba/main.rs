@@ -18,6 +18,7 @@ mod sharing;
 mod spraying;
 mod transparent;
 mod update;
+mod windows;
 
 use bindproxy_tests::differential::{self, Server};
 use bindproxy_tests::request::{self, Change};

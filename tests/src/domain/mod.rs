@@ -1,0 +1,189 @@
+//! A scripted domain of three controllers that count failures as those of Windows do.
+//!
+//! A real Samba has the entries and the sum of all failures, and it locks. The controller that is the PDC emulator
+//! shows that sum. `badPwdCount` and `badPasswordTime` are not replicated, so each of the other two shows only the
+//! failures that it has seen itself. A login clears those of its own controller and of the PDC emulator.
+
+mod windows;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::SystemTime;
+
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+
+pub use self::windows::{TRUSTED_PASSWORD, Windows};
+use crate::front::{Entry, Front, Request, Script, Server};
+use crate::ldap::{Connection, Endpoint};
+use crate::request::{self, Scope};
+use crate::samba::{DOMAIN, Samba};
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Counter {
+    failures: usize,
+    last: i64,
+}
+
+#[derive(Debug)]
+pub struct Domain {
+    fronts: [Front; 3],
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// For each DN in lower case, what each controller has counted while it was not the PDC emulator.
+    counters: Mutex<BTreeMap<String, [Counter; 3]>>,
+    /// For each bind name, how many passwords each controller has got.
+    binds: Mutex<BTreeMap<String, [usize; 3]>>,
+    pdc_emulator: AtomicUsize,
+    /// `None` if the controllers say that they are Samba, and answer as it does.
+    windows: Mutex<Option<Windows>>,
+}
+
+impl Domain {
+    pub fn around(samba: &Samba) -> Self {
+        let shared = Arc::<Shared>::default();
+        let fronts = [0, 1, 2].map(|place| {
+            let controller = Controller { place, shared: Arc::clone(&shared), admin: Mutex::new(samba.admin()) };
+            Front::before(samba.ldaps(), Arc::new(controller))
+        });
+        Self { fronts, shared }
+    }
+
+    /// Like [`Self::around`], with controllers that pass for [`Windows`].
+    pub fn of_windows(samba: &Samba) -> Self {
+        let domain = Self::around(samba);
+        *domain.shared.windows.lock() = Some(Windows::default());
+        domain
+    }
+
+    /// No controller answers until the result is dropped.
+    pub fn windows(&self) -> MappedMutexGuard<'_, Windows> {
+        MutexGuard::map(self.shared.windows.lock(), |windows| windows.as_mut().expect("a domain of Windows"))
+    }
+
+    /// Returns DC1, DC2 and DC3. The first is the PDC emulator until the role moves. They speak clear text, and take new
+    /// passwords all the same. An unlock must be written at one of them, and not at Samba, to clear all counters.
+    pub fn controllers(&self) -> [Endpoint; 3] {
+        self.fronts.each_ref().map(Front::endpoint)
+    }
+
+    /// Makes the controller at this place the PDC emulator. Unlike at Windows, the sums so far move with the role.
+    pub fn move_role(&self, place: usize) {
+        self.shared.pdc_emulator.store(place, Ordering::Relaxed);
+    }
+
+    /// Logs on at a desktop that uses the controller at this place, and returns whether that has worked. It is played
+    /// as a bind there, because a controller counts a failure in the same way whichever protocol brings it.
+    pub fn log_on(&self, place: usize, name: &str, password: &str) -> bool {
+        self.fronts[place].endpoint().connect().bind(name, password) == 0
+    }
+
+    /// Returns how many passwords each controller has got for this name, written in this way.
+    pub fn binds(&self, name: &str) -> [usize; 3] {
+        self.shared.binds.lock().get(name).copied().unwrap_or_default()
+    }
+
+    /// Returns `badPwdCount` of the second and the third controller, unless one is the PDC emulator.
+    pub fn local_failures(&self, dn: &str) -> [usize; 2] {
+        let [_, second, third] = self.shared.counters.lock().get(&dn.to_lowercase()).copied().unwrap_or_default();
+        [second.failures, third.failures]
+    }
+}
+
+struct Controller {
+    place: usize,
+    shared: Arc<Shared>,
+    admin: Mutex<Connection>,
+}
+
+impl Script for Controller {
+    fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        let Shared { counters, binds, pdc_emulator, windows } = &*self.shared;
+        if let Some((name, _)) = request.login() {
+            binds.lock().entry(name).or_default()[self.place] += 1;
+        }
+        if let Some(answer) = windows.lock().as_mut().and_then(|windows| windows.answer(request)) {
+            return Ok(answer);
+        }
+        let (began, pdc_emulator) = (file_time(), pdc_emulator.load(Ordering::Relaxed));
+        let answers = server.pass(request)?;
+        let succeeded = answers.result().code() == 0;
+        if let Some(dn) = request.modifies("lockoutTime").filter(|_| succeeded) {
+            counters.lock().remove(&dn.to_lowercase());
+        }
+        let shows_sum = self.place == pdc_emulator;
+        if !shows_sum && let Some((name, _)) = request.login() {
+            self.count(&name, succeeded, began);
+        }
+        Ok(answers.edited(|entry| {
+            if !shows_sum {
+                let counter = counters.lock().get(&entry.dn.to_lowercase()).copied().unwrap_or_default()[self.place];
+                entry.replace("badPwdCount", &counter.failures.to_string());
+                entry.replace("badPasswordTime", &counter.last.to_string());
+            }
+            if entry.dn.is_empty() {
+                for attribute in ["dsServiceName", "serverName", "dnsHostName", "ldapServiceName"] {
+                    name_controller(entry, attribute, self.place);
+                }
+            }
+            name_controller(entry, "fSMORoleOwner", pdc_emulator);
+            if let Some(windows) = &*windows.lock() {
+                windows.edit(entry);
+            }
+        }))
+    }
+}
+
+/// Writes the name of the controller at this place where Samba has its own.
+fn name_controller(entry: &mut Entry, attribute: &str, place: usize) {
+    let Some(value) = entry.text(attribute) else { return };
+    let number = place + 1;
+    entry.replace(attribute, &value.replace("DC1", &format!("DC{number}")).replace("dc1", &format!("dc{number}")));
+}
+
+impl Controller {
+    fn count(&self, name: &str, succeeded: bool, began: i64) {
+        let mut admin = self.admin.lock();
+        let Some(account) = account(&mut admin, name) else { return };
+        let (dn, last) = (account.dn.to_lowercase(), account.number("badPasswordTime"));
+        if succeeded {
+            self.shared.counters.lock().entry(dn).or_default()[self.place].failures = 0;
+        } else if last >= began {
+            let (policy, attribute) = match account.text("msDS-ResultantPSO") {
+                Some(own) => (own, "msDS-LockoutObservationWindow"),
+                None => (DOMAIN.to_owned(), "lockOutObservationWindow"),
+            };
+            let window = Entry::read(&mut admin, &policy, &[attribute]).expect("the policy").number(attribute);
+            let mut counters = self.shared.counters.lock();
+            let counter = &mut counters.entry(dn).or_default()[self.place];
+            // Times in a policy are negative.
+            let counting = if counter.last.saturating_sub(window) >= last { counter.failures } else { 0 };
+            *counter = Counter { failures: counting + 1, last };
+        }
+    }
+}
+
+fn account(admin: &mut Connection, name: &str) -> Option<Entry> {
+    const ATTRIBUTES: &[&str] = &["badPasswordTime", "msDS-ResultantPSO"];
+    let name = name.trim();
+    if name.contains('=') {
+        return Entry::read(admin, name, ATTRIBUTES);
+    }
+    if name.to_uppercase().starts_with("S-1-") {
+        return Entry::read(admin, &format!("<SID={}>", name.to_uppercase()), ATTRIBUTES);
+    }
+    let user = name.split('@').next()?.rsplit(['\\', '/', '\n']).next()?;
+    let search = request::search(DOMAIN, Scope::Subtree, &request::equals("sAMAccountName", user), ATTRIBUTES, 0);
+    admin.call(&search).iter().find_map(Entry::of)
+}
+
+/// Returns the time in units of 100 ns since 1601.
+fn file_time() -> i64 {
+    const UNIX_EPOCH: i64 = 116_444_736_000_000_000;
+    let micros = SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970").as_micros();
+    UNIX_EPOCH + i64::try_from(micros * 10).expect("a time of our age")
+}

@@ -1,0 +1,67 @@
+//! The answers that Windows gives and Samba does not.
+
+use bindproxy_tests::proxy::Configuration;
+use bindproxy_tests::reading::ask;
+use bindproxy_tests::stale_device::login;
+
+use super::site::{RIGHT, Site, json, wait_for_log};
+
+#[test]
+fn a_name_that_is_no_full_dn_has_no_account() {
+    let Some(site) = Site::of_windows() else { return };
+    let proxy = site.start(site.by_guide(), "");
+    assert_eq!(ask(&proxy, "cn=admin").1["finding"], ask(&proxy, "cn=admin,dc=example,dc=test").1["finding"]);
+    for name in ["cn=admin", "uid=admin,ou=system", "CN=Administrator,CN=Users"] {
+        assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), name, "secret")), [49; 3], "{name}");
+        assert_eq!(site.domain.binds(name).iter().sum::<usize>(), 1, "{name}");
+        assert_eq!(ask(&proxy, name).1["finding"], "noAccount", "{name}");
+    }
+}
+
+#[test]
+fn after_another_result_1_no_password_is_sent_blindly() {
+    let Some(site) = Site::of_windows() else { return };
+    let dn = site.samba.add_user("broken-entry", RIGHT);
+    let configuration = site.reading(site.hosts(&[(0, "")])).section("softLockout", "reserve: 2");
+    let proxy = configuration.section("upstreamPolicy", "requestTimeoutSeconds: 5").start();
+    site.domain.windows().broken_base = Some(dn.clone());
+    assert_eq!(login(&proxy.endpoint(), &dn, "guess"), 51);
+    assert_eq!(site.domain.binds(&dn), [0; 3]);
+}
+
+#[test]
+fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
+    const WARNING: &str = "an answer that no rule knows";
+    let Some(site) = Site::of_windows() else { return };
+    let proxy = site.start(site.hosts(&[(0, "")]), "");
+    let refuse = |data: &'static str| {
+        let dn = site.samba.add_user(&format!("restricted-{data}"), RIGHT);
+        site.domain.windows().restricted.insert(dn.clone(), data);
+        assert_eq!([RIGHT, "wrong", RIGHT, "wrong"].map(|password| login(&proxy.endpoint(), &dn, password)), [49; 4]);
+        assert_eq!(site.domain.binds(&dn), [4, 0, 0], "nothing is remembered");
+        dn
+    };
+    for dn in ["52f", "569"].map(refuse) {
+        assert_eq!(ask(&proxy, &dn).1["canLogIn"], true, "the manual says that explain does not see it");
+        site.domain.windows().restricted.remove(&dn);
+        assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
+    }
+    assert!(!json(&proxy, "/api/v1/status").to_string().contains(WARNING) && !proxy.log().contains(WARNING));
+    refuse("568");
+    assert!(json(&proxy, "/api/v1/status").to_string().contains(WARNING));
+    wait_for_log(&proxy, WARNING);
+}
+
+#[test]
+fn a_controller_that_refuses_start_tls_with_52_needs_a_certificate() {
+    let Some(site) = Site::of_windows() else { return };
+    let proxy = site.hosts(&[(0, "")]).start();
+    let port = site.links[0].address().port();
+    let tls = format!("tls: {{mode: StartTLS, caFile: {}}}", proxy.authority().ca_file.display());
+    proxy
+        .write(&Configuration::default().written_upstream(&format!("name: dc1, host: 127.0.0.1, port: {port}, {tls}")));
+    let (status, told) = site.check(&proxy);
+    let line = told.lines().find(|line| line.starts_with("FAIL  dc1")).expect(&told);
+    assert!(status == Some(1) && line.contains("StartTLS was refused with result 52"), "{told}");
+    assert!(line.contains("give the server a certificate") && !line.contains("LDAPS"), "{told}");
+}

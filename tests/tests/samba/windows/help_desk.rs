@@ -1,0 +1,102 @@
+//! `explain` goes by the controller that gets the next password, and the status page by what the domain accepts.
+
+use std::process::Command;
+
+use bindproxy_tests::forwarder::State;
+use bindproxy_tests::proxy::Proxy;
+use bindproxy_tests::reading::ask;
+use bindproxy_tests::request::Change;
+use bindproxy_tests::samba::unicode_password;
+use bindproxy_tests::stale_device::login;
+use bindproxy_tests::{ports, process};
+
+use super::site::{RIGHT, Site};
+
+const NOT_SEEN: &str = "failures at other controllers are not seen";
+
+/// Adds an account for which only the controller at this place still shows failures, one short of a lock.
+fn add_account_with_old_counter(site: &Site, user: &str, place: usize) -> String {
+    let dn = site.add_failed_account(user, place, 4);
+    assert!(site.domain.log_on(0, &dn, RIGHT));
+    dn
+}
+
+/// Asks `explain`, and checks its answer by a login. Returns whether the password is held back, and the sentence.
+fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
+    let (_, explained) = ask(proxy, dn);
+    let (is_held_back, before) = (explained["finding"] == "heldBack", site.domain.binds(dn));
+    assert_eq!(explained["next"].as_str().unwrap().contains("holds back"), is_held_back, "{explained}");
+    assert_eq!(login(&proxy.endpoint(), dn, RIGHT), if is_held_back { 49 } else { 0 }, "{explained}");
+    assert_eq!(site.domain.binds(dn) == before, is_held_back);
+    (is_held_back, explained["sentence"].as_str().unwrap().to_owned())
+}
+
+#[test]
+fn the_old_counter_of_a_spare_holds_nothing_back() {
+    let Some(site) = Site::of_windows() else { return };
+    let proxies =
+        [site.start(site.by_guide(), ""), site.start(site.by_example("weight: 100"), "strategy: LeastConnections")];
+    for (number, proxy) in proxies.iter().enumerate() {
+        let dn = add_account_with_old_counter(&site, &format!("spare-{number}"), 1);
+        let (is_held_back, sentence) = explain_and_log_in(&site, proxy, &dn);
+        assert!(!is_held_back && !sentence.contains(NOT_SEEN), "{sentence}");
+        let (_, explained) = ask(proxy, &dn);
+        assert!(explained["canLogIn"] == true && !explained.to_string().contains("\"heldBack\":\""), "{explained}");
+
+        let dn = site.add_failed_account(&format!("summed-{number}"), 1, 4);
+        assert!(explain_and_log_in(&site, proxy, &dn).0, "the PDC emulator counts them");
+    }
+}
+
+#[test]
+fn the_counter_of_a_preferred_controller_decides_and_not_that_of_the_pdc_emulator() {
+    let Some(site) = Site::of_windows() else { return };
+    let proxy = site.start(site.hosts(&[(0, "priority: 1"), (1, "")]), "");
+    assert!(explain_and_log_in(&site, &proxy, &add_account_with_old_counter(&site, "preferred", 1)).0);
+    let (is_held_back, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("unseen", 2, 4));
+    assert!(
+        !is_held_back && sentence.ends_with("the directory counts 4 failures, and bindproxy knows of none."),
+        "{sentence}"
+    );
+}
+
+#[test]
+fn without_the_pdc_emulator_explain_follows_each_account_to_its_spare_and_says_what_it_does_not_see() {
+    let Some(site) = Site::of_windows() else { return };
+    let proxy = site.start(site.by_guide(), "");
+    let accounts =
+        (0..6).map(|number| add_account_with_old_counter(&site, &format!("failover-{number}"), 1 + number % 2));
+    let accounts: Vec<String> = accounts.collect();
+    site.links[0].set(State::Refused);
+    for dn in accounts {
+        let (_, sentence) = explain_and_log_in(&site, &proxy, &dn);
+        assert!(sentence.contains(NOT_SEEN), "{sentence}");
+    }
+
+    let proxy = site.start(site.hosts(&[(1, "")]), "");
+    let (is_held_back, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("not-listed", 2, 4));
+    assert!(!is_held_back && sentence.contains(NOT_SEEN), "{sentence}");
+}
+
+#[test]
+fn a_former_password_signs_in_to_the_status_page_until_the_account_is_disabled() {
+    let Some(site) = Site::of_windows() else { return };
+    let (dn, address) = (site.samba.add_user("leaver", "former"), ports::free_address());
+    let page = format!("address: '{address}', login: {{viewers: '(sAMAccountName=leaver)'}}");
+    let proxy = site.start(site.by_guide().section("statusPage", &page), "");
+    let curl = |arguments: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--show-error", "--cacert"]).arg(&proxy.authority().ca_file);
+        process::run(curl.args(arguments).arg(format!("https://{address}/status/login")))
+    };
+    let form = curl(&[]);
+    let token = form.split("name=\"token\" value=\"").nth(1).and_then(|rest| rest.split('"').next()).expect(&form);
+    let sign_in = || {
+        let fields = ["--data", "name=leaver&password=former", "--data-urlencode", &format!("token={token}")];
+        curl(&[&fields[..], &["--output", "/dev/null", "--write-out", "%{http_code}"]].concat())
+    };
+    site.samba.modify(&dn, &[(Change::Replace, "unicodePwd", &[&unicode_password("reset")])]);
+    assert_eq!(sign_in(), "303");
+    site.samba.modify(&dn, &[(Change::Replace, "userAccountControl", &[b"514"])]);
+    assert_eq!(sign_in(), "403");
+}

@@ -1,0 +1,7 @@
+//! bindproxy in front of a scripted Windows domain of three controllers, set up by the guide and the example.
+
+mod answers;
+mod false_alarms;
+mod help_desk;
+mod pdc_emulator;
+mod site;

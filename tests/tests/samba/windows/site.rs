@@ -1,0 +1,144 @@
+//! Three controllers that can go down, a name server that lists them, and the configurations of the manual.
+
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::OnceLock;
+
+use bindproxy_tests::domain::Domain;
+use bindproxy_tests::forwarder::Forwarder;
+use bindproxy_tests::lab::names::Names;
+use bindproxy_tests::proxy::{self, Configuration, PATIENT, Proxy};
+use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba};
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{front, ports, process};
+use serde_json::Value;
+
+const GUIDE: &str = include_str!("../../../../docs/going-live-active-directory.md");
+const EXAMPLE: &str = include_str!("../../../../deploy/examples/active-directory.yaml");
+pub(super) const RIGHT: &str = "right";
+
+pub(super) struct Site {
+    pub(super) samba: &'static Samba,
+    pub(super) domain: Domain,
+    /// The network to each controller.
+    pub(super) links: [Forwarder; 3],
+    names: Names,
+    resolv_conf: PathBuf,
+    reader_password: PathBuf,
+    _scratch: Scratch,
+}
+
+/// Five failures lock an account, and its former password works for an hour.
+fn samba() -> Option<&'static Samba> {
+    static SHARED: OnceLock<Option<Samba>> = OnceLock::new();
+    let start = || {
+        Samba::start_quiet(60).inspect(|samba| front::replace(&mut samba.admin(), DOMAIN, &[("lockoutThreshold", "5")]))
+    };
+    SHARED.get_or_init(start).as_ref()
+}
+
+impl Site {
+    pub(super) fn of_windows() -> Option<Self> {
+        Self::with(Domain::of_windows)
+    }
+
+    pub(super) fn with(domain: fn(&Samba) -> Domain) -> Option<Self> {
+        let samba = samba()?;
+        let domain = domain(samba);
+        let (address, scratch) = (ports::free_loopback(&[53]), Scratch::new("windows"));
+        let site = Self {
+            samba,
+            links: domain.controllers().map(|controller| Forwarder::start(controller.socket_address())),
+            domain,
+            names: Names::start(address),
+            resolv_conf: scratch.write("resolv.conf", format!("nameserver {address}\n")),
+            reader_password: scratch.write("directory.password", ADMINISTRATOR_PASSWORD),
+            _scratch: scratch,
+        };
+        site.names.set_services("_ldap._tcp.dc._msdcs.corp.example", [0, 1, 2].map(|place| site.record(place)).into());
+        site.publish_role(0);
+        Some(site)
+    }
+
+    fn record(&self, place: usize) -> (u16, String) {
+        let host = format!("dc{}.corp.example", place + 1);
+        self.names.set_addresses(&host, vec![Ipv4Addr::LOCALHOST.into()]);
+        (self.links[place].address().port(), host)
+    }
+
+    /// Lets DNS name this controller as the PDC emulator.
+    pub(super) fn publish_role(&self, place: usize) {
+        self.names.set_services("_ldap._tcp.pdc._msdcs.corp.example", vec![self.record(place)]);
+    }
+
+    /// Lists these controllers, each with further fields.
+    pub(super) fn hosts(&self, upstreams: &[(usize, &str)]) -> Configuration {
+        upstreams.iter().fold(Configuration::default(), |all, (place, more)| {
+            all.upstream(&format!("dc{}", place + 1), &self.links[*place].endpoint(), more)
+        })
+    }
+
+    /// Returns the upstreams of the guide, with its line for a further controller taken twice.
+    pub(super) fn by_guide(&self) -> Configuration {
+        let block = GUIDE.split("\nupstreams:\n").nth(1).and_then(|rest| rest.split("directory:").next()).unwrap();
+        let [first, further]: [Value; 2] = serde_saphyr::from_str(&block.replace("\n# - ", "\n- ")).unwrap();
+        let priority = |upstream: &Value| format!("priority: {}", upstream["priority"].as_u64().unwrap_or(0));
+        self.hosts(&[(0, &priority(&first)), (1, &priority(&further)), (2, &priority(&further))])
+    }
+
+    /// Returns the upstreams of the example in clear text, with these further fields at the second.
+    pub(super) fn by_example(&self, more: &str) -> Configuration {
+        let example: Value = serde_saphyr::from_str(EXAMPLE).unwrap();
+        assert!(example["upstreamPolicy"]["strategy"].is_null(), "the tests use the default");
+        let upstreams = example["upstreams"].as_array().unwrap().iter().zip(["", more]);
+        upstreams.fold(Configuration::default(), |all, (upstream, more)| {
+            let kept =
+                upstream.as_object().unwrap().iter().filter(|(field, _)| !["port", "tls"].contains(&field.as_str()));
+            let fields: Vec<String> = kept.map(|(field, value)| format!("{field}: {value}")).collect();
+            all.written_upstream(&format!("{}, insecureAllowCleartext: true, {more}", fields.join(", ")))
+        })
+    }
+
+    /// Adds the reader account and the name server.
+    pub(super) fn reading(&self, upstreams: Configuration) -> Configuration {
+        let reader = format!("bindDN: '{ADMINISTRATOR}', passwordFile: {}", self.reader_password.display());
+        upstreams.resolv_conf(&self.resolv_conf).section("directory", &reader)
+    }
+
+    /// Also adds the soft lockout. `policy` are further fields of `upstreamPolicy`.
+    pub(super) fn protecting(&self, upstreams: Configuration, policy: &str) -> Configuration {
+        let policy = format!("{PATIENT}, {policy}");
+        self.reading(upstreams).section("softLockout", "reserve: 2").section("upstreamPolicy", &policy)
+    }
+
+    /// Starts a proxy with the soft lockout, and waits until it has surveyed all controllers.
+    pub(super) fn start(&self, upstreams: Configuration, policy: &str) -> Proxy {
+        let proxy = self.protecting(upstreams, policy).start();
+        proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
+        proxy
+    }
+
+    /// Adds an account that has failed so often at a desktop that uses this controller, and returns its DN.
+    pub(super) fn add_failed_account(&self, user: &str, place: usize, failures: usize) -> String {
+        let dn = self.samba.add_user(user, RIGHT);
+        (0..failures).for_each(|_| assert!(!self.domain.log_on(place, &dn, "typo")));
+        dn
+    }
+
+    /// Runs `check --connect` with the proxy's file.
+    pub(super) fn check(&self, proxy: &Proxy) -> (Option<i32>, String) {
+        let mut command = proxy::with_resolv_conf(&Command::new(proxy::binary()), &self.resolv_conf);
+        let (status, told) = process::outcome(command.args(["check", "--connect", "--config"]).arg(proxy.file()));
+        (status.code(), told)
+    }
+}
+
+pub(super) fn json(proxy: &Proxy, path: &str) -> Value {
+    serde_json::from_str(&proxy.get(path).unwrap().1).unwrap()
+}
+
+pub(super) fn wait_for_log(proxy: &Proxy, words: &str) {
+    wait::until_true(words, PATIENCE, || proxy.log().contains(words));
+}
