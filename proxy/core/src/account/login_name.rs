@@ -226,7 +226,7 @@ mod tests {
                     netbios: "CORP".to_owned(),
                     suffixes,
                     is_samba,
-                    controller: None,
+                    ..Domain::default()
                 };
                 let found = LoginName::parse(name, &domain).and_then(|name| name.owner(&found));
                 assert_eq!(found.map(|entry| entry.dn.as_str()), owner, "{name:?} {is_samba}");
