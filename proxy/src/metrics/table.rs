@@ -188,9 +188,9 @@ families! {
     UNPROTECTED_ATTEMPTS = Kind::Counter, "bindproxy_unprotected_attempts_total", [closed("reason", UnprotectedAttempt::LABELS)],
         "Forwarded passwords for which the soft lockout could not make sure that they lock nobody, by reason.";
     LOCKOUT_SAFE = Kind::Gauge, "bindproxy_lockout_safe", [],
-        "1 if one old password cannot lock its owner's account. 0 if it can, if the directory's lockout policy is not known, or while an account has too many logins in flight and for a minute after.";
+        "1 if one old password cannot lock its owner's account. 0 if it can, if a lockout policy is not known, while an upstream whose accounts are read is down, or while an account has too many logins in flight and for a minute after.";
     LOCKOUT_AT_RISK = Kind::Gauge, "bindproxy_lockout_at_risk", [],
-        "1 if the directory's lockout policy is known, no listener is in shadow mode, and one old password can still lock its owner's account. Updated once a minute.";
+        "1 if the directory's lockout policy is known, no listener is in shadow mode, and one old password can still lock its owner's account. Neither other domains nor a server that takes no binds set it. Updated once a minute.";
     QUEUE_WAITING = Kind::Gauge, "bindproxy_upstream_queue_waiting", [],
         "Sessions that wait for an upstream connection because all are in use.";
     QUEUE_TIMEOUTS = Kind::Counter, "bindproxy_upstream_queue_timeouts_total", [],
