@@ -116,7 +116,8 @@ impl LockoutPolicy {
 
     /// Returns for how long the limit on guessing stands in for a lock. That is a day at most: where only an administrator
     /// ends a lock, he would find none to end at the directory.
-    pub(crate) fn prevented_lock_time(&self) -> Duration {
+    #[must_use]
+    pub fn prevented_lock_time(&self) -> Duration {
         self.lockout.unwrap_or(Duration::MAX).min(Duration::from_secs(86_400))
     }
 

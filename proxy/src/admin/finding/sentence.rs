@@ -189,6 +189,12 @@ impl Diagnosis<'_> {
                         "One more failure would lock the account, so a flush does not help. Instead, {}.",
                         self.reset_count()
                     ),
+                    HeldBack::Unproven if self.account.reports().iter().all(|report| report.failures_hidden) => {
+                        format!(
+                            "{}, also after an unlock or a reset of the password, which it may not see. Then have {TYPED_TWICE}.",
+                            capitalised(FLUSH)
+                        )
+                    }
                     HeldBack::Unproven => format!("{}. Then have {TYPED_TWICE}.", capitalised(FLUSH)),
                     HeldBack::Repeated => format!("Have {TYPED_TWICE}."),
                 };

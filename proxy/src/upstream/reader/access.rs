@@ -111,6 +111,13 @@ fn remarks_on_policies(directory: &Directory, reader: &str, soft_lockout: Option
              {threshold} for accounts that name none; write the default as lockoutPolicy"
         ));
     }
+    if !remarks.is_empty() && settings.guess_limit().is_some() {
+        let minutes = strictest.prevented_lock_time().as_secs().div_ceil(60);
+        remarks.push(format!(
+            "a stop after too many guesses at such an account lasts {minutes} min, as the strictest policy has it, even if \
+             its own lock is shorter"
+        ));
+    }
     if reserve < settings.reserve {
         remarks.push(format!(
             "softLockout.reserve shrinks from {} to {reserve} for accounts that {threshold} failures lock; raise the \
