@@ -224,7 +224,8 @@ fn beside_their_twins() {
     for fault in [Fault::Frozen, Fault::CutOff, Fault::Restarted] {
         let measure = |program| {
             let mut site = Site::start().unwrap();
-            let clients = [site.through_proxies(program), site.directly(program)];
+            let twin = if let Program::SssdAtOneAddress = program { Program::Sssd } else { program };
+            let clients = [site.through_proxies(program), site.directly(twin)];
             site.suffer(fault, &clients)
         };
         thread::scope(|scope| {
