@@ -78,7 +78,8 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         assert_eq!(status, Some(0), "{release}: {output}");
         let warns = output.contains("hides which policy") && output.contains(&grant::rule(Kind::OpenLdap, &reader));
         assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
-        assert_eq!(output.contains("at such an account lasts 1440 min"), warns, "{release}: {output}");
+        // No rule shows which of the two policies is the default, so the strictest is assumed under each.
+        assert!(output.contains("at such an account lasts 1440 min"), "{release}: {output}");
         reading.guess(&strict, 12);
         assert!(!slapd.locked(&strict) && slapd.failures(&strict) > 0, "{release}");
     }
