@@ -37,7 +37,11 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
             // On an overloaded machine a login takes so long that the queue is sent as a burst, and the change may meet that.
             assert!(logins.peak() > 3, "{failures} failures in round {round}, without a burst");
             assert!(proxies.too_many_logins() > 0.0 && !proxies.say_safe(), "{failures} failures, and no report");
-            slapd.unlock(&dn);
+            if slapd.locked(&dn) {
+                slapd.unlock(&dn);
+            }
+            // Four failures do not lock, and only a login clears them.
+            assert_eq!(login(&slapd.endpoint(), &dn, &new), 0);
             proxies.flush(0, &dn);
         } else {
             assert!(failures > 0, "the former password was not sent in round {round}");
