@@ -149,7 +149,7 @@ impl Reader {
         name: &[u8],
         limit: Duration,
     ) -> Result<AccountState, ReadError> {
-        let read = self.read_until(connection, name, self.deadline(limit)).await;
+        let read = self.read_within(connection, name, limit).await;
         self.reads.count(match &read {
             Ok(_) => AccountRead::Ok,
             Err(ReadError::NotFound) => AccountRead::NotFound,
@@ -159,13 +159,14 @@ impl Reader {
         read
     }
 
-    async fn read_until(
+    async fn read_within(
         &self,
         connection: &mut UpstreamConnection,
         name: &[u8],
-        deadline: ProcessTick,
+        limit: Duration,
     ) -> Result<AccountState, ReadError> {
-        let (directory, controller) = self.begin_read(connection, deadline).await?;
+        let deadline = self.deadline(limit);
+        let (directory, controller) = self.begin_read(connection, limit).await?;
         let server = connection.target.name.clone();
         // Taken before the answer, so that a change just now never looks old.
         let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
@@ -201,9 +202,10 @@ impl Reader {
     async fn begin_read(
         &self,
         connection: &mut UpstreamConnection,
-        deadline: ProcessTick,
+        limit: Duration,
     ) -> Result<(Arc<Directory>, Option<Arc<str>>), ReadError> {
-        let directory = self.begin(connection, deadline).await?;
+        let deadline = self.deadline(limit);
+        let directory = self.begin(connection, limit).await?;
         if self.soft_lockout.is_none() || !directory.kind.counts_per_server() {
             return Ok((directory, None));
         }
@@ -216,13 +218,14 @@ impl Reader {
     pub(super) async fn begin(
         &self,
         connection: &mut UpstreamConnection,
-        deadline: ProcessTick,
+        limit: Duration,
     ) -> Result<Arc<Directory>, ReadError> {
+        let deadline = self.deadline(limit);
         // First, so that a refused reader account is reported as such.
         self.log_in(connection, deadline).await?;
         match self.directory(&connection.target.name) {
             Some(directory) => Ok(directory),
-            None => self.survey_once(connection, deadline).await,
+            None => self.survey_once(connection, limit, deadline).await,
         }
     }
 

@@ -12,13 +12,19 @@ use super::inspection::Depth;
 use super::{ReadError, Reader, access};
 use crate::codec::code;
 use crate::codec::search::Search;
-use crate::upstream::connection::UpstreamConnection;
+use crate::upstream::connection::{ExchangeError, UpstreamConnection};
 
 /// The result of the last survey of an upstream.
 #[derive(Clone)]
 pub(super) enum Survey {
     Known(Arc<Directory>),
-    Failed { at: ProcessTick, access: Access, is_unknown_kind: bool },
+    Failed {
+        at: ProcessTick,
+        access: Access,
+        is_unknown_kind: bool,
+        /// The time limit that the survey had, if it ran out of time.
+        timed_out_within: Option<Duration>,
+    },
 }
 
 /// A failed survey is repeated after this time.
@@ -83,25 +89,32 @@ impl Reader {
         connection: &mut UpstreamConnection,
         limit: Duration,
     ) -> Result<Arc<Directory>, ReadError> {
-        self.survey_until(connection, Depth::Full, self.deadline(limit)).await
+        self.survey_until(connection, Depth::Full, limit, self.deadline(limit)).await
     }
 
-    /// Lets one session ask while the others wait for its answer.
+    /// Lets one session ask while the others wait for its answer. `limit` is the whole time of the read, which ends at
+    /// `deadline`.
+    ///
+    /// After a failed survey, reads fail at once for a while, so that not every login waits for a slow directory. But
+    /// the first login gives a survey only half a second. If that was too short, it says nothing about a read that has
+    /// more time, such as that of the help desk.
     pub(super) async fn survey_once(
         &self,
         connection: &mut UpstreamConnection,
+        limit: Duration,
         deadline: ProcessTick,
     ) -> Result<Arc<Directory>, ReadError> {
         let _permit = self.take(&self.surveying, deadline).await?;
         let last = self.surveys.lock().get(&connection.target.name).cloned();
         match last {
             Some(Survey::Known(directory)) => Ok(directory),
-            Some(Survey::Failed { at, access: _, is_unknown_kind })
-                if self.clock.now().since(at) < SURVEY_RETRY_DELAY =>
+            Some(Survey::Failed { at, access: _, is_unknown_kind, timed_out_within })
+                if self.clock.now().since(at) < SURVEY_RETRY_DELAY
+                    && timed_out_within.is_none_or(|had| limit <= had) =>
             {
                 Err(if is_unknown_kind { ReadError::UnknownDirectory } else { ReadError::NotSurveyed })
             }
-            Some(Survey::Failed { .. }) | None => self.survey_until(connection, Depth::Brief, deadline).await,
+            Some(Survey::Failed { .. }) | None => self.survey_until(connection, Depth::Brief, limit, deadline).await,
         }
     }
 
@@ -109,6 +122,7 @@ impl Reader {
         &self,
         connection: &mut UpstreamConnection,
         depth: Depth,
+        limit: Duration,
         deadline: ProcessTick,
     ) -> Result<Arc<Directory>, ReadError> {
         let asked = self.ask_about_itself(connection, depth, deadline).await.map(Arc::new);
@@ -121,6 +135,7 @@ impl Reader {
                 at: self.clock.now(),
                 access: error.access(),
                 is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
+                timed_out_within: matches!(error, ReadError::Exchange(ExchangeError::Timeout(_))).then_some(limit),
             },
         };
         let mut surveys = self.surveys.lock();
