@@ -90,6 +90,8 @@ pub(super) struct LastRead {
     pub(super) current_version: Option<CurrentVersion>,
     /// `None` if no policy is known that locks the account, or it is exempt.
     pub(super) threshold: Option<u32>,
+    /// True if this read has failed for the moment.
+    was_late: bool,
     /// True if this read has left no attempt for a stale password. See [`Accounts::hold_stale_back`].
     pub(super) holds_stale_back: bool,
     pub(super) at: Tick,
@@ -135,11 +137,13 @@ impl Accounts {
     }
 
     /// Returns the threshold of the name's account if that was read, and else the `usual` one. It is `None` if the account is
-    /// never locked.
+    /// never locked, or if only a late read has kept its threshold unknown: the usual one is the strictest of the
+    /// directory, and would report lockouts that the account's own policy does not have.
     #[must_use]
     pub fn threshold(&self, name: &NameKey, usual: u32) -> Option<u32> {
         match self.cached.get().and_then(|_| self.last_read(name)) {
             Some(LastRead { account: Some(_), threshold, .. }) => threshold,
+            Some(LastRead { was_late: true, .. }) => None,
             Some(_) | None => Some(usual),
         }
     }
@@ -171,6 +175,7 @@ impl Accounts {
             account,
             current_version,
             threshold,
+            was_late: matches!(read.found, Found::Late),
             holds_stale_back: false,
             at: now,
             policy_due_at,
