@@ -22,6 +22,9 @@ const BINARY_VARIABLE: &str = "BINDPROXY_BIN";
 /// directory must then still hold, and what it expects of the proxy must fail.
 const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 
+/// Makes a debug build wait for each read of an account as long as for a request, and not just half a second.
+pub(crate) const PATIENT_READS_VARIABLE: &str = "BINDPROXY_TESTS_PATIENT_READS";
+
 /// Fields of `upstreamPolicy` with long timeouts, for a test that counts attempts and must not fail on a busy machine.
 pub const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 
@@ -45,6 +48,7 @@ pub struct Configuration {
     open_files: Option<u32>,
     program: Option<PathBuf>,
     clock_lead: i32,
+    keeps_read_limit: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -154,6 +158,12 @@ impl Configuration {
         self
     }
 
+    /// Lets a bind go on without the state of its account after half a second, as in production.
+    pub fn keep_read_limit(mut self) -> Self {
+        self.keeps_read_limit = true;
+        self
+    }
+
     /// Starts the proxy and waits until it is ready.
     pub fn start(&self) -> Proxy {
         let scratch = Scratch::new("proxy");
@@ -197,6 +207,7 @@ impl Configuration {
             command.env("LD_PRELOAD", crate::slapd::FAKE_TIME).env("FAKETIME", format!("{:+}", self.clock_lead));
             command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
         }
+        command.env(PATIENT_READS_VARIABLE, if self.keeps_read_limit { "" } else { "1" });
         let mut process = Process::start(
             "bindproxy",
             command.args(["run", "--config"]).arg(proxy.file()).args(&self.arguments),

@@ -12,7 +12,7 @@ use crate::certificates::Identity;
 use crate::cluster::{MemberConfig, static_discovery};
 use crate::ldap::Endpoint;
 use crate::process::Process;
-use crate::proxy::binary;
+use crate::proxy::{PATIENT_READS_VARIABLE, binary};
 use crate::scratch::Scratch;
 use crate::wait::PATIENCE;
 use crate::{scrape, wait};
@@ -204,6 +204,7 @@ impl Pod {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace]).args(&self.wrapper).arg(&self.program);
         command.args(["run", "--config"]).arg(self.directory.join("bindproxy.yaml"));
+        command.env(PATIENT_READS_VARIABLE, "1");
         self.process = Some(Process::start(&self.name, &mut command, &self.directory.join("log")));
         self.frozen = false;
     }

@@ -26,7 +26,6 @@ const QUIRKS: Quirks = Quirks {
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (19, ""),
     counts_former_password: true,
-    reads_slowly: true,
     shows_policy: false,
     let_read: accounts::let_read,
     password_changes: |dn, old, new| {

@@ -34,8 +34,6 @@ pub(crate) struct Quirks {
     pub(crate) locked: (u32, &'static str),
     /// Whether the password before the present one counts as a failure.
     pub(crate) counts_former_password: bool,
-    /// Whether a read of an account can take more than half a second while other tests keep the directory busy.
-    pub(crate) reads_slowly: bool,
     /// True if the reader account sees the lockout policy, which then wins over a more lenient written one.
     pub(crate) shows_policy: bool,
     /// Lets an account read the state of the others.

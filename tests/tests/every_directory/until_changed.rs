@@ -4,28 +4,12 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy_tests::ldap::Connection;
-use bindproxy_tests::reading::Reading;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::login;
-use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::Stopwatch;
 
-use super::settled::{self, SETTLED, account, reset};
+use super::settled::{SETTLED, account, reset, start};
 use crate::QUIRKS;
-
-/// A bind goes on without the state of its account after half a second, unless the soft lockout needs that state. So a
-/// slow directory gets a soft lockout, with a limit that no test should reach.
-fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
-    let waiting = [("softLockout", ""), ("lockoutPolicy", "maxFailures: 100, windowSeconds: 0, lockoutSeconds: 0")];
-    settled::start(&[sections, if QUIRKS.reads_slowly { &waiting } else { &[] }].concat())
-}
-
-/// Takes the soft lockout of [`start`] out of the way where it goes by the directory's own threshold of 3.
-fn clear_budget(directory: &dyn TestDirectory, dn: &str) {
-    if QUIRKS.reads_slowly && QUIRKS.shows_policy {
-        directory.unlock(dn);
-    }
-}
 
 /// With the default TTLs, the proxy would refuse the new password for 15 minutes.
 #[test]
@@ -37,7 +21,6 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
     assert_eq!(login(&front, dn, "new"), 49);
     assert_eq!(directory.binds(dn), 1);
     reset(directory, dn, "new");
-    clear_budget(directory, dn);
     sleep(SETTLED);
     assert_eq!(login(&front, dn, "new"), 0, "at the first try");
     for _ in 0..5 {
@@ -50,7 +33,7 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
 /// The accounts are read on the connection that carries the bind. The client must never act as the reader account.
 #[test]
 fn no_client_inherits_the_login_of_the_reader_account() {
-    let Some((directory, reading)) = start(&[]) else { return };
+    let Some((_, reading)) = start(&[]) else { return };
     let dn = account("not-the-reader");
     let mut client = reading.proxy.endpoint().connect();
     for pause in [Duration::ZERO, Duration::ZERO, SETTLED] {
@@ -59,7 +42,6 @@ fn no_client_inherits_the_login_of_the_reader_account() {
         assert!(!is_somebody(&mut client, dn), "after a failed bind");
     }
     assert!(!is_somebody(&mut reading.proxy.endpoint().connect(), dn), "a client that never bound");
-    clear_budget(directory, dn);
     assert_eq!(client.bind(dn, "right"), 0);
     assert!(is_somebody(&mut client, dn), "otherwise this test shows nothing");
 }
@@ -125,7 +107,6 @@ mod slow {
         println!("{attempts} attempts");
         assert_eq!(directory.binds(dn), 1, "one bind for {attempts} attempts");
         assert_eq!(directory.failures(dn), 1);
-        clear_budget(directory, dn);
         assert_eq!(login(&front, dn, "right-anew"), 0);
     }
 }

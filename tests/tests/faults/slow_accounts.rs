@@ -21,7 +21,7 @@ fn silent_directory() -> RunningDirectory {
 #[test]
 fn only_the_first_login_waits_for_the_state_of_its_account() {
     let directory = silent_directory();
-    let configuration = in_front_of(&directory, PATIENT).section("directory", "");
+    let configuration = in_front_of(&directory, PATIENT).section("directory", "").keep_read_limit();
     let proxy = configuration.section("cache", "requestPasswordPolicy: Always").start();
     let searches = || directory.log(|log| log.requests(op::SEARCH_REQUEST));
     wait::until_true("the proxy's own survey", PATIENCE, || searches() == 1);

@@ -27,6 +27,7 @@ mod held_back_reports;
 mod help_desk;
 mod key_exchange;
 mod late_changes;
+mod late_reads;
 mod leavers;
 mod manual;
 mod mistakes;
@@ -73,7 +74,6 @@ const QUIRKS: Quirks = Quirks {
     nobody: "uid=nobody,ou=people,dc=example,dc=org",
     locked: (49, ""),
     counts_former_password: true,
-    reads_slowly: false,
     shows_policy: true,
     // Everybody may read everything.
     let_read: |_| {},

@@ -34,7 +34,6 @@ const QUIRKS: Quirks = Quirks {
     nobody: "CN=nobody,CN=Users,DC=example,DC=test",
     locked: (49, "data 775"),
     counts_former_password: false,
-    reads_slowly: true,
     shows_policy: true,
     // Every account may read the others.
     let_read: |_| {},

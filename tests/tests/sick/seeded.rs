@@ -119,8 +119,10 @@ impl Story {
             if self.has_one_name { site.by_name() } else { site.by_upstreams() }.section("upstreamPolicy", &policy);
         let proxy = match self.protection {
             Protection::Cache => plain.start(),
-            Protection::Directory => with_reader(plain, &site.scratch).start(),
-            Protection::SoftLockout => with_reader(plain, &site.scratch).section("softLockout", "").start(),
+            Protection::Directory => with_reader(plain.keep_read_limit(), &site.scratch).start(),
+            Protection::SoftLockout => {
+                with_reader(plain.keep_read_limit(), &site.scratch).section("softLockout", "").start()
+            }
         };
         let with_log = |report| format!("{report}\n{}", proxy.log());
         let (clients, mut times) = (Clients::start(proxy.endpoint()), Vec::new());

@@ -54,7 +54,7 @@ pub(crate) struct Fixture<'d> {
 }
 
 impl<'d> Fixture<'d> {
-    /// The account has [`FIRST_PASSWORD`] since [`SETTLED`] ago, and no proxy has seen it.
+    /// The account has [`FIRST_PASSWORD`] since [`SETTLED`] ago, and no proxy has seen it. They know the directory.
     pub(crate) fn set(directory: &'d dyn Directory, user: &str, setup: Setup) -> Self {
         let mut admin = directory.admin();
         directory.add_user(&mut admin, user, "initial", setup.is_own_policy.then_some(setup.policy));
@@ -73,6 +73,7 @@ impl<'d> Fixture<'d> {
             servers = vec![balancer.endpoint()];
         }
         let proxies = Proxies::start(&setup, directory.kind(), &servers, &directory.dn(&setup.rights.reader()));
+        proxies.wait_for_surveys(servers.len());
         std::thread::sleep(SETTLED.saturating_sub(Duration::from_secs_f64(tap.now())));
         Self { directory, setup, names, proxies, tap, user: user.to_owned(), admin: Mutex::new(admin), taps, balancer }
     }

@@ -68,6 +68,14 @@ impl Proxies {
         self.members.iter().map(|member| member.metric("bindproxy_unprotected_attempts_total", &reason)).sum()
     }
 
+    /// Waits until each member has ended its first policy discovery at all of so many servers.
+    pub(crate) fn wait_for_surveys(&self, servers: usize) {
+        for member in &self.members {
+            let has_ended = || member.log().matches("the state of accounts can").count() >= servers;
+            wait::until_true("the first survey", PATIENCE * 15, has_ended);
+        }
+    }
+
     fn wait_until_whole(&self) {
         let others = self.members.len() as f64 - 1.0;
         for member in self.members.iter().filter(|_| others > 0.0) {
@@ -87,6 +95,9 @@ fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, 
         let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };
         let extra = setup.extra_guesses.map(|number| format!(", extraGuesses: {number}")).unwrap_or_default();
         configuration = configuration.section("softLockout", &format!("reserve: {reserve}{extra}{unresolved}"));
+    }
+    if setup.keeps_read_limit {
+        configuration = configuration.keep_read_limit();
     }
     if setup.refuses_sprays {
         configuration = configuration.section("spraying", &format!("mode: Refuse, names: {SPRAYED_NAMES}"));

@@ -80,6 +80,8 @@ pub(crate) struct Setup {
     pub(crate) strategy: &'static str,
     /// Whether the servers stand behind a balancer, so that the proxies know a single address.
     pub(crate) has_one_address: bool,
+    /// Whether a bind waits only half a second for a read that it can do without, as in production.
+    pub(crate) keeps_read_limit: bool,
 }
 
 impl Setup {
@@ -101,6 +103,7 @@ impl Setup {
             is_in_shadow: false,
             strategy: "RoundRobin",
             has_one_address: false,
+            keeps_read_limit: false,
         }
     }
 

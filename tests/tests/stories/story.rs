@@ -173,6 +173,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
         strategy: ["Priority", "RoundRobin", "Affinity"].choose(random).unwrap(),
         has_one_address: false,
         is_in_shadow: false,
+        keeps_read_limit: true,
     }
 }
 

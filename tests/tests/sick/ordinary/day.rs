@@ -117,7 +117,9 @@ impl Day {
         let plain = configuration.section("upstreamPolicy", &format!("healthCheck: {{enabled: {}}}", self.has_checks));
         let (mut proxy, mut haproxy) = (None, None);
         let endpoint = match front {
-            Front::Bindproxy if self.has_reader => proxy.insert(with_reader(plain, &site.scratch).start()).endpoint(),
+            Front::Bindproxy if self.has_reader => {
+                proxy.insert(with_reader(plain.keep_read_limit(), &site.scratch).start()).endpoint()
+            }
             Front::Bindproxy => proxy.insert(plain.start()).endpoint(),
             Front::Haproxy => haproxy.insert(haproxy::start(&site)).1.clone(),
         };

@@ -61,6 +61,7 @@ pub(super) fn draw(seed: u64, rights: &[Rights]) -> (Setup, Vec<Step>) {
         members: *[1, 1, 1, 2].choose(random).unwrap(),
         has_short_ttls: random.random_bool(0.4),
         is_in_shadow: random.random_bool(0.25),
+        keeps_read_limit: true,
         ..usual
     };
     let mut steps = Vec::new();

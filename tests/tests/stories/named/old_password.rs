@@ -7,7 +7,6 @@ use bindproxy_core::decision::LOGIN_DRAIN_TIME;
 
 use super::{OWNER, fixture};
 use crate::fixture::{FIRST_PASSWORD, Place, SETTLED};
-use crate::oracle::history::SLOW;
 use crate::setup::{Kind, Policy, Setup};
 use crate::tap::Span;
 
@@ -18,15 +17,11 @@ fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
     fixture.tap.take();
-    let mut given_up = 0;
     for attempt in 0..10 {
-        let (code, span) = fixture.tap.timed(|| fixture.login(OWNER.after(attempt % names), FIRST_PASSWORD));
-        assert_eq!(code, 49);
-        given_up += usize::from(span.ended - span.began > SLOW);
+        assert_eq!(fixture.login(OWNER.after(attempt % names), FIRST_PASSWORD), 49);
         sleep(Duration::from_millis(300));
     }
-    let forwarded = fixture.forwarded(FIRST_PASSWORD);
-    assert!((1..=1 + given_up).contains(&forwarded), "{forwarded} failures, {given_up} slow answers");
+    assert_eq!(fixture.forwarded(FIRST_PASSWORD), 1);
 }
 
 #[test]

@@ -124,7 +124,8 @@ fn the_remedy_that_explain_names_frees_a_password_that_an_access_rule_had_barred
         sleep(PAUSE);
         assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 49, "it cannot be told from an old password");
         let text = fixture.explain();
-        let step = text.split_once("If the password that failed is the right one");
+        // The full stop is that of a numbered step, which a note lacks.
+        let step = text.split_once(". If the password that failed is the right one");
         assert!(step.is_some_and(|(_, step)| step.contains("(flush)")), "{text}");
         fixture.proxies.flush(0, fixture.dn());
         assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0, "{reserve:?}");
