@@ -8,6 +8,7 @@ follow_guide() {
   start_site corp.example.com
   start_samba
   add_users
+  add_help_desk
   on dc1 cat "$SAMBA_TLS/ca.pem" | put www /etc/ssl/certs/ad-ca.crt
   start_applications ldaps://dc1.corp.example.com /etc/ssl/certs/ad-ca.crt CN=Users,DC=corp,DC=example,DC=com sAMAccountName
 
@@ -33,6 +34,7 @@ follow_guide() {
   enforce
   set_up_alerts
   add_second_proxy
+  admit_logins
   go_back
 }
 
@@ -50,6 +52,25 @@ dn() {
 
 add_user() {
   quietly on dc1 samba-tool user create "$1" "$PASSWORD"
+}
+
+# Alice is in the group too, but only through another one.
+add_help_desk() {
+  quietly on dc1 samba-tool group add Helpdesk
+  quietly on dc1 samba-tool group add Trainees
+  quietly on dc1 samba-tool group addmembers Trainees alice
+  quietly on dc1 samba-tool group addmembers Helpdesk hanna,jonas,Trainees
+}
+
+# Step 5 gives this filter in a sentence, for a domain that has no group for its help desk.
+admit_logins() {
+  local filter
+  filter=$(grep -oE '\(\|(\(sAMAccountName=[a-z]+\))+\)' "${page:?}")
+  quietly on dc1 samba-tool group delete Helpdesk
+  expect_viewers bindproxy '' jonas
+  on bindproxy sed -i "s/viewers: .*/viewers: '$filter'/" /etc/bindproxy/bindproxy.yaml
+  wait_until_reloaded bindproxy
+  expect_viewers bindproxy 'hanna jonas' alice
 }
 
 failures() {

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The hosts of a site: the directory, two proxies and the applications. Each has its own address, name and files.
+# The hosts of a site: the directory, two proxies, the applications, Prometheus and a desk at the help desk. Each has its
+# own address, name and files.
 : "${work:?}"
 
 readonly PATIENCE_SECONDS=120
@@ -30,6 +31,10 @@ expect() {
 # on HOST COMMAND...
 on() {
   nsenter --target "${holders[$1]}" --mount --net --uts -- "${@:2}"
+}
+
+address_of() {
+  awk -v host="$1" '$3 == host { print $1 }' "$work/hosts"
 }
 
 # put HOST FILE: writes standard input to a file of the host.

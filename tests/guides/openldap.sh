@@ -21,11 +21,6 @@ follow_guide() {
   run ldap1 'ldapadd' "$ROOT_PASSWORD"
   run ldap1 'ldappasswd' "$reader" "$reader" "$ROOT_PASSWORD" "$test" "$test" "$ROOT_PASSWORD"
   run ldap1 'olcAccess: {0}to attrs=entry'
-  add_help_desk
-  run ldap1 'olcAccess: {0}to attrs=memberOf'
-  expect "the reader account finds the help desk with the status page's filter" "dn: $(dn alice)" \
-    "$(on ldap1 ldapsearch -x -LLL -H ldapi:/// -D cn=bindproxy,ou=services,dc=example,dc=org -w "$reader" \
-      -b dc=example,dc=org '(memberOf=cn=helpdesk,dc=example,dc=org)' 1.1)"
   skip '389 DS' 'slapd-example.socket'
   skip '389 DS' 'dsconf example localpwp'
 
@@ -40,6 +35,7 @@ follow_guide() {
   enforce
   set_up_alerts
   add_second_proxy "$ROOT_PASSWORD"
+  admit_group
   go_back
 }
 
@@ -74,7 +70,20 @@ failures() {
   as_root ldapsearch -LLL -b "$(dn "$1")" pwdFailureTime | awk '/^pwdFailureTime:/ { count++ } END { print count + 0 }'
 }
 
-# The overlay comes only now, so that the page's first access rule is shown to work without it.
+# The overlay comes only now, so that all steps before are shown to work without it.
+admit_group() {
+  local member
+  expect 'slapd has run without the overlay memberof' '' "$(on ldap1 grep -ril memberof /etc/ldap/slapd.d)"
+  add_help_desk
+  run ldap1 'olcAccess: {0}to attrs=memberOf'
+  take 'viewers:'
+  for member in bindproxy bindproxy2; do
+    apply_diff "$member" /etc/bindproxy/bindproxy.yaml
+    wait_until_reloaded "$member"
+    expect_viewers "$member" alice jonas
+  done
+}
+
 add_help_desk() {
   quietly on ldap1 ldapmodify -Q -Y EXTERNAL -H ldapi:/// <<'LDIF'
 dn: cn=module{0},cn=config
@@ -87,7 +96,10 @@ changetype: add
 objectClass: olcMemberOfConfig
 LDIF
   quietly as_root ldapadd <<LDIF
-dn: cn=helpdesk,dc=example,dc=org
+dn: ou=groups,dc=example,dc=org
+objectClass: organizationalUnit
+
+dn: cn=helpdesk,ou=groups,dc=example,dc=org
 objectClass: groupOfNames
 member: $(dn alice)
 LDIF

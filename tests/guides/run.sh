@@ -48,6 +48,12 @@ mount -t tmpfs -o mode=0755 guides "$work"
 . tests/guides/applications.sh
 # shellcheck source=tests/guides/memory.sh
 . tests/guides/memory.sh
+# shellcheck source=tests/guides/firewall.sh
+. tests/guides/firewall.sh
+# shellcheck source=tests/guides/help-desk.sh
+. tests/guides/help-desk.sh
+# shellcheck source=tests/guides/prometheus.sh
+. tests/guides/prometheus.sh
 # shellcheck source=tests/guides/steps.sh
 . tests/guides/steps.sh
 # shellcheck source=/dev/null

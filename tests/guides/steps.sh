@@ -3,14 +3,14 @@
 # its directory: directory_host, directory_command_mark, dn, add_user and failures.
 
 start_site() {
-  start_hosts "$1" "$(directory_host)" bindproxy bindproxy2 www
+  start_hosts "$1" "$(directory_host)" bindproxy bindproxy2 www prometheus desk
   give_clone bindproxy
   give_clone bindproxy2
 }
 
 add_users() {
   local user
-  for user in apache alice phone-{1..7} join-{1,2} reboot-{1..4} stranger back-bindproxy{,2}; do add_user "$user"; done
+  for user in apache alice hanna jonas phone-{1..7} join-{1,2} reboot-{1..4} stranger back-bindproxy{,2}; do add_user "$user"; done
   # A password that is refused within 2 s of a change is remembered for only 10 s, with or without a restart.
   sleep 3
 }
@@ -28,12 +28,21 @@ wait_until_ready() {
   wait_until "$1 is ready" on "$1" curl --fail --silent http://localhost:9390/readyz
 }
 
+wait_until_reloaded() {
+  local hash
+  hash=$(on "$1" bindproxy check --config /etc/bindproxy/bindproxy.yaml | sed -n 's/^effective configuration hash: //p')
+  wait_until "$1 has reloaded its file" on "$1" sh -c "bindproxy status | grep '^configuration *${hash:?}'"
+}
+
 run_in_shadow_mode() {
+  start_firewall bindproxy
   run bindproxy 'check --connect'
   run bindproxy 'systemctl enable'
   wait_until_ready bindproxy
   run bindproxy 'login() {'
   run bindproxy 'bindproxy report'
+  expect_viewers bindproxy 'hanna jonas' alice
+  expect_on_status_page lockout-test "$(address_of bindproxy)"
 
   former_apache=$(on www cat "$APACHE_FILE")
   former_dovecot=$(on www cat "$DOVECOT_FILE")
@@ -42,6 +51,9 @@ run_in_shadow_mode() {
   apply_diff www "$APACHE_FILE"
   reload_applications
   expect_cost apache 3 'in shadow mode'
+  run bindproxy 'sources:'
+  wait_until_reloaded bindproxy
+  expect_source_of phone-1
   teach bindproxy join-1 join-2 reboot-1 reboot-2
 }
 
@@ -53,26 +65,23 @@ enforce() {
   expect_cost apache 1 'because Apache asks the proxy'
 }
 
-set_up_alerts() {
-  local target
-  take 'rule_files:'
-  put www /etc/prometheus/prometheus.yml <<<"${text:?}"
-  put www /etc/prometheus/bindproxy-alerts.yaml <deploy/examples/prometheus/alerts.yaml
-  quietly on www promtool check config /etc/prometheus/prometheus.yml
-  target=$(grep -oE '[a-z.]+:9390' <<<"$text")
-  expect 'Prometheus can fetch the metrics' 1 "$(on www curl --silent "http://$target/metrics" | grep -c '^bindproxy_build_info')"
-}
-
 # add_second_proxy [PASSWORD]: the password is that for deleting the test account.
 add_second_proxy() {
+  start_firewall bindproxy2
+  open_port bindproxy 7946
+  open_port bindproxy2 7946
   run_again bindproxy2 'install -m 0755 target/release/bindproxy'
   run bindproxy 'certificates.sh'
   run bindproxy 'tar -c'
+  expect 'the check on the second host has no warning' '' "$(grep WARN <<<"${printed:?}")"
   expect 'the second host has the files of the first, with their owners and modes' "$(files_of bindproxy)" "$(files_of bindproxy2)"
   expect "the key of the cluster's authority is not among them" '' "$(files_of bindproxy2 | grep authority)"
   run bindproxy 'systemctl restart'
   wait_until_ready bindproxy
   run bindproxy 'bindproxy status'
+  expect_announced_warning bindproxy2
+  expect_firewall
+  expect_viewers bindproxy2 'hanna jonas' alice
   # The second member acknowledges a flush only after all that the first has sent before.
   quietly on bindproxy bindproxy flush "$(dn alice)"
   expect_remembered bindproxy2 join-2
@@ -82,7 +91,7 @@ add_second_proxy() {
   take 'AuthLDAPURL'
   apply_diff www "$APACHE_FILE"
   take 'uris = '
-  configure_dovecot "$text"
+  configure_dovecot "${text:?}"
   reload_applications
   expect_cost apache 1 'because Apache asks the cluster'
   expect_cost dovecot 1 'because Dovecot asks the cluster'
@@ -96,6 +105,16 @@ add_second_proxy() {
   restart_each_member
   restart_both_members
   run bindproxy 'rm /root/test.password' "$@"
+}
+
+# The member has logged the warning that the page calls expected, and no other.
+expect_announced_warning() {
+  local announced warnings
+  announced=$(sed -n 's/.*logs the warning .\(.*\).\. That is expected.*/\1/p' "${page:?}")
+  [ -n "$announced" ] || fail "$page calls no warning of the second member expected"
+  warnings=$(on "$1" grep -E 'WARN|ERROR' /var/log/bindproxy.log || true)
+  expect "$1 warns: $announced" 1 "$(grep -cF "$announced" <<<"$warnings")"
+  expect "$1 warns of nothing else" '' "$(grep -vF "$announced" <<<"$warnings")"
 }
 
 files_of() {
