@@ -10,7 +10,12 @@ use crate::exported::Exported;
 use crate::expression::Expression;
 use crate::promtool;
 
-const OPEN_ROWS: [&str; 4] = ["Is it up?", "Are accounts safe?", "What did it prevent?", "Is somebody guessing?"];
+const OPEN_ROWS: [&str; 4] = [
+    "Is it up?",
+    "Are accounts safe?",
+    "What did it prevent?",
+    "Is somebody guessing? (the four counts stay 0 unless softLockout or spraying is on)",
+];
 /// A unit of Grafana's grid is 38 pixels high, so these fit into a browser on a screen of 1,080.
 const SCREEN_HEIGHT: u64 = 22;
 const VARIABLES: [&str; 4] = ["datasource", "namespace", "bindproxy", "pod"];
