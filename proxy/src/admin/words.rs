@@ -13,6 +13,8 @@ const DAY: u64 = 24 * HOUR;
 const MAX_NAME_CHARACTERS: usize = 72;
 
 pub(crate) const LOCKS_MAY_BE_MISSING: &str = "Locks may be missing here: the directory has too many present and past ones for one answer. Ask for a person by name.";
+pub(crate) const NOT_THE_CAUSE: &str =
+    "Wrong passwords also come from here, but are not known to have caused the lock:";
 pub(crate) const NOBODY_IN_LIST: &str =
     "These are several names, and no account was found for them. Ask for one name at a time.";
 

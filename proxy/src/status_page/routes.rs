@@ -137,7 +137,7 @@ async fn overview(
 }
 
 async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
-    const TITLE: &str = "Who has a device that sends an old password?";
+    const TITLE: &str = "Which accounts get old passwords or guesses?";
     let offenders = page.api.offenders(MAX_LISTED_DEVICES).await;
     page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None))
 }

@@ -37,7 +37,8 @@ fn explain_admits_that_it_cannot_see_a_lock_without_reading_accounts() {
     let dn = slapd.add_user("told-unread", "right");
     lock_by_guesses(slapd, &proxy, &dn, &dn);
     let said = about_refused(slapd, &proxy, &dn);
-    assert!(said.starts_with("Somebody tries") && said.ends_with("does not say if the owner is locked out."), "{said}");
+    let unknown = "It is not known if the owner is locked out, because `directory` is not set";
+    assert!(said.starts_with("Somebody tries") && said.contains(unknown), "{said}");
     assert!(run(&proxy, &["flush", "unread"]).starts_with("No failure of the name unread is remembered. A part of"));
     assert!(run(&proxy, &["flush", "Her Name"]).contains("No directory could say whose name it is"));
     assert!(run(&proxy, &["flush", "told-unread"]).contains("3 entries"));

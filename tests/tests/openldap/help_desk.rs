@@ -1,9 +1,11 @@
-//! The commands find their proxy, and say what they cannot know.
+//! The commands find their proxy, say what they cannot know, and give the steps that help.
 
+use std::net::Ipv4Addr;
 use std::process::Command;
 
 use bindproxy_tests::proxy::{Configuration, binary};
 use bindproxy_tests::reading::{ask, check};
+use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -12,6 +14,9 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{front, ports, process};
 
 use crate::every_directory::pasted_names::run;
+use crate::stopped_source_reports::{MAIL, RIGHT, bind, directory, explain, guess};
+
+const VPN: Ipv4Addr = Ipv4Addr::new(127, 20, 61, 8);
 
 #[test]
 fn a_shortened_list_of_locks_never_says_nobody() {
@@ -30,6 +35,93 @@ fn a_shortened_list_of_locks_never_says_nobody() {
     slapd.lock(&slapd.add_user("locked-now", "right"));
     let said = run(&proxy, &["offenders", "--locked"]);
     assert!(said.starts_with("locked-now is locked out"), "{said}");
+}
+
+fn reading(slapd: &Slapd) -> Configuration {
+    let sources = format!("[{{cidr: {MAIL}/32, name: Mail server}}, {{cidr: {VPN}/32, name: VPN}}]");
+    Configuration::in_front_of(&slapd.endpoint()).section("directory", "").section("sources", &sources)
+}
+
+#[test]
+fn after_a_lock_from_elsewhere_the_last_step_unlocks_and_the_owners_phone_is_not_blamed() {
+    let Some(slapd) = directory("1800") else { return };
+    let (proxy, alice) = (reading(&slapd).start(), Slapd::dn("alice"));
+    assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
+    (0..5).for_each(|_| assert_eq!(login(&slapd.endpoint(), &alice, "on the Wi-Fi"), 49));
+    (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, RIGHT), 49));
+
+    let explained = explain(&proxy);
+    let last = explained["nextSteps"].as_array().unwrap().last().unwrap().as_str().unwrap();
+    assert!(last.starts_with("Unlock the account in the directory, or wait until the lock ends."), "{explained}");
+    let phone = &explained["devices"][0];
+    assert!(phone["sourceName"] == "Mail server" && phone["causedLock"].is_null(), "{explained}");
+    for command in [&["explain", "alice"][..], &["offenders", "--locked"]] {
+        let said = run(&proxy, command);
+        assert!(said.starts_with("Alice Moreau is locked out") && !said.contains("Mail server"), "{said}");
+    }
+    assert!(proxy.get("/api/v1/locked").unwrap().1.contains("Mail server"), "the JSON keeps all devices");
+    assert!(run(&proxy, &["offenders"]).contains("4 (4 barred)"));
+
+    slapd.unlock(&alice);
+    assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
+}
+
+#[test]
+fn a_lock_by_guesses_names_their_source_and_not_the_owners_phone() {
+    let Some(slapd) = directory("1800") else { return };
+    let proxy = reading(&slapd).start();
+    assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
+    guess(&proxy, VPN, 0..5);
+    (0..8).for_each(|_| assert_eq!(bind(&proxy, MAIL, RIGHT), 49));
+    for command in [&["explain", "alice"][..], &["offenders", "--locked"]] {
+        let said = run(&proxy, command);
+        assert!(said.contains("VPN (127.20.61.8)") && !said.contains("Mail server"), "{said}");
+    }
+    let explained = explain(&proxy);
+    let marks: Vec<_> = explained["devices"].as_array().unwrap().iter().map(|it| it["causedLock"] == true).collect();
+    assert_eq!(marks, [false, true], "{explained}");
+}
+
+#[test]
+fn a_phone_with_an_old_password_gets_no_step_about_a_flush() {
+    let Some(slapd) = directory("1800") else { return };
+    let proxy = reading(&slapd).start();
+    let [bob, carol] = [("bob", RIGHT), ("carol", "former")].map(|(user, password)| slapd.add_user(user, password));
+    assert_eq!(login(&proxy.endpoint(), &carol, "former"), 0);
+    // The directory dates a change in whole seconds.
+    std::thread::sleep(std::time::Duration::from_millis(1_100));
+    slapd.modify(&carol, &[(Change::Replace, "userPassword", &[RIGHT.as_bytes()])]);
+    slapd.modify(&carol, &[(Change::Delete, "pwdReset", &[])]);
+
+    // Nothing shows that Bob's password has ever been right, or that it has been replaced.
+    for (name, has_note) in [(&carol, false), (&bob, true)] {
+        (0..5).for_each(|_| assert_eq!(login(&proxy.endpoint(), name, "former"), 49));
+        let (_, explained) = ask(&proxy, name);
+        let steps = explained["nextSteps"].as_array().unwrap();
+        assert!(explained["finding"] == "oldPassword" && steps.len() == 2, "{explained}");
+        assert_eq!(run(&proxy, &["explain", name]).contains("flush"), has_note, "{explained}");
+    }
+}
+
+#[test]
+fn without_directory_explain_says_so_and_sees_that_no_server_is_up() {
+    let Some(mut slapd) = directory("1800") else { return };
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
+    assert_eq!(bind(&proxy, MAIL, "typo"), 49);
+    let hash = explain(&proxy)["shortHash"].as_str().unwrap().to_owned();
+    let names = ["alice", "unheard-of", &hash];
+    for name in names {
+        let said = run(&proxy, &["explain", name]);
+        assert!(said.starts_with("It is not known if") && said.contains("`directory` is not set"), "{said}");
+    }
+    slapd.stop();
+    wait::until_true("the server to count as down", PATIENCE, || {
+        bind(&proxy, MAIL, RIGHT) == 52 && explain(&proxy)["finding"] == "directoryDown"
+    });
+    for name in names {
+        let (_, explained) = ask(&proxy, name);
+        assert!(explained["sentence"] == "The directory is down." && explained["canLogIn"] == false, "{explained}");
+    }
 }
 
 #[test]

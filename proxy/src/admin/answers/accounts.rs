@@ -62,6 +62,7 @@ pub(super) fn id(asked: &[Asked]) -> Option<AccountId> {
 /// Returns the evidence about the account, and each server's part of it. `was_searched`: "not found" means that there
 /// is no such account, and not that it was asked for by a name that only a search could have resolved.
 pub(super) fn evidence(
+    lookup: &DirectoryLookup,
     asked: &[Asked],
     report_of: impl Fn(&AccountState, &str) -> AccountReport,
     was_searched: bool,
@@ -85,9 +86,21 @@ pub(super) fn evidence(
     } else if was_searched && !unread.is_empty() && unread.iter().all(is_missing) {
         Account::Missing
     } else {
-        Account::Hidden
+        without_state(lookup, Account::Hidden)
     };
     (account, directories)
+}
+
+/// Returns why no server has shown an account: none is up, `directory` is not set, or `otherwise`.
+pub(super) fn without_state(lookup: &DirectoryLookup, otherwise: Account) -> Account {
+    // A proxy that only relays has no directory that could be down.
+    if !lookup.targets.upstreams().is_empty() && lookup.targets.are_all_down() {
+        Account::Down
+    } else if lookup.targets.reader.is_none() {
+        Account::NotConfigured
+    } else {
+        otherwise
+    }
 }
 
 /// The locked accounts of a directory.

@@ -49,7 +49,8 @@ impl Api {
     async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
         let Subject { names, person, fit, was_searched } = subject;
         let first = names.first().map_or("", String::as_str);
-        let asked = accounts::ask(&self.directory_lookup(), first).await;
+        let lookup = self.directory_lookup();
+        let asked = accounts::ask(&lookup, first).await;
         let sought = [self.sought(&names, accounts::id(&asked))];
         let keys = &sought[0].keys;
         let now = self.shared.gate.time().now();
@@ -76,7 +77,7 @@ impl Api {
             }
             report
         };
-        let (account, directories) = accounts::evidence(&asked, report_of, was_searched);
+        let (account, directories) = accounts::evidence(&lookup, &asked, report_of, was_searched);
         let is_known = merge_explain::is_known(&answers.views);
         if account == Account::Missing && devices.is_empty() && answers.missing.is_empty() && !is_known {
             let similar = if let Fit::Literal { similar } = fit { similar } else { Vec::new() };
@@ -153,7 +154,8 @@ impl Api {
             self.describe_next_bind(&merged.entries, Refusals { holds_back_new, ..Refusals::default() }, None, false);
         let (record, history) = (found.record, History::default());
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, record, history };
-        Ok(concluded(merged, &name, &Diagnosis::of(&Account::Hidden, &failures), &failures, &[]))
+        let account = accounts::without_state(&self.directory_lookup(), Account::Nameless);
+        Ok(concluded(merged, &name, &Diagnosis::of(&account, &failures), &failures, &[]))
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
@@ -184,7 +186,7 @@ impl Api {
             let diagnosis = Diagnosis::of(&evidence, &failures);
             let (finding, sentence, cause) =
                 (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
-            accounts.push(LockedAccount { person, account, finding, sentence, cause, devices: failures.devices });
+            accounts.push(LockedAccount { person, account, finding, sentence, cause, devices: diagnosis.devices() });
         }
         LockedAccounts { accounts, truncated, error: None }
     }
@@ -288,6 +290,7 @@ fn concluded(
         can_log_in: diagnosis.can_log_in(),
         sentence: diagnosis.sentence(who),
         next_steps: diagnosis.next_steps(who, places),
+        note: diagnosis.note(),
         stop: diagnosis.account.stop().cloned(),
         elsewhere: diagnosis.elsewhere(places),
         recorded_for_seconds: match failures.record {
@@ -296,7 +299,7 @@ fn concluded(
         },
         // Of the names of an account, the log shows the one that clients send.
         short_hash: failures.devices.first().map_or(merged.short_hash, |device| device.short_hash.clone()),
-        devices: failures.devices.clone(),
+        devices: diagnosis.devices(),
         ..merged
     }
 }

@@ -230,6 +230,7 @@ impl<'a> Sum<'a> {
             unchecked_passwords: passwords.saturating_sub(wrong_passwords.number(binds)),
             is_in_shadow: false,
             only_held_back: false,
+            caused_lock: false,
             overcount: self.overcount.saturating_add(elsewhere),
             first_seen_seconds_ago: self.first_milliseconds / 1000,
             last_seen_seconds_ago: self.last_milliseconds / 1000,

@@ -119,8 +119,10 @@ pub struct Refusals {
     pub unknown: Option<Remedy>,
     /// Set if no password is known to be good, and one is held back that the directory has not refused since the last change.
     pub unrefuted: Option<Remedy>,
-    /// Set if no password is known to be good, and one is refused because it has failed.
+    /// Set if no password is known to be good, and one is refused because it has failed. A former password does not count.
     pub failed: Option<Remedy>,
+    /// True if that one had logged in before it failed, and the password has not been changed in between.
+    pub has_failed_after_login: bool,
 }
 
 /// What lets a password reach the directory. The stronger one comes last.

@@ -47,6 +47,9 @@ pub struct Explanation {
     /// What to do now.
     #[serde(default)]
     pub next_steps: Vec<String>,
+    /// What to do if a refused password is the right one after all. Missing if a step says that, or if it is a former one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
     /// Set while every password is refused from some sources, after too many guesses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<StopReport>,
@@ -83,6 +86,20 @@ pub struct Explanation {
     pub missing: Vec<String>,
 }
 
+impl Explanation {
+    /// Returns the sources to show with the sentence, and those to show apart because they would be taken for the cause of a
+    /// lock. Alice's phone, whose right password only meets the lock, is in neither list.
+    pub(crate) fn sources(&self) -> (Vec<Offender>, Vec<Offender>) {
+        let sources = Offender::by_account(&self.devices);
+        if !matches!(self.finding, Finding::LockedByOldPassword | Finding::LockedByGuesses | Finding::LockedElsewhere) {
+            return (sources, Vec::new());
+        }
+        let (causes, mut others): (Vec<_>, Vec<_>) = sources.into_iter().partition(|source| source.caused_lock);
+        others.retain(|source| source.repeats() || source.guesses());
+        (causes, others)
+    }
+}
+
 /// The answer to `/api/v1/locked`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -107,9 +124,16 @@ pub struct LockedAccount {
     /// The part of the sentence that tells the cause of the lock. Missing if the account is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// The devices that sent wrong passwords, those with the most failed binds first.
+    /// The devices whose binds have failed, also because of the lock, those with the most failed binds first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
+}
+
+impl LockedAccount {
+    /// Returns one entry for each source whose failures have caused the lock.
+    pub(crate) fn causes(&self) -> Vec<Offender> {
+        Offender::by_account(self.devices.iter().filter(|device| device.caused_lock))
+    }
 }
 
 /// The reason why somebody can or cannot log in.
@@ -138,7 +162,7 @@ pub enum Finding {
     NotNow,
     DirectoryDown,
     NoAccount,
-    /// The directory does not say if the account is open.
+    /// It is not known if the account is open.
     #[default]
     #[serde(other)]
     Unknown,

@@ -53,6 +53,9 @@ pub struct Offender {
     /// True if all that was refused here was held back, and no wrong password has come twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_held_back: bool,
+    /// True if its failures have caused the present lock of the account. Only `explain` and `locked` tell that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub caused_lock: bool,
     /// Age of the first failed bind.
     pub first_seen_seconds_ago: u64,
     /// Age of the last failed bind.
@@ -94,6 +97,7 @@ impl Offender {
         self.passwords = self.passwords.max(other.passwords);
         self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
         self.only_held_back &= other.only_held_back;
+        self.caused_lock |= other.caused_lock;
         self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
         self.last_seen_seconds_ago = self.last_seen_seconds_ago.min(other.last_seen_seconds_ago);
         let more: Vec<String> = other.nodes.iter().filter(|node| !self.nodes.contains(node)).cloned().collect();
@@ -110,6 +114,12 @@ impl Offender {
     #[must_use]
     pub fn certain_failures(&self) -> u64 {
         self.certainly_suppressed().saturating_add(self.forwarded)
+    }
+
+    /// Returns the failed binds whose password the directory has checked. Only they count towards a lock.
+    #[must_use]
+    pub fn checked_failures(&self) -> u64 {
+        self.forwarded.saturating_sub(self.barred)
     }
 
     /// Returns the number of different passwords that the directory has found wrong.

@@ -1,7 +1,7 @@
 //! The evidence about an account: what the directories say, and what the soft lockout makes of it.
 
 use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, PasswordChange};
-use bindproxy_core::decision::judge::{AccountView, Forecast, Outlook, Reason, Ruling};
+use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
 use bindproxy_core::store::record::Record;
 
 use crate::admin::api::{AccountReport, HeldBack, Product, Refusals, Remedy, ServerFacts, StopReport};
@@ -20,8 +20,12 @@ pub enum Account {
     Missing,
     /// No directory answers.
     Down,
-    /// The configuration has no `directory`, or it may not read accounts.
+    /// The directory was asked, but has not shown the account.
     Hidden,
+    /// The directory was not asked, because the configuration has no `directory`.
+    NotConfigured,
+    /// The directory was not asked, because only a hash or a part of the name is known.
+    Nameless,
 }
 
 /// What the proxy does with the passwords of an account now. The default is that it refuses none.
@@ -54,6 +58,7 @@ impl Account {
             unknown: one.unknown.max(other.unknown),
             unrefuted: one.unrefuted.max(other.unrefuted),
             failed: one.failed.max(other.failed),
+            has_failed_after_login: one.has_failed_after_login || other.has_failed_after_login,
         })
     }
 
@@ -106,9 +111,10 @@ fn may_be_typing(record: &Record) -> bool {
 
 fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
     let remedy = |it: Outlook| if it.after_flush.is_sent_by_second_try() { Remedy::Flush } else { Remedy::ResetCount };
-    let candidates = |has_failed| {
-        let alike = forecast.refused_candidates().filter(|it| it.has_failed_since_change == has_failed);
-        alike.map(|it| remedy(it.outlook)).max()
+    let unrefuted = forecast.refused_candidates().filter(|it| !it.has_failed_since_change);
+    // A password that worked until the change, and has failed since, is simply the old one.
+    let failed = || {
+        forecast.refused_candidates().filter(|it| it.has_failed_since_change && it.accepted != Accepted::BeforeChange)
     };
     let last_login = forecast.known.first().filter(|_| account.record.last_success().is_some());
     Refusals {
@@ -117,8 +123,9 @@ fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
         is_last_login_refused: last_login.is_some_and(|it| it.outlook.now != Ruling::Send),
         holds_back_new: forecast.unknown.now != Ruling::Send || forecast.has_failing_source,
         unknown: (!forecast.unknown.now.is_sent_by_second_try()).then(|| remedy(forecast.unknown)),
-        unrefuted: candidates(false),
-        failed: candidates(true),
+        unrefuted: unrefuted.map(|it| remedy(it.outlook)).max(),
+        failed: failed().map(|it| remedy(it.outlook)).max(),
+        has_failed_after_login: failed().any(|it| it.accepted == Accepted::SinceChange),
     }
 }
 

@@ -1,9 +1,11 @@
 //! Works out what is behind the failures of an account: a device, guesses, or something that is not known here.
 
+use std::cmp::Reverse;
+
 use super::failures::{Failures, Record, failures_needed};
 use super::repeats::{OldPassword, Recent};
 use super::surplus::{self, Period};
-use crate::admin::api::AccountReport;
+use crate::admin::api::{AccountReport, Offender};
 
 /// A device that was silent for longer no longer sends an old password.
 const STILL_SECONDS: u64 = 24 * 3600;
@@ -68,7 +70,7 @@ impl Failures {
         let has_later_ones = recent.devices.iter().any(|device| period.is_after_lock(device.first_seen_seconds_ago));
         recent.devices.retain(|device| !period.is_after_lock(device.first_seen_seconds_ago));
         let Recent { devices, remembered, .. } = &recent;
-        let of_devices: u64 = devices.iter().map(|device| device.forwarded.saturating_sub(device.barred)).sum();
+        let of_devices: u64 = devices.iter().copied().map(Offender::checked_failures).sum();
         let passed = of_devices.max(remembered.iter().map(|password| u64::from(password.failures)).sum());
         // Alice mistyped at the webmail last week, and tries it three times now that the Wi-Fi has locked her out. The
         // webmail's total would explain the lock, but none of it is among the failures that the directory counts.
@@ -89,5 +91,34 @@ impl Failures {
         } else {
             Cause::Unknown(&self.record)
         }
+    }
+
+    /// Returns the sources whose failures have caused a lock. A source may come more than once.
+    pub(super) fn sources_of_lock(&self, lock: &AccountReport, cause: &Cause<'_>, has_one_server: bool) -> Vec<&str> {
+        let fits_cause = |device: &Offender| match cause {
+            Cause::Guesses => true,
+            Cause::OldPassword(old) => old.iter().any(|old| old.source.source == device.source),
+            Cause::RefusedAtLock | Cause::TooFew | Cause::Elsewhere { .. } | Cause::Unknown(_) => false,
+        };
+        let period = Period::of(lock, self, has_one_server);
+        let may_count = |device: &&Offender| period.overlaps(device) && device.checked_failures() > 0;
+        let mut devices: Vec<&Offender> = self.devices.iter().filter(may_count).collect();
+
+        // A device has one total, however long ago its failures were. Alice's phone may have cost one last week and has been
+        // refused here since, so an earlier device is named only if the new ones do not explain the lock.
+        let is_earlier = |device: &Offender| device.first_seen_seconds_ago >= period.reach.as_secs();
+        devices.sort_by_key(|device| (is_earlier(device), !fits_cause(device), Reverse(device.checked_failures())));
+        let mut unexplained = u64::from(failures_needed(lock));
+        let mut sources = Vec::new();
+        for device in devices {
+            if is_earlier(device) && unexplained == 0 {
+                break;
+            }
+            unexplained = unexplained.saturating_sub(device.checked_failures());
+            if fits_cause(device) {
+                sources.push(device.source.as_str());
+            }
+        }
+        sources
     }
 }

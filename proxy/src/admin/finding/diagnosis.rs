@@ -6,7 +6,7 @@ use super::account::{Account, Protection};
 use super::cause::{Cause, Seen};
 use super::failures::Failures;
 use super::surplus::Surplus;
-use crate::admin::api::{AccountReport, Finding, HeldBack, Refusals, Remedy};
+use crate::admin::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
 
 /// Why somebody can or cannot log in, with the evidence for it.
 #[derive(Clone, Debug)]
@@ -47,8 +47,20 @@ pub(super) enum Bar {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Unknown<'a> {
     Hidden,
+    NotConfigured,
+    Nameless,
     Unsure(&'a str),
     Unread(&'a [String]),
+}
+
+impl Unknown<'_> {
+    /// Returns true if no server has shown the account.
+    pub(super) fn lacks_account(self) -> bool {
+        match self {
+            Self::Hidden | Self::NotConfigured | Self::Nameless => true,
+            Self::Unsure(_) | Self::Unread(_) => false,
+        }
+    }
 }
 
 impl<'a> Case<'a> {
@@ -58,6 +70,8 @@ impl<'a> Case<'a> {
         let (reports, unread) = match account {
             Account::Read { reports, unread } if !reports.is_empty() => (reports, unread),
             Account::Read { .. } | Account::Hidden => return unknown(Unknown::Hidden),
+            Account::NotConfigured => return unknown(Unknown::NotConfigured),
+            Account::Nameless => return unknown(Unknown::Nameless),
             Account::Missing => return Self::Missing,
             Account::Down => return Self::Down,
         };
@@ -97,8 +111,23 @@ impl<'a> Diagnosis<'a> {
     /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.
     #[must_use]
     pub fn without_account(self, protection: Protection) -> Self {
+        if matches!(self.case, Case::Down) {
+            return self;
+        }
         let held_back = |passwords| Case::HeldBack { passwords, seen: self.failed.seen() };
         Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
+    }
+
+    /// Returns all devices, with a mark on those that have caused the lock.
+    #[must_use]
+    pub fn devices(&self) -> Vec<Offender> {
+        let causes = match &self.case {
+            Case::Locked(lock, cause) => self.failed.sources_of_lock(lock, cause, self.account.has_one_server()),
+            _ => Vec::new(),
+        };
+        let marked =
+            |device: &Offender| Offender { caused_lock: causes.contains(&device.source.as_str()), ..device.clone() };
+        self.failed.devices.iter().map(marked).collect()
     }
 
     pub(super) fn last_login_passes(&self) -> bool {

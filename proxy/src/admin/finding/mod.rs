@@ -10,6 +10,7 @@ mod elsewhere;
 mod failures;
 mod history;
 mod repeats;
+mod right_after_all;
 mod sentence;
 mod stop;
 mod surplus;

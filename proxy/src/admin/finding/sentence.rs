@@ -139,34 +139,17 @@ impl Diagnosis<'_> {
 
     fn steps_without_stop(&self, who: &str, places: &[Place]) -> Vec<String> {
         let mut steps = [self.steps_of_case(who), self.steps_elsewhere(places)].concat();
-        match (&self.case, self.refusals.unknown, self.refusals.failed) {
-            (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy), _) => {
+        match (&self.case, self.refusals.unknown) {
+            (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy)) => {
                 steps.insert(0, format!("First {}.", self.advice(remedy)));
             }
-            // An access rule or a password backend that was down makes the directory refuse a right password like a wrong one.
-            (
-                Case::Open(Seen::OldPassword(_))
-                | Case::Unknown(_, Seen::OldPassword(_))
-                | Case::HeldBack { seen: Seen::OldPassword(_), .. },
-                for_new,
-                Some(remedy),
-            ) => {
-                let is_told = for_new == Some(Remedy::ResetCount) && matches!(self.case, Case::HeldBack { .. });
-                let advice =
-                    if is_told { format!("reset the failure count first. Then {FLUSH}") } else { self.advice(remedy) };
-                steps.push(format!(
-                    "If the password that failed is the right one, as after the account was disabled for a while, {advice}."
-                ));
+            // This comes after the search for the cause, which would lock the account again.
+            (Case::Locked(lock, cause), _) if !cause.is_known() => {
+                let wait = if lock.locked_until.is_some() { ", or wait until the lock ends" } else { "" };
+                steps
+                    .push(format!("Unlock the account in the directory{wait}. If the failures go on, it locks again."));
             }
-            // The proxy sees neither the end of a lock nor a new password, and goes on refusing what failed before them.
-            (Case::Unknown(Unknown::Hidden, _), _, _)
-                if self.failed.remembered.iter().any(|it| it.is_still_refused) =>
-            {
-                steps.push(format!(
-                    "If the password is right now, as after an unlock or a change of the password, {FLUSH}."
-                ))
-            }
-            _ => {}
+            _ => steps.extend(self.step_for_right_password()),
         }
         steps
     }
@@ -182,7 +165,9 @@ impl Diagnosis<'_> {
             }
             Case::Open(Seen::Nothing(_)) if self.surplus.is_some() => Vec::new(),
             Case::Open(seen) => about(seen, who),
-            Case::Unknown(_, seen) => [one("Look at the account in the directory."), about(seen, who)].concat(),
+            Case::Unknown(_, seen) => {
+                [one("Look at the account in the directory, and unlock it if it is locked."), about(seen, who)].concat()
+            }
             Case::HeldBack { passwords, seen, .. } => {
                 let wait = match passwords {
                     HeldBack::Unproven if self.refusals.unknown == Some(Remedy::ResetCount) => format!(
@@ -236,12 +221,12 @@ impl Diagnosis<'_> {
             Case::Missing if self.failed.last_login.is_none() => one("Check the spelling, or try the mail address."),
             Case::Missing => one("A root DN needs no account. Otherwise it was deleted or renamed since."),
             Case::Down => {
-                one("Tell the administrators of the directory. Until it is back, the account cannot be read.")
+                one("Tell the administrators of the directory. Until it is back, nobody can log in through bindproxy.")
             }
         }
     }
 
-    fn advice(&self, remedy: Remedy) -> String {
+    pub(super) fn advice(&self, remedy: Remedy) -> String {
         match remedy {
             Remedy::Flush => FLUSH.to_owned(),
             Remedy::ResetCount => format!("{}. Then {FLUSH}", self.reset_count()),
@@ -271,15 +256,25 @@ fn open_account(who: &str, seen: &Seen<'_>) -> String {
 
 fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
     // Without the state of the account, a refused password need not be an old one: the account may have been locked.
-    let is_hidden = matches!(unknown, Unknown::Hidden);
+    let lacks_account = unknown.lacks_account();
     let unknown = |whom: &str| match unknown {
         Unknown::Hidden => format!("The directory does not say if {whom} is locked out."),
+        Unknown::NotConfigured => {
+            format!(
+                "It is not known if {whom} is locked out, because `directory` is not set in bindproxy's configuration."
+            )
+        }
+        Unknown::Nameless => {
+            format!(
+                "It is not known if {whom} is locked out, because bindproxy needs the whole name to ask the directory."
+            )
+        }
         Unknown::Unsure(why) => format!("It is not known if the directory lets {whom} in: {why}."),
         Unknown::Unread(servers) => format!("{} did not say if {whom} is locked out.", servers.join(", ")),
     };
     match seen {
         Seen::Guesses => format!("Somebody tries different passwords for {who}. {}", unknown("the owner")),
-        Seen::OldPassword(devices) if is_hidden => {
+        Seen::OldPassword(devices) if lacks_account => {
             let sending = match number_of(devices) {
                 1 => "One device keeps".to_owned(),
                 several => format!("{several} devices keep"),

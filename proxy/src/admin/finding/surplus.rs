@@ -105,7 +105,7 @@ impl<'a> Period<'a> {
         age < self.reach && !self.is_after_lock(age.as_secs())
     }
 
-    fn overlaps(&self, device: &Offender) -> bool {
+    pub(super) fn overlaps(&self, device: &Offender) -> bool {
         device.last_seen_seconds_ago <= self.reach.as_secs() && !self.is_after_lock(device.first_seen_seconds_ago)
     }
 }

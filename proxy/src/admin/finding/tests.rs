@@ -156,6 +156,8 @@ fn the_cause_of_a_lock() {
         let numbers = if knows_none { ". The directory counts 3 failures, and bindproxy knows of none" } else { "" };
         let expected = format!("Alice is locked out until an administrator unlocks the account{numbers}{expected}");
         assert_eq!(sentence(&account(lock), &failed), expected, "{why}");
+        let steps = Diagnosis::of(&account(lock), &failed).next_steps("Alice", &[]);
+        assert!(steps.last().unwrap().to_lowercase().contains("unlock the account"), "{why}: {steps:?}");
     }
 }
 
@@ -278,6 +280,8 @@ fn unknown_is_never_taken_for_open() {
     let open = AccountReport::default;
     for account in [
         Account::Hidden,
+        Account::NotConfigured,
+        Account::Nameless,
         Account::Read { reports: Vec::new(), unread: Vec::new() },
         Account::Read { reports: vec![open()], unread: vec!["dc2".to_owned()] },
         Account::Read { reports: vec![open(), AccountReport { disabled: true, ..open() }], unread: Vec::new() },
@@ -397,7 +401,56 @@ fn the_log_of_the_directory_is_named_without_places_and_after_a_lock() {
     let [log] = &steps(false, &[])[..] else { panic!("one step") };
     assert!(["4740", "PDC emulator", "4771", "4776"].iter().all(|words| log.contains(words)), "{log}");
     assert_eq!(steps(false, &places), ["Look at Wi-Fi."]);
-    assert_eq!(steps(true, &places), ["Look at Wi-Fi.", log]);
+    let unlock = "Unlock the account in the directory. If the failures go on, it locks again.";
+    assert_eq!(steps(true, &places), ["Look at Wi-Fi.", log, unlock]);
+}
+
+#[test]
+fn a_lock_with_an_end_can_be_waited_for() {
+    let account = account(|account| {
+        lock(account);
+        account.locked_until = Some("2026-12-22T14:31:00Z".to_owned());
+    });
+    let steps = Diagnosis::of(&account, &failed(&[], &[])).next_steps("Alice", &[]);
+    assert!(steps[1].starts_with("Unlock the account in the directory, or wait until the lock ends."), "{steps:?}");
+}
+
+#[test]
+fn only_the_sources_whose_failures_caused_a_lock_are_marked() {
+    let earlier = |device| Offender { first_seen_seconds_ago: 9 * HOUR, ..device };
+    let right_phone = || from("right", Offender { barred: 9, unchecked_passwords: 1, ..device(0, 9, 1) });
+    let old_phone = || from("old", earlier(device(900, 1, 1)));
+    let late = || from("late", Offender { first_seen_seconds_ago: 90, ..device(0, 5, 1) });
+    let guesser = |source, guesses: u32| from(source, device(0, guesses.into(), guesses));
+    for (why, failed, expected) in [
+        ("elsewhere", failed(&[right_phone(), late()], &[]), &[][..]),
+        ("elsewhere, beside an old password", failed(&[old_phone()], &[]), &[]),
+        ("too few", failed(&[guesser("typo", 1)], &[1]), &[]),
+        ("guesses", failed(&[right_phone(), old_phone(), late(), guesser("vpn", 3)], &[1; 3]), &["vpn"]),
+        ("from two sources", failed(&[guesser("vpn", 2), guesser("wiki", 1)], &[1; 3]), &["vpn", "wiki"]),
+        ("for a long time", failed(&[old_phone(), earlier(guesser("vpn", 30))], &[1; 3]), &["vpn"]),
+        (
+            "an old password",
+            failed(&[from("old", device(9, 2, 1)), guesser("typo", 1), right_phone()], &[2, 1]),
+            &["old"],
+        ),
+    ] {
+        let devices = Diagnosis::of(&account(lock), &failed).devices();
+        let marked: Vec<&str> = devices.iter().filter(|it| it.caused_lock).map(|it| it.source.as_str()).collect();
+        assert_eq!((&marked[..], devices.len()), (expected, failed.devices.len()), "{why}");
+        assert!(Diagnosis::of(&account(|_| {}), &failed).devices().iter().all(|it| !it.caused_lock), "{why}");
+    }
+}
+
+#[test]
+fn a_directory_that_was_not_asked_is_not_said_to_be_silent() {
+    for (account, reason) in [(Account::NotConfigured, "`directory` is not set"), (Account::Nameless, "the whole name")]
+    {
+        for failed in [failed(&[], &[]), failed(&[device(9, 1, 1)], &[1]), failed(&[device(0, 5, 5)], &[1; 5])] {
+            let said = sentence(&account, &failed);
+            assert!(said.contains(reason) && !said.contains("does not say"), "{said}");
+        }
+    }
 }
 
 #[test]
@@ -415,9 +468,14 @@ fn up_to_six_passwords_that_keep_coming_are_devices() {
 fn without_directory_a_flush_is_advised_while_the_cache_refuses_a_password() {
     let mut failed = failed(&[device(0, 1, 1)], &[1]);
     let advises_flush = |failed: &Failures| {
-        Diagnosis::of(&Account::Hidden, failed).next_steps("Alice", &[]).last().unwrap().contains("flush")
+        Diagnosis::of(&Account::NotConfigured, failed).next_steps("Alice", &[]).last().unwrap().contains("flush")
     };
     assert!(advises_flush(&failed));
+    failed.last_login = Some(Duration::from_secs(100));
+    assert!(!advises_flush(&failed), "she has logged in since");
+    assert!(Diagnosis::of(&Account::NotConfigured, &failed).note().unwrap().contains("flush"));
+    failed.last_login = Some(Duration::from_secs(300));
+    assert!(advises_flush(&failed), "she may have tried her next password too early");
     failed.remembered[0].is_still_refused = false;
     assert!(!advises_flush(&failed));
 }

@@ -8,6 +8,7 @@ use super::layout::{age, facts, table, without, yes};
 use super::offenders::devices;
 use super::people::person;
 use crate::admin::api::{AccountReport, Explanation};
+use crate::admin::words::NOT_THE_CAUSE;
 
 pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
     let directories = explanation.directories.iter().map(|report| {
@@ -30,6 +31,7 @@ pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
         ),
         ("next bind", safe(&explanation.next)),
     ]);
+    all.extend(explanation.note.as_deref().map(|note| ("note", whole(note))));
     all.extend(explanation.in_flight.then(|| ("right now", "a bind waits for the directory's answer".to_owned())));
     all.extend(directories.iter().map(|(upstream, said)| (upstream.as_str(), said.clone())));
     let mut text = format!("{}\n", whole(&explanation.sentence));
@@ -38,9 +40,13 @@ pub(in crate::admin) fn explanation(explanation: &Explanation) -> String {
     }
     text.push('\n');
     text += &facts(&all);
-    if !explanation.devices.is_empty() {
+    let (sources, others) = explanation.sources();
+    if !sources.is_empty() {
         text.push('\n');
-        text.push_str(&devices(&explanation.devices));
+        text.push_str(&devices(&sources));
+    }
+    if !others.is_empty() {
+        let _ = write!(text, "\n{NOT_THE_CAUSE}\n{}", devices(&others));
     }
     if !explanation.entries.is_empty() {
         text.push('\n');

@@ -41,13 +41,21 @@ pub(super) fn with_held_back(count: String, held_back: u64) -> String {
     if held_back == 0 { count } else { format!("{count} ({} held back)", number(held_back)) }
 }
 
+/// Adds to the forwarded binds how many only met a lock, so that a phone with the right password does not look guilty.
+fn forwarded(offender: &Offender) -> String {
+    match offender.barred {
+        0 => offender.forwarded.to_string(),
+        barred => format!("{} ({} barred)", offender.forwarded, number(barred)),
+    }
+}
+
 fn offender_cells(offender: &Offender) -> [String; 8] {
     [
         offender.person.as_ref().map_or_else(|| safe(&offender.name), person),
         place(offender),
         safe(&offender.listener),
         suppressed(offender),
-        offender.forwarded.to_string(),
+        forwarded(offender),
         passwords(offender),
         age(offender.first_seen_seconds_ago),
         age(offender.last_seen_seconds_ago),
@@ -63,9 +71,9 @@ fn passwords(offender: &Offender) -> String {
     }
 }
 
-/// Describes the devices of one account, a line for each.
-pub(super) fn devices(offenders: &[Offender]) -> String {
-    let rows: Vec<_> = Offender::by_account(offenders)
+/// Describes the sources of one account, a line for each.
+pub(super) fn devices(sources: &[Offender]) -> String {
+    let rows: Vec<_> = sources
         .iter()
         .map(|offender| {
             let [_, source, listener, suppressed, forwarded, passwords, first, last] = offender_cells(offender);

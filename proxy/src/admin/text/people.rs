@@ -43,7 +43,7 @@ pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
     let mut text = String::new();
     for account in accounts {
         let _ = writeln!(text, "{}", whole(&account.sentence));
-        for device in &Offender::by_account(&account.devices) {
+        for device in &account.causes() {
             let _ = writeln!(text, "  from {}", place(device));
         }
     }

@@ -6,7 +6,8 @@ use maud::{Markup, PreEscaped, html};
 
 use super::forms::query;
 use super::{devices, remembered};
-use crate::admin::api::{Explanation, Finding, Offender, Person};
+use crate::admin::api::{Explanation, Finding, Person};
+use crate::admin::words::NOT_THE_CAUSE;
 use crate::status_page::cookie::Role;
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words;
@@ -73,6 +74,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
         !explanation.entries.is_empty() || explanation.finding == Finding::HeldBack || explanation.stop.is_some();
     // What was typed may be a part of the name, which is not enough to forget anything.
     let exact_name = explanation.bind_names.first().unwrap_or(&explanation.name);
+    let (sources, others) = explanation.sources();
     html! {
         section.card id="answer" aria-labelledby="a" {
             @if let Some(person) = &explanation.person { (who(person)) }
@@ -80,9 +82,13 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
                 (mark.picture())
                 div { h1 id="a" { (explanation.sentence) } (account(explanation, now)) }
             }
-            @for device in &Offender::by_account(&explanation.devices) { (devices::card(device)) }
+            @for device in &sources { (devices::card(device)) }
             @if !explanation.next_steps.is_empty() {
                 ol.next { @for step in &explanation.next_steps { li { (with_code(step, explanation)) } } }
+            }
+            @if !others.is_empty() {
+                p.soft { (NOT_THE_CAUSE) }
+                @for device in &others { (devices::card(device)) }
             }
             @if visitor.role >= Role::Flusher && has_remedy {
                 div.foot {

@@ -54,7 +54,7 @@ pub(super) fn card(device: &Offender) -> Markup {
     }
 }
 
-/// Lists the people whose devices send wrong passwords. Above `most` rows, a link leads to the others.
+/// Lists the accounts that get old passwords or guesses. Above `most` rows, a link leads to the others.
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
     let devices = Offender::by_account(offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()));
     let shown = most.unwrap_or(usize::MAX);

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::devices::place;
 use super::forms::with_login;
-use crate::admin::api::{LockedAccount, LockedAccounts, Offender};
+use crate::admin::api::{LockedAccount, LockedAccounts};
 use crate::admin::words::LOCKS_MAY_BE_MISSING;
 use crate::status_page::words;
 
@@ -37,13 +37,14 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
 }
 
 fn row(account: &LockedAccount) -> Markup {
-    let LockedAccount { person, account, finding: _, sentence: _, cause, devices } = account;
+    let causes = account.causes();
+    let LockedAccount { person, account, finding: _, sentence: _, cause, devices: _ } = account;
     html! {
         tr {
             td { (with_login(person)) }
             td {
                 (cause.as_deref().unwrap_or("The account is disabled"))
-                @for device in Offender::by_account(devices).iter().take(MAX_SOURCES_PER_ROW) {
+                @for device in causes.iter().take(MAX_SOURCES_PER_ROW) {
                     small { "From " (place(device)) }
                 }
             }

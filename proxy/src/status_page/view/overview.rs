@@ -32,9 +32,9 @@ impl Overview<'_> {
     /// Returns the title and the contents of the page.
     pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Markup) {
         let Self { name, explained, mut locked, mut offenders, status, pod, spraying, report, now } = self;
-        let [who_is_locked, who_has_a_device] = match &explained {
-            Some(Ok(_)) => ["Who else is locked out?", "Who else has a device that sends an old password?"],
-            Some(Err(_)) | None => ["Who is locked out now?", "Who has a device that sends an old password?"],
+        let [who_is_locked, which_accounts] = match &explained {
+            Some(Ok(_)) => ["Who else is locked out?", "Which other accounts get old passwords or guesses?"],
+            Some(Err(_)) | None => ["Who is locked out now?", "Which accounts get old passwords or guesses?"],
         };
         let (title, found) = match &explained {
             None => ("Who cannot log in?".to_owned(), html! {}),
@@ -53,7 +53,7 @@ impl Overview<'_> {
             (forms::search((!name.is_empty()).then_some(name)))
             (found)
             (locked::table(&locked, who_is_locked))
-            (devices::people(&offenders, who_has_a_device, Some(MAX_OVERVIEW_DEVICES)))
+            (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_DEVICES)))
             div.two { (health::logins(&status, spraying)) (health::protection(&report, &pod, now)) }
         };
         (title, contents)

@@ -13,6 +13,7 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
         details {
             summary { "What the proxies remember, in detail" }
             p { (words::capitalised(&explanation.next)) ". In the log, this name is " code { (explanation.short_hash) } "." }
+            @if let Some(note) = &explanation.note { p { (note) } }
             @if explanation.known_good { p { "The password of the last login is good unless it has changed since." } }
             @if !explanation.entries.is_empty() {
                 h3 { "Wrong passwords" }

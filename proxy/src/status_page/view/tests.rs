@@ -92,7 +92,7 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
         short_hash: "~1a2b3c4d".to_owned(),
         entries: vec![entry],
         next: "the cache refuses 1 wrong password; the directory decides about every other one".to_owned(),
-        devices,
+        devices: diagnosis.devices(),
         directories: vec![DirectoryReport { upstream: "dc1".to_owned(), account: Some(account), error: None }],
         ..Explanation::default()
     }
@@ -202,7 +202,7 @@ fn shown_beside(
         let (known, failures) = (Account::of(account.clone()), failures(&devices));
         let diagnosis = Diagnosis::of(&known, &failures);
         let (finding, sentence, cause) = (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
-        LockedAccount { person, account, finding, sentence, cause, devices }
+        LockedAccount { person, account, finding, sentence, cause, devices: diagnosis.devices() }
     };
     let devices = [
         (person("bokafor", "Ben Okafor"), "10.20.9.2", "Wi-Fi (RADIUS)", 12_408, 9 * DAY, 2),
@@ -252,7 +252,7 @@ fn five_questions_and_their_answers() {
         "<code>grep 'amoreau.*rip=' /var/log/dovecot.log</code>",
         "every 5 minutes",
         "Who else is locked out?",
-        "Who else has a device that sends an old password?",
+        "Which other accounts get old passwords or guesses?",
         "Does login work for everybody?",
         "Is it protecting people?",
         "An old password costs 1 failure, and 5 lock the account, so it stays open with up to 4 old passwords.",
@@ -290,6 +290,27 @@ fn a_locked_account_and_several_people() {
     let several = Unresolved::Several(People { people, truncated: false });
     assert!(shown("keller.html", "keller", Some(Err(several))).contains("2 people match “keller”"));
     assert!(shown("nobody.html", "", None).contains("Who is locked out now?"));
+}
+
+#[test]
+fn a_lock_from_elsewhere_is_not_blamed_on_the_sources_that_meet_it() {
+    let alice = person("amoreau", "Alice Moreau");
+    let from = |source, place, refused| device(alice.clone(), source, place, refused, 9 * MINUTE, MINUTE);
+    let phone = Offender { forwarded: 6, barred: 6, unchecked_passwords: 1, ..from("10.20.4.50", "Calendar", 0) };
+    let tablet = from("10.20.4.51", "Chat", 40);
+    let locked = AccountReport { failures: 5, ..account(Some(23 * MINUTE)) };
+    let explained = explanation(alice.clone(), locked.clone(), vec![phone, tablet]);
+    let row = LockedAccount { account: locked, devices: explained.devices.clone(), ..LockedAccount::default() };
+    let table = super::locked::table(&LockedAccounts { accounts: vec![row], ..LockedAccounts::default() }, "");
+    assert!(!table.into_string().contains("From "));
+
+    let html = shown("elsewhere.html", "alice", Some(Ok(explained)));
+    let (answer, apart) = html.split_once("not known to have caused the lock").unwrap();
+    assert!(
+        answer.contains("Unlock the account") && !answer.contains("Chat") && apart.contains("through Chat"),
+        "{html}"
+    );
+    assert!(!html.contains("Calendar") && html.contains("From VPN"), "{html}");
 }
 
 #[test]

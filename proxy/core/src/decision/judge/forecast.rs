@@ -8,7 +8,7 @@ use super::evidence::{Evidence, NameMemory, time_since_change};
 use super::limit::{GuessLimit, Stop};
 use super::spent::FailureCount;
 use super::{Guard, PasswordClass, Reason, Ruling, classify, rule};
-use crate::account::LockoutPolicy;
+use crate::account::{LockoutPolicy, PasswordChange};
 use crate::decision::accounts::Read;
 use crate::store::record::{PresentedPassword, Record, SourceTag};
 use crate::store::{PasswordTag, PasswordTags};
@@ -59,6 +59,16 @@ pub struct KnownPassword {
     /// From the address from which it came last.
     pub outlook: Outlook,
     pub has_failed_since_change: bool,
+    pub accepted: Accepted,
+}
+
+/// When the directory has last accepted a password, compared with the last change of the account's password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Accepted {
+    BeforeChange,
+    SinceChange,
+    /// No login with it is known, or the login does not tell which password the account has now.
+    NotKnown,
 }
 
 impl Ruling {
@@ -114,6 +124,7 @@ impl<'a> AccountView<'a> {
                     password,
                     outlook: self.outlook(password, source),
                     has_failed_since_change,
+                    accepted: self.accepted(password),
                 });
             }
         }
@@ -123,6 +134,19 @@ impl<'a> AccountView<'a> {
         };
         let unknown = self.outlook(UNKNOWN_PASSWORD, UNKNOWN_SOURCE);
         Forecast { unknown, has_failing_source: tried.iter().any(is_failing), known }
+    }
+
+    fn accepted(&self, password: PasswordTag) -> Accepted {
+        let Some(state) = self.read.state() else { return Accepted::NotKnown };
+        if self.record.has_succeeded_under(PasswordTags { current: password, previous: None }, state.password_version) {
+            // Active Directory goes on accepting the phone's former password for an hour after the change.
+            return if state.directory.spares_former_password() { Accepted::NotKnown } else { Accepted::SinceChange };
+        }
+        let has_succeeded = self.record.successes().any(|it| it == password);
+        let has_changed = self.record.version_of_last_success().is_some_and(|then| then != state.password_version);
+        // Where only `modifyTimestamp` shows a change, it may be the write that has disabled the account.
+        let is_certain = matches!(state.changed, PasswordChange::Password(_));
+        if has_succeeded && has_changed && is_certain { Accepted::BeforeChange } else { Accepted::NotKnown }
     }
 
     pub(in crate::decision) fn outlook(&self, password: PasswordTag, source: SourceTag) -> Outlook {

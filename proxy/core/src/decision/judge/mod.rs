@@ -16,7 +16,7 @@ use self::budget::AttemptsLeft;
 pub(super) use self::budget::Budget;
 pub(super) use self::budget::RETRY_RESERVE;
 pub(super) use self::evidence::{Evidence, NameMemory, time_since_change, tries};
-pub use self::forecast::{AccountView, Forecast, KnownPassword, Outlook};
+pub use self::forecast::{Accepted, AccountView, Forecast, KnownPassword, Outlook};
 pub(super) use self::limit::{Guess, GuessLimit, StoppedBind, is_uncounted};
 pub use self::limit::{Stop, StoppedSources};
 pub use self::retry::{CachedAttempt, NextTry};
