@@ -125,6 +125,14 @@ impl DirectoryServer389 {
         Some(server)
     }
 
+    /// Turns the access log off, so that [`DirectoryServer389::binds`] counts nothing any more.
+    ///
+    /// The server syncs each line of an unbuffered log to the disk, and all its clients wait for that in turn. With
+    /// dozens of proxies and a busy disk, a single search then takes seconds.
+    pub fn turn_access_log_off(&self) {
+        self.modify("cn=config", &[(Change::Replace, "nsslapd-accesslog-logging-enabled", &[b"off"])]);
+    }
+
     /// Ends it at once.
     pub fn stop(&mut self) {
         self.group.kill();

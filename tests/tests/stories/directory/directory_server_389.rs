@@ -23,6 +23,7 @@ pub(crate) fn shared() -> Option<&'static DirectoryServer389> {
 
 fn start() -> Option<DirectoryServer389> {
     let server = DirectoryServer389::start()?;
+    server.turn_access_log_off();
     front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "on")]);
     for rights in Rights::ALL {
         let reader = server.add_user(&rights.reader(), READER_PASSWORD);
