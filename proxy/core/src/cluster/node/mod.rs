@@ -116,7 +116,7 @@ impl Node {
             NodeEvent::Linked { link, direction, hello } => self.on_linked(&mut step, link, direction, &hello),
             NodeEvent::Received { link, message } => self.on_message(&mut step, link, message),
             NodeEvent::Unlinked { link } => self.on_unlinked(&mut step, link),
-            NodeEvent::Drained { link } => self.syncs.want(link),
+            NodeEvent::Drained { link } => self.sync_after_overflow(link),
             NodeEvent::Discovered { others } => self.joining.discovered(others),
             NodeEvent::Learned(effects) => self.queue_for_gossip(&mut step, effects),
             NodeEvent::Searches(update) => self.broadcast_search_update(&mut step, update),

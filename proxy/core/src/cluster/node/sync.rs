@@ -98,6 +98,14 @@ impl Node {
         }
     }
 
+    /// Repairs what a full queue has dropped. That may be the answer to a comparison, on the connection that the member
+    /// has dialled. This node begins its own comparisons only on the other one.
+    pub(super) fn sync_after_overflow(&mut self, link: LinkId) {
+        if let Some(dialled) = self.members.at(link).and_then(|member| member.dialled) {
+            self.syncs.want(dialled);
+        }
+    }
+
     fn compared(&self, link: LinkId, cut: Tick) -> ComparedFacts {
         let has = |feature: u64| self.members.at(link).is_some_and(|member| member.features & feature != 0);
         ComparedFacts { cut, has_records: has(ACCOUNT_RECORDS), has_guess_limit: has(GUESS_LIMIT) }
