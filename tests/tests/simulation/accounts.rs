@@ -96,6 +96,26 @@ fn the_model_knows_that_a_former_password_is_stale_when_it_is_set_again() {
 }
 
 #[test]
+fn guesses_that_were_still_reading_the_account_of_an_unseen_name_are_not_overtaken() {
+    run(20_261_231_402_693, None).unwrap();
+}
+
+#[test]
+fn a_refusal_for_a_lock_that_ends_before_the_read_holds_for_its_ttl() {
+    run(20_261_231_404_406, None).unwrap();
+}
+
+#[test]
+fn a_failure_from_before_a_change_is_not_taken_for_a_password_that_is_held_back() {
+    run(20_261_230_876_533, None).unwrap();
+}
+
+#[test]
+fn a_former_password_is_tried_after_its_ttl_if_a_change_did_not_show() {
+    run(20_261_230_847_168, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));
@@ -120,6 +140,7 @@ mod slow {
             Fault::RecordsAreNotShared,
             Fault::SoftLockoutIsNotAsked,
             Fault::RestartIsNotTold,
+            Fault::OldPhoneEndsProtection,
         ] {
             // A guesser who is soon stopped would rarely meet these.
             must_be_found(fault, run_without_limit);

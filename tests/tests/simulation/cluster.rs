@@ -110,6 +110,23 @@ fn members_converge_although_their_first_anti_entropy_rounds_miss_each_other() {
 }
 
 #[test]
+fn an_extra_try_at_one_member_is_no_disagreement() {
+    for seed in [20_261_231_414_106, 20_261_231_004_345] {
+        run_with_state_files(seed, None).unwrap();
+    }
+}
+
+#[test]
+fn a_repair_may_wait_behind_a_comparison_with_a_silent_member() {
+    run_with_state_files(20_261_231_414_077, None).unwrap();
+}
+
+#[test]
+fn facts_that_were_dropped_from_the_answer_to_a_comparison_are_repaired() {
+    run_with_state_files(20_261_231_428_308, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -75,6 +75,11 @@ fn a_later_success_does_not_let_one_from_before_a_purge_count() {
 }
 
 #[test]
+fn either_of_two_passwords_that_succeed_in_one_millisecond_may_be_the_last_good_one() {
+    run(20_261_231_415_285, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -95,6 +95,21 @@ fn no_phone_causes_more_than_three_failures_in_ten_minutes() {
 }
 
 #[test]
+fn a_phone_that_has_come_late_gets_another_extra_try_but_is_never_two_attempts_ahead_of_its_ttls() {
+    let mut site = Site::new(1, 3);
+    site.round(|_| false);
+    site.pass(TTL as usize - 30);
+    // Its second try is late, so the extra try after it comes no earlier than its TTLs would have allowed a third attempt.
+    site.refuse_all_for(TTL as usize);
+    assert_eq!(
+        site.failures.iter().max(),
+        Some(&4),
+        "{:?}: the TTLs allow attempts after 0, 10 and 910 s",
+        site.failures
+    );
+}
+
+#[test]
 fn three_members_grant_no_more_extra_tries_than_one() {
     let extra_tries = [1, 3].map(|members| {
         let mut site = Site::new(members, 200);

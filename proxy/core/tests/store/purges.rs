@@ -1,6 +1,6 @@
 //! A purge or a success voids the attempts that began before it, even if their answers come later.
 
-use bindproxy_core::store::{Decision, FlushScope, NotRecorded, PurgeCause, StoreEffect};
+use bindproxy_core::store::{Decision, FlushScope, LdapVersion, NotRecorded, PurgeCause, StoreEffect};
 
 use super::world::{AnsweredBy, FIRST_TTL, TTL, WRONG, World, released};
 
@@ -139,6 +139,19 @@ fn when_the_last_good_digest_fails_the_others_get_another_chance_with_their_leve
     assert_eq!(world.fail("cn=b", "new"), AnsweredBy::Cache);
     assert_eq!(world.succeed("cn=a", "new"), AnsweredBy::Upstream);
     assert_eq!(world.ttl_after_failure("cn=a", "stale"), 2 * TTL, "it is wrong still");
+}
+
+#[test]
+fn of_two_passwords_that_succeed_in_one_millisecond_the_same_is_the_last_good_one_in_either_order() {
+    let last_good = [["one", "two"], ["two", "one"]].map(|passwords| {
+        let mut world = World::new();
+        for lease in passwords.map(|password| world.lead("cn=a", password)) {
+            assert!(world.answer(lease, 0, "").released.is_empty());
+        }
+        let credential = |password| world.cache.credential(LdapVersion::V3, b"cn=a", password);
+        [b"one", b"two"].map(|password| world.cache.is_last_good(&credential(password)))
+    });
+    assert!(last_good[0] == last_good[1] && last_good[0][0] != last_good[0][1], "{last_good:?}");
 }
 
 #[test]

@@ -10,12 +10,13 @@ use bindproxy_core::time::Tick;
 use tokio::sync::oneshot;
 
 use super::super::guessing::Proof;
+use super::bind::Ended;
 use super::plan::{Attack, GUESSES, Login, Manner, START};
 use super::promises::{MARGIN, Told};
 use super::world::World;
 
 /// The guesses of a run that a member has answered by itself, each with the time at which it was sent.
-type Refused = Rc<RefCell<Vec<(Login, Tick)>>>;
+type Refused = Rc<RefCell<Vec<(Login, Tick, Ended)>>>;
 
 pub(super) async fn attack(world: Rc<World>, attack: Attack) {
     world.time.sleep(attack.at.since(START)).await;
@@ -52,22 +53,25 @@ async fn run(world: &Rc<World>, attack: &Attack) {
     }
     let right = login(world.right_password(name.account));
     let presenting = world.clone();
-    let told = spawn(world, async move { presenting.present(right).await }).await;
+    let ended = spawn(world, async move { presenting.present(right).await }).await;
     for guess in under_way {
         let _ = guess.await;
     }
+    let Ok(Ended { told: Told::Directory(_), arrival }) = ended else { return };
     let during = began..world.now();
-    let is_proof = matches!(told, Ok(Told::Directory(_)))
-        && (has_logged_in || manner != Manner::Sprayed)
+    let is_proof = (has_logged_in || manner != Manner::Sprayed)
         && !world.was_parted_since(if manner == Manner::Sprayed { START } else { began })
         && !world.guessing.borrow()[name.account].tally.may_have_been_freed(&during);
     if !is_proof {
         return;
     }
     world.report.borrow_mut().runs_proven += 1;
-    // In a burst, the right password has queued only behind the guesses at its own member.
-    for (guess, at) in refused.take() {
-        if manner != Manner::AtOnce || guess.member == right.member {
+    // In a burst, the right password has queued only behind the guesses at its own member. Under a name that the member
+    // had to look up, it has not queued behind those that were still reading. Its password had no part in that, so one of
+    // them that was stopped would have been stopped as the right one too, and is not "checked" in the manual's sense.
+    for (guess, at, ended) in refused.take() {
+        let came_later = arrival.is_some_and(|right| ended.arrival > Some(right));
+        if manner != Manner::AtOnce || (guess.member == right.member && !came_later) {
             world.must_be_within_limit(guess, Proof::RightOneFollowed, at);
         }
     }
@@ -75,8 +79,9 @@ async fn run(world: &Rc<World>, attack: &Attack) {
 
 async fn guess(world: Rc<World>, login: Login, refused: Refused) {
     let at = world.now();
-    if !matches!(world.present(login).await, Told::Directory(_) | Told::Unread) {
-        refused.borrow_mut().push((login, at));
+    let ended = world.present(login).await;
+    if !matches!(ended.told, Told::Directory(_) | Told::Unread) {
+        refused.borrow_mut().push((login, at, ended));
     }
 }
 

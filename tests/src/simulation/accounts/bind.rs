@@ -19,12 +19,21 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::super::directory::{Check, Directory, Kind, verdict};
 use super::Fault;
-use super::plan::{Login, START};
-use super::promises::Told;
+use super::plan::{GUESSES, Login, START};
+use super::promises::{LastRead, Told};
 use super::world::{CHECK, Member, Turn, Waiter, World};
 
 /// `explain` is checked at every lockout, and at one in this many other binds.
 const ASKED_EVERY: u64 = 32;
+
+/// How a bind has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ended {
+    pub(super) told: Told,
+    /// Tells in which order binds have come to the queue of their account. If the member does not know whose name it is,
+    /// a bind comes there only with the end of its first read.
+    pub(super) arrival: Option<u64>,
+}
 
 struct Presented<'a> {
     world: &'a World,
@@ -82,13 +91,13 @@ impl SprayCheck for Presented<'_> {
 }
 
 /// Returns the answer if a member gives it by itself in this step.
-fn refusal_of<Ticket>(step: &Step<Ticket>, was_read: Option<bool>) -> Option<Told> {
+fn refusal_of<Ticket>(step: &Step<Ticket>, read: LastRead) -> Option<Told> {
     match step {
         Step::Refuse { reason: RefusalReason::HeldBack { .. }, .. } => Some(Told::HeldBack),
         Step::Refuse { reason: RefusalReason::Coalesced, .. } => Some(Told::Waited),
         Step::Refuse { reason: RefusalReason::Stopped, .. } => Some(Told::Stopped),
         Step::Refuse { reason: RefusalReason::Sprayed, .. } => Some(Told::Sprayed),
-        Step::Refuse { .. } if was_read == Some(true) => Some(Told::Remembered),
+        Step::Refuse { .. } if matches!(read, LastRead::At(_)) => Some(Told::Remembered),
         Step::Refuse { .. } | Step::Fail(_) => Some(Told::Unread),
         _ => None,
     }
@@ -96,19 +105,20 @@ fn refusal_of<Ticket>(step: &Step<Ticket>, was_read: Option<bool>) -> Option<Tol
 
 impl World {
     /// Presents a password and checks the answer.
-    pub(super) async fn present(&self, login: Login) -> Told {
+    pub(super) async fn present(&self, login: Login) -> Ended {
         let began = self.now();
         let is_owner = login.password == self.right_password(login.name.account);
         let says = is_owner.then(|| self.stop_for(login));
         let number = self.note_begin(login);
-        let told = self.bind(login).await;
+        let mut arrival = None;
+        let told = self.bind(login, &mut arrival).await;
         self.under_way.borrow_mut().remove(&number);
         self.note(login.name.account, || format!("{login} is told {told:?}"));
         if let Some(stopped_until) = says {
             self.must_meet_stop(login, stopped_until, told, began);
         }
         self.must_be_fair(login, told, began);
-        told
+        Ended { told, arrival }
     }
 
     pub(super) fn soft_lockout(&self) -> Option<SoftLockout> {
@@ -125,7 +135,7 @@ impl World {
         told
     }
 
-    async fn bind(&self, login: Login) -> Told {
+    async fn bind(&self, login: Login, arrival: &mut Option<u64>) -> Told {
         let Login { member, name, password, source, is_sprayed } = login;
         if is_sprayed && self.fault == Some(Fault::SpraysAreNotCounted) && password != self.right_password(name.account)
         {
@@ -147,14 +157,20 @@ impl World {
             FirstLookup::Remembered(_) => return self.refused(login, Told::Remembered),
         };
         let (mut _owner, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
-        // Whether the last read has shown the account, if there was one.
-        let (mut was_read, mut check) = (None, None);
+        let (mut last_read, mut check) = (LastRead::Skipped, None);
+        let Member { cache, accounts, .. } = presented.member;
+        if accounts.id(&credential.name).is_some() || cache.record_of(&credential).is_some() {
+            *arrival = Some(self.next_arrival());
+        }
         loop {
             if let (Step::PassAnswer(settlement), Some(check)) = (&step, check) {
                 self.note(name.account, || format!("{login}: {:?}, {:?}", settlement.retention, out.effects));
-                self.note_attempt(login, server, check == Check::Right, settlement.retention, &out.effects);
+                self.note_attempt(login, server, check, settlement.retention, &out.effects);
             }
-            let refusal = refusal_of(&step, was_read).map(|told| self.refused(login, told));
+            let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
+            if refusal == Some(Told::HeldBack) && self.is_exposed_by_fault(login, server) {
+                self.receive(login, server, None, last_read);
+            }
             if refusal == Some(Told::HeldBack) {
                 // Record it now: the member gives the same answer to the next bind at once, even before the gossip is
                 // out and this client has its answer.
@@ -171,7 +187,7 @@ impl World {
                 Step::AwaitIdentical(ticket) => StepResult::Released(ticket.await.ok()),
                 Step::AskOwner => {
                     _owner = Some(self.turn(member, Turn::Password(name, password)).await);
-                    (server, was_read) = (self.server_of(name), None);
+                    (server, last_read) = (self.server_of(name), LastRead::Skipped);
                     StepResult::OwnerAnswered(Permit::Go)
                 }
                 Step::Lock { lock, after } => {
@@ -195,11 +211,12 @@ impl World {
                 Step::Read { after, is_needed: _ } => {
                     self.time.sleep(after).await;
                     let read = self.with_fault(self.read(server, login).await, login, check);
-                    was_read = Some(read.state().is_some());
+                    last_read = if read.state().is_some() { LastRead::At(self.now()) } else { LastRead::Failed };
+                    arrival.get_or_insert_with(|| self.next_arrival());
                     StepResult::Read(Some(read))
                 }
                 Step::Send { unprotected } => {
-                    let checked = self.send(login, server, unprotected, was_read).await;
+                    let checked = self.send(login, server, unprotected, last_read).await;
                     let verdict = verdict(self.servers.borrow()[server].words(checked));
                     check = Some(checked);
                     StepResult::Answered(Outcome::Verdict { verdict, upstream: Self::server_name(server).into() })
@@ -225,16 +242,24 @@ impl World {
         login: Login,
         server: usize,
         unprotected: Option<UnprotectedAttempt>,
-        was_read: Option<bool>,
+        read: LastRead,
     ) -> Check {
         let way = Duration::from_micros(200)..Duration::from_millis(5);
         self.time.sleep(self.pick_time(way.clone())).await;
-        let (check, has_locked) = self.receive(login, server, unprotected, was_read);
+        let (check, has_locked) = self.receive(login, server, unprotected, read);
         self.time.sleep(self.pick_time(way)).await;
         if has_locked || self.report.borrow().received.is_multiple_of(ASKED_EVERY) {
             self.must_be_explained(login.member, server, login.name.account);
         }
         check
+    }
+
+    fn is_exposed_by_fault(&self, login: Login, server: usize) -> bool {
+        let account = login.name.account;
+        let counts = |at| self.servers.borrow()[server].has_failure(account, at);
+        self.fault == Some(Fault::OldPhoneEndsProtection)
+            && login.password >= GUESSES
+            && self.history(server, account).failed_unforeseen.is_some_and(counts)
     }
 
     /// Falsifies a read if a fault is built in. `check` is the answer if the bind was sent before it.

@@ -42,6 +42,8 @@ pub enum Fault {
     SoftLockoutIsNotAsked,
     /// `explain` treats a record that began at a recent restart as if it were complete.
     RestartIsNotTold,
+    /// While the failure of a former password counts, the guesses that are held back reach the directory all the same.
+    OldPhoneEndsProtection,
     /// The members do not limit guessing, whatever the configuration says.
     NoLimit,
     /// The members allow no extra guesses, whatever the configuration says.

@@ -36,19 +36,27 @@ pub(super) enum Told {
     Unread,
 }
 
+/// What a member has read just before it sends a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LastRead {
+    Skipped,
+    Failed,
+    At(Tick),
+}
+
 impl World {
-    fn history(&self, server: usize, account: usize) -> History {
+    pub(super) fn history(&self, server: usize, account: usize) -> History {
         self.histories.borrow().get(&(server, account)).copied().unwrap_or_default()
     }
 
     /// Lets the directory check a password and count the failure. Returns the result, and whether it locked the
-    /// account. `was_read` says whether the read before the bind found the account; it is `None` if there was no read.
+    /// account.
     pub(super) fn receive(
         &self,
         login: Login,
         server: usize,
         unprotected: Option<UnprotectedAttempt>,
-        was_read: Option<bool>,
+        read: LastRead,
     ) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
         // A repeated wrong password is excused in two cases. If the read of the account failed, the member may not know
@@ -56,7 +64,8 @@ impl World {
         // within the last second needs no lease, so it may be in flight at every member when it is changed.
         let succeeded = self.succeeded.borrow().get(&(name, password)).copied();
         let is_in_flight = succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
-        if was_read.unwrap_or(!self.plan.reads_fail) && !is_in_flight {
+        let knows_account = if read == LastRead::Skipped { !self.plan.reads_fail } else { read != LastRead::Failed };
+        if knows_account && !is_in_flight {
             self.must_be_new(server, login);
         }
         let (check, has_locked) = {
@@ -64,12 +73,14 @@ impl World {
             let locks = directory.locks;
             (directory.bind(name.account, password, now), directory.locks > locks)
         };
-        let was_right = self.were_right.borrow().contains(&(name.account, password));
+        let is_unforeseen = check == Check::Wrong && self.may_be_taken_for_good(login, server, read);
         let history = {
             let mut histories = self.histories.borrow_mut();
             let history = histories.entry((server, name.account)).or_default();
-            history.former = if check == Check::Right { 0 } else { history.former + u32::from(was_right) };
-            // The manual's other causes for a report are all failures of a former password, which are counted above.
+            if is_unforeseen {
+                history.failed_unforeseen = Some(now);
+            }
+            // The manual's other causes for a report are all unforeseen failures.
             let was_unread = unprotected == Some(UnprotectedAttempt::Unreadable) && self.plan.reads_fail;
             history.was_unprotected = check != Check::Right && (history.was_unprotected || was_unread);
             *history
@@ -78,14 +89,34 @@ impl World {
         self.record_for_explain(server, name.account, password, check);
         self.note(name.account, || format!("server {server}: {login} is {check:?}"));
         self.report.borrow_mut().received += 1;
-        let is_protected = self.plan.reserve.is_some() && history.failed_elsewhere.0 == 0 && !history.was_unprotected;
-        // A lock is excused if a former password has failed since the last success. The last good password is sent
-        // without a new read of the account, so just after a change it can fail together with a guess that has used the
-        // last attempt of the budget.
-        if has_locked && is_protected && history.former == 0 {
-            self.violated(name.account, format!("{login} locks the account at server {server}"));
+        if has_locked && self.plan.reserve.is_some() && !self.may_lock(server, name.account) {
+            self.violated(name.account, format!("{login} locks the account at server {server}: {history:?}"));
         }
         (check, has_locked)
+    }
+
+    /// Returns true for a former password of which the member cannot know yet that it was changed: no read has shown the
+    /// change to this bind, and gossip has had no time to tell of a failure.
+    fn may_be_taken_for_good(&self, login: Login, server: usize, read: LastRead) -> bool {
+        let key @ (account, _) = (login.name.account, login.password);
+        let History { changed, changed_unseen, .. } = self.history(server, account);
+        let has_read_change = matches!(read, LastRead::At(at) if at > changed) && changed_unseen != changed;
+        let failed = self.failed_since_login.borrow().get(&key).copied();
+        let has_heard_of_failure = failed.is_some_and(|at| at.after(MARGIN) < self.now() && !self.was_parted_since(at));
+        self.were_right.borrow().contains(&key) && !has_read_change && !has_heard_of_failure
+    }
+
+    /// Returns true if the lock that has just begun is among the listed limits of the soft lockout:
+    /// * A good password is sent without a read. So just after a change it can fail together with a guess that has used the
+    ///   last attempt of the budget, with the logins of a burst, or with those of too many members. That excuses a lock at
+    ///   that moment, and none later: an old phone beside a guesser must not lock its account.
+    /// * A failure that did not pass the members still counts.
+    /// * A member has reported that it could not read the account.
+    fn may_lock(&self, server: usize, account: usize) -> bool {
+        let history = self.history(server, account);
+        history.failed_unforeseen.is_some_and(|at| self.now() <= at.after(MARGIN))
+            || self.servers.borrow()[server].has_failure(account, history.failed_elsewhere)
+            || history.was_unprotected
     }
 
     /// Records what the members remember about an attempt, and until when they may refuse its password.
@@ -93,15 +124,16 @@ impl World {
         &self,
         login: Login,
         server: usize,
-        is_right: bool,
+        check: Check,
         retention: Retention,
         effects: &[StoreEffect],
     ) {
         let (account, now) = (login.name.account, self.now());
         let has = |is: fn(&StoreEffect) -> bool| effects.iter().any(is);
         let mut tried = self.tried.borrow_mut();
-        if is_right {
+        if check == Check::Right {
             tried.remove(&(account, login.password));
+            self.failed_since_login.borrow_mut().remove(&(account, login.password));
             self.succeeded.borrow_mut().insert((login.name, login.password), now);
             self.were_right.borrow_mut().insert((account, login.password));
             let mut let_in = self.let_in.borrow_mut();
@@ -120,6 +152,9 @@ impl World {
             }
             retention => retention,
         };
+        if retention != Retention::Nothing {
+            self.failed_since_login.borrow_mut().entry((account, login.password)).or_insert(now);
+        }
         let earlier = tried.get(&(account, login.password));
         // A success under one name does not reset the TTL that the password has reached under the account's other name,
         // so any earlier failure counts.
@@ -129,6 +164,9 @@ impl World {
         // account's state, that is zero, because the next read shows the change.
         let lasts = match retention {
             Retention::UntilChange(_) if !has_failed_before => Duration::ZERO,
+            // The lock has ended before the read that followed the refusal, so the entry did not show the reason. The
+            // manual gives a refusal "without counting the failure" its TTL.
+            Retention::ForTtl(_) if check == Check::Locked => effects.iter().find_map(ttl_of).unwrap_or_default(),
             Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
             Retention::Briefly => TTLS.first_ttl,
             Retention::UntilChange(_) | Retention::PlainTtl => TTLS.max_ttl,
@@ -144,7 +182,11 @@ impl World {
         let account = login.name.account;
         let Some(tried) = self.tried.borrow().get(&(account, login.password)).copied() else { return };
         let history = self.history(server, account);
+        // After two changes within one second, the members may have found out that this version hides a change. The
+        // manual gives a failure its TTL "where changes do not show".
+        let hides_change = history.changed > Tick(0) && history.changed_unseen == history.changed;
         let is_known = matches!(tried.retention, Retention::UntilChange(_))
+            && !(hides_change && self.now() >= tried.at.after(TTLS.first_ttl))
             && tried.server == server
             && self.servers.borrow()[server].shows_changes(account)
             // Later guesses may have evicted the failure at members that never had to refuse this password.
@@ -171,7 +213,8 @@ impl World {
         // looks like a remembered failure, but has to be judged as holding back.
         let held_back = self.held_back.borrow().get(&(login.member, login.name)).copied();
         let is_repeated = held_back.is_some_and(|(at, _)| began < at.after(CHECK));
-        let told = if told == Told::Remembered && is_repeated { Told::HeldBack } else { told };
+        let is_from_cache = told == Told::Remembered;
+        let told = if is_from_cache && is_repeated { Told::HeldBack } else { told };
         let is_right = |server: usize| {
             servers[server].accounts[account].password == login.password
                 && !servers[server].is_locked(account, self.now())
@@ -223,6 +266,9 @@ impl World {
             // A success under one name has cleared `tried`, but under the other name the password may have failed at a
             // replica that was behind, and still be remembered.
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
+            // Another password was held back, and this one is only remembered from before the change. The manual refuses
+            // it "for `checkSeconds`", even if it has logged in under the other name by then.
+            (Told::HeldBack, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
             // Holding back is wrong if the password has logged in, under either name, since the last change or unlock,
             // and gossip has had the time to tell all members.
             (Told::HeldBack, _) => let_in.is_some_and(|(_, at)| {
@@ -259,4 +305,8 @@ impl World {
 
 fn is_tied_to(effect: &StoreEffect, version: PasswordVersion) -> bool {
     matches!(effect, StoreEffect::Learned { password_version, .. } if *password_version == Some(version))
+}
+
+fn ttl_of(effect: &StoreEffect) -> Option<Duration> {
+    if let StoreEffect::Learned { ttl, .. } = effect { Some(*ttl) } else { None }
 }

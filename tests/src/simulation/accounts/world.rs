@@ -82,8 +82,8 @@ pub(super) struct History {
     pub(super) failed_elsewhere: Tick,
     /// The last failure that came from a member.
     pub(super) failed_here: Tick,
-    /// Failures of former passwords since a success.
-    pub(super) former: u32,
+    /// The last failure of a former password that its member had to take for the good one.
+    pub(super) failed_unforeseen: Option<Tick>,
     /// True if, since the last success, a member has reported that it sent a password although it could not read the
     /// account.
     pub(super) was_unprotected: bool,
@@ -103,6 +103,8 @@ pub(super) struct World {
     pub(super) held_back: RefCell<HashMap<(usize, Name), (Tick, usize)>>,
     /// When a password last succeeded under a name.
     pub(super) succeeded: RefCell<HashMap<(Name, u32), Tick>>,
+    /// The first failure of each password of an account that the members have remembered since its last success.
+    pub(super) failed_since_login: RefCell<HashMap<(usize, u32), Tick>>,
     /// Failures of each account through members.
     pub(super) failures: RefCell<HashMap<usize, u32>>,
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
@@ -128,6 +130,7 @@ pub(super) struct World {
     /// The latest events, with the account that they are about. `None`: they are not written down.
     history: Option<RefCell<Vec<(usize, String)>>>,
     fresh_password: Cell<u32>,
+    arrivals: Cell<u64>,
 }
 
 pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> Result<Report, Violation> {
@@ -151,6 +154,7 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
         tries: RefCell::default(),
         held_back: RefCell::default(),
         succeeded: RefCell::default(),
+        failed_since_login: RefCell::default(),
         failures: RefCell::default(),
         flushed: RefCell::default(),
         were_right: RefCell::default(),
@@ -167,6 +171,7 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
         violation: RefCell::default(),
         history: writes.then(RefCell::default),
         fresh_password: Cell::new(100),
+        arrivals: Cell::new(0),
         plan,
     });
     for client in &world.plan.clients {
@@ -234,6 +239,10 @@ impl World {
 
     pub(super) fn fresh_password(&self) -> u32 {
         self.fresh_password.replace(self.fresh_password.get() + 1)
+    }
+
+    pub(super) fn next_arrival(&self) -> u64 {
+        self.arrivals.replace(self.arrivals.get() + 1)
     }
 
     /// Returns the number of the new bind. One that waits for ever would break no other promise, so it is noticed here.

@@ -259,6 +259,17 @@ impl ExactModel {
         if reported == expected { Ok(()) } else { Err(format!("attempt {id}: {reported:?} instead of {expected:?}")) }
     }
 
+    /// Of two passwords that have succeeded in the same millisecond, either may count as the last good one. Members must
+    /// agree on that without knowing which came first, so the store goes by their hashes, which this model does not have.
+    pub(super) fn break_tie(&mut self, pair: Pair, is_last_good_in_store: impl FnOnce() -> bool) {
+        let name = &mut self.names[pair.0];
+        let [(latest, at), (other, other_at)] = name.right[..] else { return };
+        if at == other_at && latest == password(pair) && name.last_good == Some(latest) && !is_last_good_in_store() {
+            name.right.swap(0, 1);
+            name.last_good = Some(other);
+        }
+    }
+
     fn settled(&mut self, id: u64, class: VerdictClass, now: Tick) -> SideEffects {
         let Some(Attempt { pair, started, .. }) = self.in_flight.remove(&id) else { return SideEffects::default() };
         let purged = self.names[pair.0].is_purged(password(pair), started);

@@ -419,6 +419,9 @@ impl World {
         }
         let message = self.through_octets(message)?;
         self.note_detail(|| format!("node {slot}: to {links:?}: {message:?}"));
+        if matches!(message, Message::Compare { .. }) {
+            self.last_compared[slot] = links.first().copied();
+        }
         for &id in links {
             let Some(end) = self.network.end_of(id, run) else { continue };
             self.report.messages += 1;

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::time::Duration;
 
+use bindproxy_core::cluster::event::LinkId;
 use bindproxy_core::cluster::members::State;
 use bindproxy_core::time::Tick;
 use rand::{RngExt, SeedableRng};
@@ -143,6 +144,8 @@ pub(super) struct World {
     disturbed: [[Micros; SLOTS]; SLOTS],
     /// Whether that triggers anti-entropy. A pause that breaks no link does not.
     will_compare: [[bool; SLOTS]; SLOTS],
+    /// The connection on which each slot has begun its latest comparison.
+    pub(super) last_compared: [Option<LinkId>; SLOTS],
     /// The time of the last event after which members may disagree about the membership for a while.
     pub(super) views_changed: Micros,
     /// Like `views_changed`, but without the crashes that all others noticed at once.
@@ -200,6 +203,7 @@ impl World {
             linked: [[false; SLOTS]; SLOTS],
             disturbed: [[0; SLOTS]; SLOTS],
             will_compare: [[false; SLOTS]; SLOTS],
+            last_compared: [None; SLOTS],
             views_changed: 0,
             regrouped: 0,
             seen_ending: BTreeSet::new(),
@@ -335,7 +339,9 @@ impl World {
             }
             Event::Repaired { one, other, since } => {
                 let in_touch = self.disturbed[one.slot][other.slot] == since && self.in_touch(one.slot, other.slot);
-                if in_touch && self.runs(one) && self.runs(other) {
+                if in_touch && (self.compares_with_silent_member(one) || self.compares_with_silent_member(other)) {
+                    self.after(super::model::REPAIR, Event::Repaired { one, other, since });
+                } else if in_touch && self.runs(one) && self.runs(other) {
                     let compared =
                         std::mem::take(&mut self.will_compare[one.slot.min(other.slot)][one.slot.max(other.slot)]);
                     let shared = if compared { Shared::AllThatItKnew } else { Shared::WhatItLearnedFirst };
@@ -411,6 +417,17 @@ impl World {
         let well = |slot: usize| self.processes[slot].as_ref().is_some_and(|process| process.joined && !process.hung);
         let hears = |from: usize, to: usize| self.linked[from][to] && self.network.flows(from, to);
         well(one) && well(other) && hears(one, other) && hears(other, one)
+    }
+
+    /// Whether a process may be waiting for an answer that does not come. It runs one comparison at a time, so the repair
+    /// of another loss begins only when it has given that connection up. The manual allows an attempt at "a member of a
+    /// cluster that is late".
+    fn compares_with_silent_member(&self, End { slot, run }: End) -> bool {
+        let far_end = |id| Some(self.network.links.get(&id)?.ends[1 - self.network.end_of(id, run)?]);
+        self.last_compared[slot].and_then(far_end).is_some_and(|far| {
+            let hangs = self.processes[far.slot].as_ref().is_some_and(|process| process.hung);
+            !self.runs(far) || hangs || !self.network.flows(slot, far.slot) || !self.network.flows(far.slot, slot)
+        })
     }
 
     /// Notes that gossip between two slots may have been lost, until anti-entropy has had the time to repair it.
@@ -598,7 +615,8 @@ impl World {
         text
     }
 
-    /// Checks that all nodes refuse what one of them refuses. Failures that expire within a second are skipped.
+    /// Checks that all nodes refuse what one of them refuses. Failures that expire within a second are skipped, and
+    /// so is a node that grants an extra try: only those that have seen the directory refuse everybody do that.
     fn answer_the_same(&mut self, alive: &[usize]) -> Result<(), String> {
         let pairs: Vec<Pair> = self.model.pairs().collect();
         let now = alive.iter().map(|&slot| self.tick(slot)).max().unwrap_or_default();
@@ -607,7 +625,8 @@ impl World {
             let mut answers = Vec::new();
             for &slot in alive {
                 let process = self.process(slot)?;
-                answers.push((slot, process.refuses(pair, now), process.refuses(pair, soon)));
+                let answer = process.refuses(pair, now).zip(process.refuses(pair, soon));
+                answers.extend(answer.map(|(now, soon)| (slot, now, soon)));
             }
             let firmly = answers.iter().find(|(_, now, soon)| *now && *soon);
             let not = answers.iter().find(|(_, now, soon)| !*now && !*soon);

@@ -8,7 +8,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 use super::super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent, Permission};
-use super::super::members::State;
+use super::super::members::{Member, State};
 use super::super::message::{AskId, KeyId, KeyIds, MemberPhase, Message, NodeId, SyncId};
 use super::super::owners::{Owner, Owners};
 use super::join::DIAL_BACK_TIMEOUT_BEATS;
@@ -380,6 +380,45 @@ fn a_comparison_finds_facts_that_push_lost() {
         .map(|message| if let Message::Facts { facts, .. } = message { facts.len() } else { 0 })
         .sum();
     assert_eq!(told, 200, "what both had is not sent again");
+}
+
+/// Lets the first member learn a failure that no other hears of.
+fn lose_a_failure(network: &mut Network) {
+    network.lose_facts = true;
+    network.fails(0, "cn=a", "old");
+    network.run();
+    network.lose_facts = false;
+}
+
+#[test]
+fn facts_that_a_full_queue_has_dropped_are_repaired_whoever_has_dialled() {
+    let ends: [fn(&Member) -> Option<LinkId>; 2] = [|member| member.dialled, |member| member.accepted];
+    for end in ends {
+        let mut network = Network::of(2);
+        lose_a_failure(&mut network);
+        assert!(!network.refuses(1, "cn=a", "old"));
+        let link = network.pods[0].node.members().find_map(end).unwrap();
+        network.handle(0, NodeEvent::Drained { link });
+        network.run();
+        assert!(network.refuses(1, "cn=a", "old"));
+    }
+}
+
+#[test]
+fn a_repair_waits_behind_a_comparison_with_a_silent_member_until_that_is_given_up() {
+    let mut network = Network::of(3);
+    lose_a_failure(&mut network);
+    let link_to = |name: &str| network.pods[0].node.members().find(|it| &*it.name == name).unwrap().dialled.unwrap();
+    let (silent, healthy) = (link_to("corp-1"), link_to("corp-2"));
+    network.ends.remove(&(0, silent));
+    for link in [silent, healthy] {
+        network.handle(0, NodeEvent::Drained { link });
+    }
+    network.run();
+    assert!(!network.refuses(2, "cn=a", "old"));
+    network.handle(0, NodeEvent::Unlinked { link: silent });
+    network.run();
+    assert!(network.refuses(2, "cn=a", "old"));
 }
 
 #[test]

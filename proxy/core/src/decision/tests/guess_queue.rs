@@ -48,6 +48,26 @@ fn behind_two_guesses_the_good_password_waits_and_meets_the_stop_that_they_cause
 }
 
 #[test]
+fn under_an_unseen_name_binds_queue_as_their_reads_end_whatever_their_passwords_are() {
+    for password in ["right", "three"] {
+        for has_read_first in [true, false] {
+            let site = &mut one_short_of_a_stop();
+            let [mut first, mut second, mut last] = ["one", "two", password].map(|it| Bind::begin(site, "unseen", it));
+            let order = if has_read_first {
+                [&mut last, &mut first, &mut second]
+            } else {
+                [&mut first, &mut second, &mut last]
+            };
+            for bind in order {
+                let read = site.read();
+                bind.tell(site, StepResult::Read(Some(read)));
+            }
+            assert_eq!(is_waiting(&last), !has_read_first, "{password}");
+        }
+    }
+}
+
+#[test]
 fn a_bind_that_waits_too_long_gets_an_error_and_is_not_counted() {
     let site = &mut Site::with_good_password(OpenLdap);
     let [first, _second, mut third] = ["one", "two", "right"].map(|password| Bind::begin(site, "a", password));

@@ -7,6 +7,7 @@ use crate::decision::Found;
 use crate::decision::step::Protection;
 use crate::store::StoreEffect;
 
+const FIRST_TTL: f64 = 10.0;
 const TTL: f64 = 900.0;
 const DAY: f64 = 86_400.0;
 
@@ -119,6 +120,47 @@ fn an_unseen_change_ends_earlier_failures_and_limits_later_ones_to_their_ttl() {
     assert!(site.sends(1, "right") && site.bind("b", "early").ends_with("send") && site.sends(1, "old"));
     site.wait(TTL + 1.0);
     assert!(site.sends(1, "old"));
+}
+
+#[test]
+fn after_two_changes_in_one_second_a_former_password_is_wrong_only_for_its_ttl_under_every_name() {
+    let mut site = Site::reading(OpenLdap, 10);
+    assert!(site.bind("b", "right").ends_with("send"));
+    site.change("right");
+    assert!(site.sends(1, "right"));
+    site.right = "new";
+    assert!(site.sends(1, "new") && site.sends(1, "right"));
+    for _ in 0..2 {
+        site.wait(2.0 * TTL);
+        assert!(site.bind("b", "right").ends_with("send"));
+        assert!(!site.bind("b", "right").ends_with("send"));
+    }
+}
+
+#[test]
+fn a_good_password_that_meets_a_lock_which_a_reset_ends_before_the_read_is_refused_for_the_first_ttl() {
+    let mut site = Site::reading(OpenLdap, 5);
+    assert!(site.sends(1, "right"));
+    // The read shows an open account with a new version, and no failure.
+    site.change("not checked");
+    site.counts = false;
+    assert!(site.sends(1, "right"));
+    site.right = "right";
+    site.wait(FIRST_TTL - 1.0);
+    assert!(!site.sends(1, "right"));
+    site.wait(2.0);
+    assert!(site.sends(1, "right"));
+}
+
+#[test]
+fn a_login_under_one_name_does_not_shorten_check_seconds_under_another() {
+    let mut site = Site::reading(OpenLdap, 5);
+    assert!(site.bind("b", "early").ends_with("send"));
+    site.change_just_now("early");
+    assert!(site.sends(1, "early"));
+    assert_eq!(site.bind("b", "early"), "remembered");
+    site.wait(2.0);
+    assert!(site.bind("b", "early").ends_with("send"));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::fmt::Display;
 
 use bindproxy_core::decision::step::FlowError;
 use bindproxy_core::store::{Fact, NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
+use bindproxy_core::time::Tick;
 
 use super::super::super::login::{Pair, password, spelling};
 use super::super::exact_model::{self, SideEffects};
@@ -125,8 +126,9 @@ impl World {
         }
         self.report.late += u64::from(noticed.late);
         self.report.others_purged += u64::from(side_effects.others_purged);
-        if let Some(exact) = &mut self.exact_model {
+        if let Some((exact, process)) = self.exact_model.as_mut().zip(self.processes[slot].as_ref()) {
             exact.ended(id, class, side_effects, tick)?;
+            exact.break_tie(pair, || process.is_last_good(pair));
         }
         if let Some(fact) = self.model.ended(id, class, noticed, now, tick)? {
             self.tell(slot, fact);
@@ -142,11 +144,10 @@ impl World {
         Ok(EndedAttempt { sent: began, class })
     }
 
-    /// A bind was looked up, with these `effects`. A failure that ends at this very moment has got an extra try.
+    /// A bind was looked up, with these `effects`.
     pub(super) fn check_extra_try(&mut self, slot: usize, pair: Pair, effects: &[StoreEffect]) -> Result<(), String> {
         let tick = self.tick(slot);
-        let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == tick);
-        if !effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact))) {
+        if !grants_extra_try(effects, tick) {
             return Ok(());
         }
         self.report.extra_tries += 1;
@@ -236,4 +237,10 @@ impl World {
         }
         Ok(())
     }
+}
+
+/// A failure that ends at the very moment of a lookup has got an extra try.
+pub(super) fn grants_extra_try(effects: &[StoreEffect], now: Tick) -> bool {
+    let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == now);
+    effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact)))
 }

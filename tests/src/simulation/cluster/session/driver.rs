@@ -12,6 +12,7 @@ use super::super::Fault;
 use super::super::plan::Coordination;
 use super::super::process::{Process, Waiter};
 use super::super::world::World;
+use super::checks::grants_extra_try;
 
 pub(super) struct Bind {
     version: LdapVersion,
@@ -85,12 +86,18 @@ impl World {
 }
 
 impl Process {
-    /// Returns whether a bind would be answered from the store at `now`. Only for a process at which no bind is under way.
-    pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> bool {
+    /// Returns whether a bind would be answered from the store at `now`, or `None` if it gets an extra try. Only for a
+    /// process at which no bind is under way.
+    pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> Option<bool> {
         let (bind, mut out) = (Bind::new(pair), Output::default());
         let driver = Presented { process: self, session: 0, bind: &bind, now, asks_owners: false };
-        let FirstLookup::Open(mut flow, _) = driver.begin(&mut out) else { return true };
+        let FirstLookup::Open(mut flow, _) = driver.begin(&mut out) else { return Some(true) };
         flow.abandon(&self.cache, now, &mut out);
-        false
+        (!grants_extra_try(&out.effects, now)).then_some(false)
+    }
+
+    pub(super) fn is_last_good(&self, pair: Pair) -> bool {
+        let Bind { version, name, password } = Bind::new(pair);
+        self.cache.is_last_good(&self.cache.credential(version, name.as_bytes(), password.as_bytes()))
     }
 }
