@@ -116,6 +116,13 @@ fn a_former_password_is_tried_after_its_ttl_if_a_change_did_not_show() {
 }
 
 #[test]
+fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
+    // Few seeds have a change during the guesses, and this is the first of them.
+    let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());
+    assert!(found.unwrap().what.contains("locks the account"));
+}
+
+#[test]
 fn a_seed_replays_the_same_run_with_account_state() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));
@@ -140,7 +147,6 @@ mod slow {
             Fault::RecordsAreNotShared,
             Fault::SoftLockoutIsNotAsked,
             Fault::RestartIsNotTold,
-            Fault::OldPhoneEndsProtection,
         ] {
             // A guesser who is soon stopped would rarely meet these.
             must_be_found(fault, run_without_limit);
