@@ -58,16 +58,33 @@ impl Evidence<'_> {
 
     pub fn is_good(&self) -> bool {
         let Some(good) = self.record.good_password(self.password) else {
-            // After a rotation of the hashing key, only the name knows the password under the new key.
-            return self.name.is_latest_login && self.record.failure(self.password).is_none();
+            return self.is_known_to_name_only() && !self.may_be_older_than_change(None);
         };
         let has_changed_unseen = good.version.and_then(|it| self.record.changed_unseen(it)) > Some(good.at);
-        let has_changed = good.version.zip(self.version).is_some_and(|(then, now)| then != now);
+        let has_changed = match good.version {
+            Some(then) => self.version.is_some_and(|now| now != then),
+            None => self.may_be_older_than_change(Some(good.at)),
+        };
         // Two changes within one second show as one. Only the login with another password gives the second one away,
         // except at Active Directory, where the former password stays valid for a while.
         let is_superseded = self.state.is_some_and(|state| !state.directory.spares_former_password())
             && Some(good.at) < self.record.last_success();
         !has_changed_unseen && !has_changed && !is_superseded
+    }
+
+    /// After a rotation of the hashing key, or a login at which the account could not be read, only the name knows the
+    /// password.
+    fn is_known_to_name_only(&self) -> bool {
+        self.name.is_latest_login && self.record.failure(self.password).is_none()
+    }
+
+    /// Judges a login whose password version is not known by its time. `recorded_at` is that in the record.
+    ///
+    /// Alice's phone logs in while her account cannot be read, and needs no read after that. Without a version to compare,
+    /// its password would stay good through a change, and be sent although its failure locks the account.
+    fn may_be_older_than_change(&self, recorded_at: Option<Tick>) -> bool {
+        let Some(since_change) = self.state.and_then(time_since_change) else { return false };
+        !self.name.has_succeeded_since_change && recorded_at.is_none_or(|at| self.now.since(at) > since_change)
     }
 
     /// Returns true for a password that is no longer known to be good, although no change is certain to have ended it.
@@ -77,6 +94,7 @@ impl Evidence<'_> {
             Some(good) => {
                 !self.has_changed_since(good.version) || self.shows_any_write() || self.name.has_succeeded_since_change
             }
+            None if self.is_known_to_name_only() => true,
             // Alice's new password has worked here, and then failed at a replica that does not have it yet.
             None => self.state.map(|state| state.password_version).is_some_and(|version| {
                 self.record.has_succeeded_under(self.password, version)

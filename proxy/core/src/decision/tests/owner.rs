@@ -2,6 +2,7 @@
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, FreeIpa, OpenLdap};
+use crate::decision::Found;
 use crate::decision::judge::{PasswordClass, Reason, Ruling};
 use crate::store::record::{EventKind, PresentedPassword, RecordKey, SourceTag};
 use crate::store::{FlushScope, PasswordTag};
@@ -220,4 +221,23 @@ fn a_try_before_a_change_does_not_make_the_one_after_it_a_repetition() {
     assert!(!site.sends(OWNER, "guess"));
     site.change("new");
     assert_eq!(tries(&mut site, "new"), [false, true]);
+}
+
+#[test]
+fn a_password_whose_login_had_no_read_does_not_lock_the_account_after_a_change() {
+    for (is_name_known, is_changed) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.change("right");
+        assert!(!is_name_known || site.sends(1, "typo"));
+        site.found = Some(Found::Unreadable);
+        assert!(site.sends(1, "right"));
+        site.found = None;
+        if is_changed {
+            site.change("new");
+        }
+        site.guess(2);
+        site.fail_elsewhere(3);
+        assert_eq!(site.state.failures, Some(4));
+        assert_eq!(site.sends(1, "right"), !is_changed, "{is_name_known}");
+    }
 }
