@@ -7,6 +7,7 @@ use std::time::Duration;
 use bindproxy_tests::proxy::PATIENT;
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
+use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::QUIRKS;
 
@@ -70,7 +71,10 @@ pub(crate) fn account(user: &str) -> &'static str {
 pub(crate) fn start(sections: &[(&str, &str)]) -> Option<(&'static dyn TestDirectory, Reading)> {
     let Settled { directory, reader, users: _ } = Settled::shared()?;
     let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
-    Some((*directory, Reading::with(*directory, reader, READER_PASSWORD, &sections)))
+    let reading = Reading::with(*directory, reader, READER_PASSWORD, &sections);
+    // Otherwise the first `explain` would have to survey a busy directory within its own three seconds.
+    wait::until_true("the survey", PATIENCE * 4, || reading.proxy.log().contains("the state of accounts can"));
+    Some((*directory, reading))
 }
 
 pub(crate) fn reset(directory: &dyn TestDirectory, dn: &str, password: &str) {
