@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::certificates::Authority;
 use crate::ldap::{Connection, Endpoint, Security};
@@ -287,8 +287,18 @@ impl Slapd {
         self.values(dn, "pwdFailureTime").len()
     }
 
+    /// Returns whether the account has a lock, and waits until the server goes by it.
+    ///
+    /// slapd lets the right password in if the lock is dated in a second that began only a few milliseconds ago.
+    /// Apparently it compares that date with the kernel's coarse clock, which still shows the second before.
     pub fn locked(&self, dn: &str) -> bool {
-        !self.values(dn, "pwdAccountLockedTime").is_empty()
+        const MAX_CLOCK_LAG: Duration = Duration::from_millis(50);
+        let is_locked = !self.values(dn, "pwdAccountLockedTime").is_empty();
+        if is_locked {
+            let now = SystemTime::UNIX_EPOCH.elapsed().expect("a time after 1970");
+            std::thread::sleep(MAX_CLOCK_LAG.saturating_sub(Duration::new(0, now.subsec_nanos())));
+        }
+        is_locked
     }
 
     /// Simple binds with this name that the server's log shows. `dn` must be written as slapd
