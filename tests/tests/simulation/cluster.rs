@@ -21,8 +21,9 @@ fn is_eventful(sum: &Report) {
     each(sum.right_refused, 20);
     each(sum.acknowledged, 20);
     each(sum.agreed, 20);
-    if sum.seeds >= 1_000 {
-        each(sum.jumped, 200);
+    // Each of these happens in about one of 170 runs, so a higher floor or fewer seeds would fail by chance.
+    if sum.seeds >= 4_000 {
+        each(sum.jumped, 500);
         each(sum.distrusted, 500);
     }
 }
