@@ -121,6 +121,11 @@ fn a_password_that_has_logged_in_without_a_read_is_not_good_after_a_change() {
 }
 
 #[test]
+fn a_former_password_is_not_good_while_its_account_cannot_be_read() {
+    run(20_261_231_055_758, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

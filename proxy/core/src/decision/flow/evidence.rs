@@ -42,7 +42,9 @@ impl<D: Driver> FlowContext<'_, D> {
             record,
             password,
             state,
-            version: state.map(|state| state.password_version),
+            // If the read has failed, the change that an earlier one has shown still holds. The phone's former password
+            // would otherwise pass as good, and be sent although its failure locks the account.
+            version: state.map(|state| state.password_version).or_else(|| record.last_version()),
             threshold: read.policy().map(|policy| policy.max_failures),
             forgotten_at: cache.record_purged_at(record_key, record).max(cache.flushed_all().tick()),
             name,

@@ -15,7 +15,7 @@ pub(in crate::decision) struct Evidence<'a> {
     pub password: PasswordTags,
     /// `None` if the account has not been read, or could not be.
     pub state: Option<&'a AccountState>,
-    /// The version of the account's password: that of the read, or before the read the last one in the record.
+    /// The version of the account's password: that of the read, or without one the last in the record.
     pub version: Option<PasswordVersion>,
     /// `None` if no policy is known that locks the account.
     pub threshold: Option<u32>,

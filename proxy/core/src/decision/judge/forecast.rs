@@ -188,7 +188,7 @@ impl<'a> AccountView<'a> {
             record: self.record,
             password: PasswordTags { current: password, previous: None },
             state,
-            version: state.map(|state| state.password_version),
+            version: state.map(|state| state.password_version).or_else(|| self.record.last_version()),
             threshold: self.read.policy().map(|policy| policy.max_failures),
             forgotten_at: flushed.max(self.purged_at),
             name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },

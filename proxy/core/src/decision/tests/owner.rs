@@ -241,3 +241,15 @@ fn a_password_whose_login_had_no_read_does_not_lock_the_account_after_a_change()
         assert_eq!(site.sends(1, "right"), !is_changed, "{is_name_known}");
     }
 }
+
+#[test]
+fn a_read_that_fails_does_not_make_a_former_password_good_again() {
+    for (found, last_step) in [(Found::Late, "busy"), (Found::Unreadable, "held")] {
+        let mut site = Site::with_good_password(OpenLdap);
+        site.change("new");
+        assert_eq!(site.scattered_guesses(), 4);
+        site.found = Some(found);
+        let steps = site.bind("a", "right");
+        assert!(steps.ends_with(last_step), "{steps}");
+    }
+}
