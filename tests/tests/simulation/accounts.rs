@@ -126,6 +126,11 @@ fn a_former_password_is_not_good_while_its_account_cannot_be_read() {
 }
 
 #[test]
+fn a_guess_that_is_held_back_from_a_locked_account_is_not_checked() {
+    run(20_261_231_083_242, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

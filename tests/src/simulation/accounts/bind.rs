@@ -168,10 +168,11 @@ impl World {
                 self.note_attempt(login, server, check, settlement.retention, &out.effects);
             }
             let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
-            if refusal == Some(Told::HeldBack) && self.is_exposed_by_fault(login, server) {
-                self.receive(login, server, None, last_read);
-            }
             if refusal == Some(Told::HeldBack) {
+                self.tally_held_back(login, server);
+                if self.is_exposed_by_fault(login, server) {
+                    self.receive(login, server, None, last_read);
+                }
                 // Record it now: the member gives the same answer to the next bind at once, even before the gossip is
                 // out and this client has its answer.
                 self.held_back.borrow_mut().insert((member, name), (self.now(), server));

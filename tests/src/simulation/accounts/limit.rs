@@ -79,8 +79,13 @@ impl World {
                 guessing.tally.failed(now);
             }
         }
-        if told == Told::HeldBack && password >= GUESSES {
-            self.must_be_within_limit(login, Proof::HeldBack, now);
+    }
+
+    /// Notes a password that is held back from this server. A member that cannot read the account does that during a lock too,
+    /// when not even the right password would have logged in.
+    pub(super) fn tally_held_back(&self, login: Login, server: usize) {
+        if login.password >= GUESSES && !self.servers.borrow()[server].is_locked(login.name.account, self.now()) {
+            self.must_be_within_limit(login, Proof::HeldBack, self.now());
         }
     }
 

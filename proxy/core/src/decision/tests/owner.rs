@@ -2,6 +2,7 @@
 
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, FreeIpa, OpenLdap};
+use crate::account::Lock;
 use crate::decision::Found;
 use crate::decision::judge::{PasswordClass, Reason, Ruling};
 use crate::store::record::{EventKind, PresentedPassword, RecordKey, SourceTag};
@@ -252,4 +253,14 @@ fn a_read_that_fails_does_not_make_a_former_password_good_again() {
         let steps = site.bind("a", "right");
         assert!(steps.ends_with(last_step), "{steps}");
     }
+}
+
+#[test]
+fn guesses_at_a_locked_account_are_held_back_only_while_it_cannot_be_read() {
+    let mut site = Site::with_good_password(OpenLdap);
+    assert_eq!(site.scattered_guesses(), 3);
+    site.state.lock = Lock::Permanent;
+    assert!(site.guess(GUESSER).ends_with("send"));
+    site.found = Some(Found::Unreadable);
+    assert!(site.guess(GUESSER).ends_with("held"));
 }
