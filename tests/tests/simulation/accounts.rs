@@ -131,6 +131,11 @@ fn a_guess_that_is_held_back_from_a_locked_account_is_not_checked() {
 }
 
 #[test]
+fn the_right_password_alone_stops_nobody_after_a_lock_has_ended() {
+    run(20_261_231_087_109, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

@@ -251,7 +251,9 @@ impl GuessLimit<'_> {
             count.since > restarted_at && failures.policy.window.is_none_or(|it| self.now < count.since.after(it))
         };
         let count = self.raised_count(guess, restarted_at, counts);
-        let all_failures = failures.spent_for_certain().saturating_add(self.sum(counts)).saturating_add(1);
+        // At 389 DS and Samba the failures outlast a lock. The account is open then, and one failure short of the next.
+        let spent = failures.spent_for_certain().min(failures.policy.max_failures.saturating_sub(1));
+        let all_failures = spent.saturating_add(self.sum(counts)).saturating_add(1);
         // Reaching the threshold is not enough, because one of these passwords may be the owner's new one.
         if all_failures <= failures.policy.max_failures {
             return vec![count];

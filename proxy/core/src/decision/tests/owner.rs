@@ -264,3 +264,15 @@ fn guesses_at_a_locked_account_are_held_back_only_while_it_cannot_be_read() {
     site.found = Some(Found::Unreadable);
     assert!(site.guess(GUESSER).ends_with("held"));
 }
+
+#[test]
+fn a_single_password_begins_no_prevented_lock_where_the_failures_have_outlasted_a_lock() {
+    let mut site = Site::soft(ActiveDirectory, 5);
+    site.allow(0);
+    site.fail_elsewhere(5);
+    for _ in 0..2 {
+        site.wait(3.0);
+        assert!(site.bind("a", "right").ends_with("held"));
+    }
+    assert!(site.guess(GUESSER).ends_with("held") && site.guess(GUESSER).ends_with("stopped"));
+}
