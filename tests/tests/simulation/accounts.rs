@@ -136,6 +136,11 @@ fn the_right_password_alone_stops_nobody_after_a_lock_has_ended() {
 }
 
 #[test]
+fn the_model_knows_that_no_read_shows_the_reset_of_an_empty_counter() {
+    run(20_261_231_151_713, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

@@ -111,6 +111,11 @@ fn members_converge_although_their_first_anti_entropy_rounds_miss_each_other() {
 }
 
 #[test]
+fn a_password_may_be_tried_twice_when_its_silent_owner_is_given_up() {
+    run(20_261_231_083_421, None).unwrap();
+}
+
+#[test]
 fn an_extra_try_at_one_member_is_no_disagreement() {
     for seed in [20_261_231_414_106, 20_261_231_004_345] {
         run_with_state_files(seed, None).unwrap();

@@ -102,6 +102,11 @@ impl World {
         guessing.twin.counter_cleared(server, self.until_known());
     }
 
+    /// Notes an unlock that leaves the entry as it was. The manual says that the guesses before it go on counting.
+    pub(super) fn tally_unseen_reset(&self, account: usize) {
+        self.guessing.borrow_mut()[account].tally.counter_cleared(self.until_known().end);
+    }
+
     pub(super) fn tally_flush(&self, account: usize) {
         let guessing = &mut self.guessing.borrow_mut()[account];
         guessing.tally.freed(self.until_known().end);

@@ -401,7 +401,11 @@ impl World {
             }
             Action::Unlock(account) => {
                 self.at_each_server(account, |number, server, history, at| {
-                    self.tally_cleared(account, number);
+                    if server.read(account, at).failures == Some(0) && !server.is_locked(account, at) {
+                        self.tally_unseen_reset(account);
+                    } else {
+                        self.tally_cleared(account, number);
+                    }
                     server.unlock(account);
                     history.unlocked = at;
                 })

@@ -218,6 +218,7 @@ impl World {
             .filter(|link| process.heard.get(link).is_some_and(|&heard| self.now > heard + SILENCE))
             .collect();
         for link in silent {
+            self.silence_noticed = self.now;
             self.close(slot, link, "nothing is heard")?;
         }
         self.later(slot, BEAT, Input::Beat);

@@ -150,6 +150,8 @@ pub(super) struct World {
     pub(super) views_changed: Micros,
     /// Like `views_changed`, but without the crashes that all others noticed at once.
     pub(super) regrouped: Micros,
+    /// When a process last gave up a silent connection.
+    pub(super) silence_noticed: Micros,
     /// The processes whose crash all others noticed at once.
     pub(super) seen_ending: BTreeSet<Run>,
     /// If set, the next process that sends an attempt crashes. The inner value is the time until its restart, if it has
@@ -206,6 +208,7 @@ impl World {
             last_compared: [None; SLOTS],
             views_changed: 0,
             regrouped: 0,
+            silence_noticed: 0,
             seen_ending: BTreeSet::new(),
             doomed: None,
             fresh_password: 100,
@@ -503,7 +506,9 @@ impl World {
     /// Returns since when these two have been in a group in which all members see each other and get their leases from
     /// the same owner. `None` if they are not.
     pub(super) fn together(&self, one: usize, other: Run) -> Option<Micros> {
-        let since = self.regrouped + VIEWS_SETTLE + 10 * self.plan.slowest();
+        // The names of a silent member move only when it is given up, and a bind may then have no time left to ask the next
+        // owner. The manual allows an attempt where "the name moves to another".
+        let since = (self.regrouped + VIEWS_SETTLE).max(self.silence_noticed) + 10 * self.plan.slowest();
         let asks = self.plan.coordination != super::plan::Coordination::Local && self.plan.owners_answer_in_time();
         let haunted = self.ghosts().any(|run| !self.seen_ending.contains(&run));
         let other = (0..SLOTS).find(|&slot| self.run_of(slot) == Some(other))?;

@@ -573,6 +573,21 @@ fn passes_from_0_to_2(network: &Network) -> Credential {
 }
 
 #[test]
+fn a_member_whose_bind_has_no_time_left_for_the_next_owner_goes_by_itself_until_that_one_answers() {
+    let mut network = Network::of(3);
+    let credential = passes_from_0_to_2(&network);
+    network.cut(0, 1);
+    network.cut(0, 2);
+    network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
+    network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
+    let owns =
+        |network: &Network| [1, 2].map(|at| network.pods[at].node.owners().owner_of(&credential) == Owner::Myself);
+    assert_eq!(owns(&network), [true, true]);
+    network.run();
+    assert_eq!(owns(&network), [false, true]);
+}
+
+#[test]
 fn waiters_of_an_owner_that_dies_share_one_attempt() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);

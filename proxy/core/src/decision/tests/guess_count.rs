@@ -47,6 +47,16 @@ fn four_guesses_between_each_two_logins_stop_nobody_wherever_the_logins_go() {
 }
 
 #[test]
+fn guesses_go_on_counting_through_the_reset_of_a_counter_that_has_not_shown_their_failures() {
+    let mut site = strict();
+    site.counts = false;
+    guess(&mut site, 4);
+    site.unlock();
+    guess(&mut site, 4);
+    assert!(is_stopped(&site));
+}
+
+#[test]
 fn a_login_restarts_the_count_even_if_no_read_shows_the_counter_at_zero() {
     let mut site = strict();
     for _ in 0..5 {
