@@ -116,6 +116,11 @@ fn a_password_may_be_tried_twice_when_its_silent_owner_is_given_up() {
 }
 
 #[test]
+fn the_echo_of_a_forgotten_failure_is_no_slow_gossip() {
+    run(20_261_231_103_021, None).unwrap();
+}
+
+#[test]
 fn an_extra_try_at_one_member_is_no_disagreement() {
     for seed in [20_261_231_414_106, 20_261_231_004_345] {
         run_with_state_files(seed, None).unwrap();

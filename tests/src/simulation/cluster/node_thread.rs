@@ -8,6 +8,7 @@ use bindproxy_core::store::{EventTime, StoreEffect};
 use super::input::Input;
 use super::plan::{MILLISECOND, SECOND, SLOTS};
 use super::process::name_of;
+use super::troubles::LATEST_ECHO;
 use super::world::{Event, World};
 
 impl World {
@@ -98,8 +99,10 @@ impl World {
             MetricEvent::ClockJumped => self.report.jumped += 1,
             MetricEvent::Propagated { milliseconds } => {
                 // The two clocks can be apart by the time that a message takes. A message that was delayed by a hanging
-                // process or a stalled connection may be older still.
-                let bound = 2 * self.plan.slowest() / MILLISECOND + 2;
+                // process or a stalled connection may be older still. So may an echo, whose failure is new again once the
+                // node has forgotten it.
+                let echo = if self.plan.echoes { LATEST_ECHO } else { 0 };
+                let bound = (2 * self.plan.slowest() + echo) / MILLISECOND + 2;
                 let calm = self.now > self.views_changed + 20 * SECOND;
                 if calm && milliseconds > bound {
                     return Err(format!("a fact took {milliseconds} ms to node {slot}, and the network {bound} ms"));

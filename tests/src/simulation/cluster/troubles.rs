@@ -18,6 +18,7 @@ use super::world::{Event, WALL, World};
 
 /// A connection is closed after it has received nothing for this long.
 const SILENCE: Micros = 6 * SECOND;
+pub(super) const LATEST_ECHO: Micros = 5 * SECOND;
 /// How often the node is woken.
 const BEAT: Micros = 500 * MILLISECOND;
 
@@ -446,7 +447,7 @@ impl World {
     fn echo(&mut self, id: LinkId, end: usize, message: Message) {
         let Some(link) = self.network.links.get(&id) else { return };
         let End { slot, run } = link.ends[1 - end];
-        let wait = self.random.random_range(MILLISECOND..5 * SECOND);
+        let wait = self.random.random_range(MILLISECOND..LATEST_ECHO);
         let input = Input::Message { link: id, message: Box::new(message) };
         self.after(wait, Event::Process { slot, run, input });
     }
