@@ -141,6 +141,11 @@ fn the_model_knows_that_no_read_shows_the_reset_of_an_empty_counter() {
 }
 
 #[test]
+fn the_model_knows_that_a_password_which_is_set_again_is_stale_under_the_name_where_it_has_failed() {
+    run(20_261_231_175_419, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

@@ -263,6 +263,15 @@ impl World {
             (_, Some(_)) if tries > threshold && (0..servers.len()).any(has_no_room_for_stale) => false,
             // So is a former password that has failed since. That holds also if the help desk has set it again.
             (_, Some(_)) if is_former && (0..servers.len()).any(has_no_room_for_stale) => false,
+            // So is a password that has failed under one name, has logged in under the other, and was then set again. The
+            // manual lists it as one that "looks like the one from before a change".
+            (Told::Remembered, None)
+                if has_failed
+                    && let_in.is_some_and(|(_, at)| histories().any(|history| at < history.changed))
+                    && (0..servers.len()).any(has_no_room_for_stale) =>
+            {
+                false
+            }
             // A success under one name has cleared `tried`, but under the other name the password may have failed at a
             // replica that was behind, and still be remembered.
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,

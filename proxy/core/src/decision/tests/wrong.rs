@@ -164,6 +164,20 @@ fn a_login_under_one_name_does_not_shorten_check_seconds_under_another() {
 }
 
 #[test]
+fn a_password_that_is_set_again_is_held_back_close_to_a_lock_under_a_name_where_it_has_failed() {
+    let mut site = Site::reading(ActiveDirectory, 5);
+    assert!(site.bind("b", "early").ends_with("send"));
+    site.change("early");
+    assert!(site.sends(1, "early"));
+    site.fail_elsewhere(3);
+    site.change("early");
+    assert!(!site.bind("b", "early").ends_with("send"));
+    site.unlock();
+    site.wait(2.0);
+    assert!(site.bind("b", "early").ends_with("send"));
+}
+
+#[test]
 fn a_failure_holds_under_all_names_until_a_change_or_a_flush() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!([site.bind("a", "old"), site.bind("b", "old")], ["read budget read send", "read wrong"]);
