@@ -146,6 +146,11 @@ fn the_model_knows_that_a_password_which_is_set_again_is_stale_under_the_name_wh
 }
 
 #[test]
+fn a_burst_of_guesses_may_lock_an_account_whose_last_read_has_failed() {
+    run(20_261_231_213_842, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

@@ -81,7 +81,14 @@ impl World {
                 history.failed_unforeseen = Some(now);
             }
             // The manual's other causes for a report are all unforeseen failures.
-            let was_unread = unprotected == Some(UnprotectedAttempt::Unreadable) && self.plan.reads_fail;
+            let was_unread = match unprotected {
+                Some(UnprotectedAttempt::Unreadable) => self.plan.reads_fail,
+                // After a failed read, the guesses beyond 32 go to the directory until another read has succeeded.
+                Some(UnprotectedAttempt::TooManyGuesses) => {
+                    self.unread_until.borrow().contains_key(&(login.member, name.account))
+                }
+                Some(_) | None => false,
+            };
             history.was_unprotected = check != Check::Right && (history.was_unprotected || was_unread);
             *history
         };
