@@ -78,7 +78,8 @@ impl Evidence<'_> {
         self.name.is_latest_login && self.record.failure(self.password).is_none()
     }
 
-    /// Judges a login whose password version is not known by its time. `recorded_at` is that in the record.
+    /// Returns true if the password's last login may have come before the last change. It compares their times, because
+    /// that login has no password version. `recorded_at` is its time in the account's record, if it is there.
     ///
     /// Alice's phone logs in while her account cannot be read, and needs no read after that. Without a version to compare,
     /// its password would stay good through a change, and be sent although its failure locks the account.
