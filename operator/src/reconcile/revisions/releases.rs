@@ -23,6 +23,7 @@ const EARLIER_RELEASES: [(&str, &str); CONFIG_SCHEMA as usize] = [
     ("d04a818", include_str!("fields/d04a818.txt")),
     ("64a285f", include_str!("fields/64a285f.txt")),
     ("66ea475", include_str!("fields/66ea475.txt")),
+    ("8871b47", include_str!("fields/8871b47.txt")),
 ];
 
 /// The first releases do not report their schema.
@@ -54,6 +55,7 @@ impl Release {
             "0.1.0" => "d04a818",
             "0.2.0" => "64a285f",
             "0.3.0" => "66ea475",
+            "0.4.0" => "8871b47",
             other => other,
         };
         let earlier = EARLIER_RELEASES.iter().position(|(known, _)| *known == name).map(Self::Earlier);
