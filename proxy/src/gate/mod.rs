@@ -121,6 +121,12 @@ impl Gate {
         self.accounts.names_of(accounts)
     }
 
+    /// Returns the record by which the binds of this name are judged while its account cannot be read.
+    #[must_use]
+    pub fn record_key_without_read(&self, name: NameKey) -> RecordKey {
+        self.accounts.record_key_without_read(self.cache(), name)
+    }
+
     /// Begins [`Step::TakeSlot`].
     #[must_use]
     pub fn request_slot(&self, slots: Slots, now: ProcessTick) -> (SlotRequest, LoginRate) {

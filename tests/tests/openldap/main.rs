@@ -38,6 +38,7 @@ mod password_checker;
 mod pools;
 mod reader_account;
 mod replicas;
+mod reset_count;
 mod round_trips;
 mod search_cache;
 mod search_cache_memory;

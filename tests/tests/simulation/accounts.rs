@@ -146,8 +146,13 @@ fn the_model_knows_that_a_password_which_is_set_again_is_stale_under_the_name_wh
 }
 
 #[test]
-fn a_burst_of_guesses_may_lock_an_account_whose_last_read_has_failed() {
+fn a_burst_of_guesses_locks_no_account_long_after_a_failed_read() {
     run(20_261_231_213_842, None).unwrap();
+}
+
+#[test]
+fn the_model_knows_that_the_right_password_can_begin_a_prevented_lock() {
+    run(20_261_231_207_585, None).unwrap();
 }
 
 #[test]

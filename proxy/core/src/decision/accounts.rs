@@ -67,8 +67,33 @@ impl Read {
         }
     }
 
-    pub(super) fn is_exempt(&self) -> bool {
-        self.state().is_some_and(|state| state.policy.is_exempt())
+    fn threshold(&self) -> Threshold {
+        match (self.state(), self.policy()) {
+            (Some(state), _) if state.policy.is_exempt() => Threshold::NeverLocks,
+            (_, Some(policy)) => Threshold::LocksAt(policy.max_failures),
+            (Some(_), None) => Threshold::NeverLocks,
+            (None, None) => Threshold::Unknown,
+        }
+    }
+}
+
+/// The number of failures that lock an account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Threshold {
+    LocksAt(u32),
+    /// A read has found the account, and it is exempt or has no policy that locks.
+    NeverLocks,
+    /// No read has found the account, and no policy of its directory is known to lock, as just after a start.
+    Unknown,
+}
+
+impl Threshold {
+    #[inline]
+    pub(super) fn failures(self) -> Option<u32> {
+        match self {
+            Self::LocksAt(failures) => Some(failures),
+            Self::NeverLocks | Self::Unknown => None,
+        }
     }
 }
 
@@ -88,8 +113,7 @@ pub(super) struct LastRead {
     pub(super) account: Option<AccountId>,
     /// `None` if the account could not be read.
     pub(super) current_version: Option<CurrentVersion>,
-    /// `None` if no policy is known that locks the account, or it is exempt.
-    pub(super) threshold: Option<u32>,
+    pub(super) threshold: Threshold,
     /// True if this read has failed for the moment.
     was_late: bool,
     /// True if this read has left no attempt for a stale password. See [`Accounts::hold_stale_back`].
@@ -136,13 +160,24 @@ impl Accounts {
         self.last_read(name)?.account
     }
 
+    /// Returns the record by which the binds of this name are judged while its account cannot be read.
+    #[must_use]
+    pub fn record_key_without_read<W>(&self, cache: &BindCache<W>, name: NameKey) -> RecordKey {
+        cache.record_key_of(name).or_else(|| self.id(&name).map(RecordKey::Account)).unwrap_or(RecordKey::Name(name))
+    }
+
+    /// Returns true if this name has no last read, or if that failed at least `interval` ago.
+    pub(super) fn is_read_due(&self, name: &NameKey, interval: Duration, now: Tick) -> bool {
+        self.last_read(name).is_none_or(|read| read.current_version.is_none() && now >= read.at.after(interval))
+    }
+
     /// Returns the threshold of the name's account if that was read, and else the `usual` one. It is `None` if the account is
     /// never locked, or if only a late read has kept its threshold unknown: the usual one is the strictest of the
     /// directory, and would report lockouts that the account's own policy does not have.
     #[must_use]
     pub fn threshold(&self, name: &NameKey, usual: u32) -> Option<u32> {
         match self.cached.get().and_then(|_| self.last_read(name)) {
-            Some(LastRead { account: Some(_), threshold, .. }) => threshold,
+            Some(LastRead { account: Some(_), threshold, .. }) => threshold.failures(),
             Some(LastRead { was_late: true, .. }) => None,
             Some(_) | None => Some(usual),
         }
@@ -157,16 +192,15 @@ impl Accounts {
         read: &Read,
         now: Tick,
     ) -> Option<CurrentVersion> {
-        let policy_threshold = if read.is_exempt() { None } else { read.policy().map(|policy| policy.max_failures) };
         let (account, current_version, threshold) = match &read.found {
             Found::Account(state) => {
                 let unseen = cache.record(RecordKey::Account(state.account)).changed_unseen(state.password_version);
-                (Some(state.account), Some(CurrentVersion::of(state, unseen.is_some())), policy_threshold)
+                (Some(state.account), Some(CurrentVersion::of(state, unseen.is_some())), read.threshold())
             }
-            Found::Nobody => (None, Some(CurrentVersion::NOBODY), policy_threshold),
+            Found::Nobody => (None, Some(CurrentVersion::NOBODY), read.threshold()),
             Found::Unreadable | Found::Late => match self.last_read(&name) {
-                Some(earlier) => (earlier.account, None, earlier.threshold),
-                None => (None, None, policy_threshold),
+                Some(earlier) if earlier.threshold != Threshold::Unknown => (earlier.account, None, earlier.threshold),
+                Some(_) | None => (None, None, read.threshold()),
             },
         };
         let policy_due_at = now.after(POLICY_DISCOVERY_INTERVAL);

@@ -27,6 +27,11 @@ impl<W> BindCache<W> {
         found.map(|(record_key, record)| (record_key, Arc::clone(record)))
     }
 
+    /// Like [`Self::record_of`], for one hash of a name.
+    pub(crate) fn record_key_of(&self, name: NameKey) -> Option<RecordKey> {
+        self.records.read().of_name(name).map(|(record_key, _)| record_key)
+    }
+
     /// Hashes a password for a record.
     #[must_use]
     pub fn password_tags(&self, record_key: RecordKey, password: &[u8]) -> PasswordTags {

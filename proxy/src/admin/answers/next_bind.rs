@@ -43,7 +43,7 @@ impl Api {
     }
 
     /// Returns a basis for each server that has answered and may get the next password. Where no account was found, each
-    /// name has a record of its own.
+    /// name has a record of its own. Where it could not be read, a name keeps that of the account which it had before.
     pub(super) fn bases(&self, asked: &[Asked], names: &[NameKey]) -> Vec<Basis> {
         let mut bases = Vec::new();
         for Asked { upstream, state, is_next: _ } in asked.iter().filter(|asked| asked.is_next) {
@@ -56,7 +56,11 @@ impl Api {
                 Err(InquiryError::Read(ReadError::NotFound)) => Found::Nobody,
                 Err(InquiryError::Read(_)) => Found::Unreadable,
             };
-            let mut of_names = names.iter().map(|name| self.basis(found.clone(), upstream, RecordKey::Name(*name)));
+            let record_key = |name| match found {
+                Found::Nobody => RecordKey::Name(name),
+                _ => self.shared.gate.record_key_without_read(name),
+            };
+            let mut of_names = names.iter().map(|name| self.basis(found.clone(), upstream, record_key(*name)));
             bases.extend(of_names.next());
             bases.extend(of_names.filter(|basis| !basis.record.is_empty()));
         }
@@ -86,10 +90,8 @@ impl Api {
             record: &basis.record,
             reserve: soft_lockout.map(|soft_lockout| soft_lockout.reserve),
             extra_guesses: soft_lockout.and_then(|soft_lockout| soft_lockout.guess_limit()),
-            purged_at: gate
-                .cache()
-                .record_purged_at(basis.record_key, &basis.record)
-                .max(gate.cache().flushed_all().tick()),
+            purged_at: gate.cache().record_purged_at(basis.record_key, &basis.record),
+            flushed_all_at: gate.cache().flushed_all().tick(),
             last_login,
             now: gate.time().now(),
         })

@@ -142,9 +142,8 @@ impl World {
             reserve: soft_lockout.as_ref().map(|it| it.reserve),
             extra_guesses: soft_lockout.and_then(|it| it.guess_limit()),
             last_login: self.failures_at(member, account, Record::Nameless).last_login,
-            purged_at: cache
-                .record_purged_at(RecordKey::Account(state.account), &record)
-                .max(cache.flushed_all().tick()),
+            purged_at: cache.record_purged_at(RecordKey::Account(state.account), &record),
+            flushed_all_at: cache.flushed_all().tick(),
             now: self.now(),
         })
     }

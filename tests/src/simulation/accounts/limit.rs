@@ -74,6 +74,8 @@ impl World {
             guessing.twin.refused(source, password, now);
             if self.servers.borrow().iter().any(|server| server.accounts[name.account].password != password) {
                 guessing.twin.failed(now..now);
+            } else if told == Told::HeldBack {
+                guessing.twin.held_back_right(&password, now);
             }
             if !matches!(told, Told::Remembered | Told::Waited | Told::Stopped) {
                 guessing.tally.failed(now);

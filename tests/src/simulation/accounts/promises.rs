@@ -81,15 +81,14 @@ impl World {
                 history.failed_unforeseen = Some(now);
             }
             // The manual's other causes for a report are all unforeseen failures.
-            let was_unread = match unprotected {
-                Some(UnprotectedAttempt::Unreadable) => self.plan.reads_fail,
-                // After a failed read, the guesses beyond 32 go to the directory until another read has succeeded.
-                Some(UnprotectedAttempt::TooManyGuesses) => {
-                    self.unread_until.borrow().contains_key(&(login.member, name.account))
-                }
-                Some(_) | None => false,
-            };
-            history.was_unprotected = check != Check::Right && (history.was_unprotected || was_unread);
+            let is_unread =
+                matches!(unprotected, Some(UnprotectedAttempt::Unreadable | UnprotectedAttempt::TooManyGuesses));
+            if check == Check::Right {
+                history.unprotected_until = None;
+            } else if is_unread {
+                let until = self.unread_until.borrow().get(&(login.member, name.account)).copied();
+                history.unprotected_until = history.unprotected_until.max(until);
+            }
             *history
         };
         self.tally_check(login, server, check);
@@ -118,12 +117,12 @@ impl World {
     ///   last attempt of the budget, with the logins of a burst, or with those of too many members. That excuses a lock at
     ///   that moment, and none later: an old phone beside a guesser must not lock its account.
     /// * A failure that did not pass the members still counts.
-    /// * A member has reported that it could not read the account.
+    /// * A member has reported that it could not read the account, and that read has failed within `checkSeconds`.
     fn may_lock(&self, server: usize, account: usize) -> bool {
         let history = self.history(server, account);
         history.failed_unforeseen.is_some_and(|at| self.now() <= at.after(MARGIN))
             || self.servers.borrow()[server].has_failure(account, history.failed_elsewhere)
-            || history.was_unprotected
+            || history.unprotected_until.is_some_and(|until| self.now() <= until.after(MARGIN))
     }
 
     /// Records what the members remember about an attempt, and until when they may refuse its password.

@@ -84,9 +84,9 @@ pub(super) struct History {
     pub(super) failed_here: Tick,
     /// The last failure of a former password that its member had to take for the good one.
     pub(super) failed_unforeseen: Option<Tick>,
-    /// True if, since the last success, a member has reported that it sent a password although it could not read the
-    /// account.
-    pub(super) was_unprotected: bool,
+    /// Set if, since the last success, a member has reported that it sent a password although it could not read the
+    /// account. It is `checkSeconds` after that read.
+    pub(super) unprotected_until: Option<Tick>,
 }
 
 pub(super) struct World {

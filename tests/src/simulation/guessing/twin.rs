@@ -22,11 +22,12 @@ pub struct Twin<Source, Password> {
     changes: Vec<Range<Tick>>,
     /// The last failure that would have locked the account.
     locked: Option<Tick>,
+    last_right_held_back: Option<Password>,
     /// The latest different passwords of each source that have not logged in.
     refused: BTreeMap<Source, VecDeque<(Password, Tick)>>,
 }
 
-impl<Source: Ord, Password: PartialEq> Twin<Source, Password> {
+impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
     pub fn new(terms: Terms) -> Self {
         Self {
             terms,
@@ -35,23 +36,41 @@ impl<Source: Ord, Password: PartialEq> Twin<Source, Password> {
             flushes: Vec::new(),
             changes: Vec::new(),
             locked: None,
+            last_right_held_back: None,
             refused: BTreeMap::new(),
         }
     }
 
     /// Counts a wrong password. It might have gone to any server.
     pub fn failed(&mut self, during: Range<Tick>) {
-        let Terms { threshold, window, rounding, .. } = self.terms;
-        if self.failures.back().zip(window).is_some_and(|(last, window)| during.start.since(*last) > window + rounding)
-        {
-            self.failures.clear();
-        }
+        self.end_window(during.start);
         self.failures.push_back(during.end);
-        if self.failures.len() > threshold as usize {
+        if self.failures.len() > self.terms.threshold as usize {
             self.failures.pop_front();
         }
+        self.lock_at_threshold(during);
+    }
+
+    /// Notes that the right password is held back. It is no failure, but the manual lets the time of a prevented lock run
+    /// "from the password that exceeds the threshold, which may be Alice's own". Only her first try can be that one.
+    pub fn held_back_right(&mut self, password: &Password, at: Tick) {
+        if self.last_right_held_back.as_ref() != Some(password) {
+            self.last_right_held_back = Some(password.clone());
+            self.end_window(at);
+            self.lock_at_threshold(at..at);
+        }
+    }
+
+    fn end_window(&mut self, now: Tick) {
+        let Terms { window, rounding, .. } = self.terms;
+        if self.failures.back().zip(window).is_some_and(|(last, window)| now.since(*last) > window + rounding) {
+            self.failures.clear();
+        }
+    }
+
+    fn lock_at_threshold(&mut self, during: Range<Tick>) {
         let counts_all = |cleared: &Vec<Range<Tick>>| last_known(cleared, during.start) <= self.failures[0];
-        if self.failures.len() == threshold as usize && self.cleared.iter().any(counts_all) {
+        if self.failures.len() == self.terms.threshold as usize && self.cleared.iter().any(counts_all) {
             self.locked = self.locked.max(Some(during.end));
         }
     }

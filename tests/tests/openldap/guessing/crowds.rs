@@ -11,7 +11,7 @@ use super::overtaking::{guesses_and_the_right_password, send_at_once};
 use super::unlockable::WRITTEN_POLICY;
 
 /// Returns the result of the right password, which comes last.
-fn right_password_after(guesses: usize, proxy: &Proxy, dn: &str) -> u32 {
+pub(super) fn right_password_after(guesses: usize, proxy: &Proxy, dn: &str) -> u32 {
     let mut clients = send_at_once(proxy, dn, &guesses_and_the_right_password(guesses));
     clients.iter_mut().map(|client| client.frame().code()).last().unwrap()
 }

@@ -10,6 +10,7 @@ mod forged_writes;
 mod limit;
 mod nobody_stopped;
 mod overtaking;
+mod reader_outage;
 mod refuse;
 mod restarts;
 mod unlockable;

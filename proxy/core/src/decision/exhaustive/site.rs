@@ -206,6 +206,7 @@ impl ModelSite {
             reserve: self.protection.soft_lockout.as_ref().map(|it| it.reserve),
             extra_guesses: self.protection.guess_limit(),
             purged_at: None,
+            flushed_all_at: None,
             last_login: cache.explain(NameQuery::Keys(&*NAME_KEYS), self.now).and_then(|it| it.last_good),
             now: self.now,
         };

@@ -52,12 +52,15 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    pub(super) fn guard<'r>(&self, record: &'r Record, read: &'r Read) -> Guard<'r> {
+    pub(super) fn guard<'r>(&self, record_key: RecordKey, record: &'r Record, read: &'r Read) -> Guard<'r> {
         let Some(policy) = read.policy() else { return Guard::NoLockout };
         let (count, flushed_at) = (self.count(policy, record, read), record.failures_forgotten_at());
         let limit = self.limit(record, read.state());
         match self.flow.protection.enforced_soft_lockout() {
-            Some(it) => Guard::of_soft_lockout(Budget { count, reserve: it.reserve, flushed_at, limit }),
+            Some(it) => {
+                let budget = Budget { count, reserve: it.reserve, flushed_at, limit };
+                Guard::of_soft_lockout(budget.after_write(self.cache.record_purged_at(record_key, record)))
+            }
             None => Guard::Retries(Budget { count, reserve: RETRY_RESERVE, flushed_at, limit }),
         }
     }

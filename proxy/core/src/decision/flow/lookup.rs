@@ -109,7 +109,7 @@ fn look_up<D: Driver>(
         let within = protection.reread_after?;
         let Some(last) = &last else { return version.map(|_| false) };
         // `hits` includes neither the failure itself nor this try, so the password has come `hits + 2` times.
-        reached_threshold = last.threshold.filter(|threshold| *threshold == hits.saturating_add(2));
+        reached_threshold = last.threshold.failures().filter(|threshold| *threshold == hits.saturating_add(2));
         last.holds(version?, within, now)
     };
     if protection.is_shadow {

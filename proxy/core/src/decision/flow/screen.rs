@@ -9,7 +9,7 @@ use super::guesses::BindAfterRead;
 use super::{FlowContext, Stage, waiter};
 use crate::account::AccountId;
 use crate::decision::account_lock::AccountLock;
-use crate::decision::accounts::Read;
+use crate::decision::accounts::{Read, Threshold};
 use crate::decision::judge::{GuessLimit, StoppedBind, is_uncounted};
 use crate::decision::step::{Driver, RefusalReason, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
@@ -82,7 +82,7 @@ fn is_new_guess(record: &Record, password: PasswordTags) -> bool {
 
 /// Returns false for an account that is known never to be locked. Guesses must not delay its logins.
 fn can_be_stopped<D: Driver>(driver: &D, credential: &Credential) -> bool {
-    driver.accounts().last_read(&credential.name).is_none_or(|read| read.threshold.is_some())
+    driver.accounts().last_read(&credential.name).is_none_or(|read| read.threshold != Threshold::NeverLocks)
 }
 
 impl<D: Driver> FlowContext<'_, D> {

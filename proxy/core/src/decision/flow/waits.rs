@@ -7,7 +7,7 @@ use super::{Concurrency, FlowContext, Stage};
 use crate::account::PasswordChange;
 use crate::account::decide::SETTLING_TIME;
 use crate::decision::account_lock::AccountLock;
-use crate::decision::accounts::{Found, Read};
+use crate::decision::accounts::{Found, Read, Threshold};
 use crate::decision::step::{Driver, FlowError, Slots, Step};
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
@@ -173,8 +173,8 @@ impl<D: Driver> FlowContext<'_, D> {
             // Until the policy is read, the account may have the lowest threshold.
             None => 1,
             // No policy is known that locks the account, or it is exempt, so its logins are not limited.
-            Some(None) => u32::MAX,
-            Some(Some(threshold)) => {
+            Some(Threshold::NeverLocks | Threshold::Unknown) => u32::MAX,
+            Some(Threshold::LocksAt(threshold)) => {
                 admission.has_too_many_members = members > max_logins_in_flight(threshold);
                 match limit {
                     SlotLimit::One => 1,

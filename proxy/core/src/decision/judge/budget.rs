@@ -31,7 +31,7 @@ pub(in crate::decision) struct Budget<'a> {
     pub count: FailureCount<'a>,
     /// As configured. See [`crate::account::LockoutPolicy::reserve`].
     pub reserve: u32,
-    /// The last flush of this account. No write counts as one, because a stranger can make his seem to succeed.
+    /// The last flush of this account. A write counts as one only by [`Self::after_write`].
     pub flushed_at: Option<Tick>,
     /// `None` if guessing is not limited.
     pub limit: Option<GuessLimit<'a>>,
@@ -51,6 +51,20 @@ pub(super) enum AttemptsLeft {
 }
 
 impl Budget<'_> {
+    /// Gives the last write through a member the attempt of a flush, if no read shows what it has changed.
+    ///
+    /// While the reader account is locked, Alice mistypes twice, a portal resets her password, and her phone sends the old
+    /// one. By the members' own count the budget is spent, and her new password would be held back for the lock time.
+    ///
+    /// Unlike a flush, a write never gives an attempt whose failure would lock. It may have left the counter as it is, and a
+    /// stranger can make one seem to succeed. For the same reason the limit on guessing ignores it.
+    pub(in crate::decision) fn after_write(self, written_at: Option<Tick>) -> Self {
+        if self.count.state.is_some() || self.would_lock() {
+            return self;
+        }
+        Self { flushed_at: self.flushed_at.max(written_at), ..self }
+    }
+
     /// Returns the number of failures from which passwords are held back.
     fn size(&self) -> u32 {
         self.count.policy.budget(self.reserve)

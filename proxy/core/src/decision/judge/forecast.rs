@@ -29,8 +29,9 @@ pub struct AccountView<'a> {
     pub reserve: Option<u32>,
     /// `softLockout.extraGuesses`, or `None` if guessing is not limited.
     pub extra_guesses: Option<u32>,
-    /// The last flush of everything, or write to the account through a member.
+    /// The last flush of the account, or write to it through a member.
     pub purged_at: Option<Tick>,
+    pub flushed_all_at: Option<Tick>,
     /// The time since the last login, which only the names know: a routine login changes no record.
     pub last_login: Option<Duration>,
     pub now: Tick,
@@ -173,7 +174,11 @@ impl<'a> AccountView<'a> {
         let guard = self.count().map_or(Guard::NoLockout, |count| {
             let limit = self.limit(flushed);
             let budget = Budget { count, reserve: reserve.unwrap_or(RETRY_RESERVE), flushed_at: flushed, limit };
-            if reserve.is_some() { Guard::of_soft_lockout(budget) } else { Guard::Retries(budget) }
+            if reserve.is_some() {
+                Guard::of_soft_lockout(budget.after_write(self.purged_at))
+            } else {
+                Guard::Retries(budget)
+            }
         });
         let class = classify(&evidence);
         (class, rule(class, &evidence, source, &guard))
@@ -190,7 +195,7 @@ impl<'a> AccountView<'a> {
             state,
             version: state.map(|state| state.password_version).or_else(|| self.record.last_version()),
             threshold: self.read.policy().map(|policy| policy.max_failures),
-            forgotten_at: flushed.max(self.purged_at),
+            forgotten_at: flushed.max(self.purged_at).max(self.flushed_all_at),
             name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
             now: self.now,
         }

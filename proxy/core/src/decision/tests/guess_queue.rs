@@ -8,7 +8,7 @@ use crate::decision::Found;
 use crate::decision::ask_owner::Permit;
 use crate::decision::step::{FlowError, RefusalReason, Step, StepResult};
 
-fn is_waiting(bind: &Bind) -> bool {
+pub(super) fn is_waiting(bind: &Bind) -> bool {
     matches!(bind.step, Step::AwaitIdentical(()))
 }
 
@@ -166,11 +166,11 @@ fn binds_of_a_stopped_source_wait_for_the_read_that_may_end_the_stop() {
 }
 
 /// Begins so many guesses, none of which gets the lock on the account.
-fn crowd(site: &mut Site, guesses: usize) -> Vec<Bind> {
+pub(super) fn crowd(site: &mut Site, guesses: usize) -> Vec<Bind> {
     (0..guesses).map(|number| Bind::begin(site, "a", format!("guess {number}").leak())).collect()
 }
 
-fn is_sent(bind: &Bind) -> bool {
+pub(super) fn is_sent(bind: &Bind) -> bool {
     matches!(bind.step, Step::Send { .. })
 }
 

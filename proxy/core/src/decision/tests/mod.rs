@@ -3,6 +3,7 @@
 mod bind;
 mod budget;
 mod bursts;
+mod failed_reads;
 mod forecast;
 mod guess_count;
 mod guess_limit;

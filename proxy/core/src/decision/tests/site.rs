@@ -37,6 +37,8 @@ pub(super) struct Site {
     pub(super) right: &'static str,
     /// What reads find in place of the account.
     pub(super) found: Option<Found>,
+    /// False if the directory's policies have not been read, as just after a start.
+    pub(super) is_surveyed: bool,
     pub(super) server: u32,
     pub(super) members: u32,
     pub(super) source: u8,
@@ -79,6 +81,7 @@ impl Site {
             state: account(kind, 5, 0, Lock::Open),
             right: "right",
             found: None,
+            is_surveyed: true,
             server: 1,
             members: 1,
             source: 1,
@@ -176,7 +179,8 @@ impl Site {
             record: &self.record(),
             reserve,
             extra_guesses: self.protection.guess_limit(),
-            purged_at: purged_at.max(self.cache.flushed_all().tick()),
+            purged_at,
+            flushed_all_at: self.cache.flushed_all().tick(),
             last_login,
             now: self.now,
         })
@@ -184,7 +188,7 @@ impl Site {
 
     pub(super) fn read(&self) -> Read {
         let found = self.found.clone().unwrap_or_else(|| Found::Account(self.state.clone()));
-        let lockout = self.state.policy.limits().map(Lockout::After);
+        let lockout = if self.is_surveyed { self.state.policy.limits().map(Lockout::After) } else { None };
         let server = ServerTags::of_read(&format!("dc{}", self.server), Some(&self.state));
         Read { found, server, kind: Some(self.state.directory), lockout }
     }

@@ -1,4 +1,5 @@
-//! A write through the proxy ends the remembered failures, and renews nothing. It may only have seemed to succeed.
+//! A write through the proxy ends the remembered failures, but may only have seemed to succeed. So it renews no allowance
+//! of guesses, and gives an attempt only where no read shows the account.
 
 use std::time::Duration;
 
@@ -70,12 +71,14 @@ fn where_the_counter_is_hidden_only_a_flush_gives_an_attempt_that_may_lock() {
 }
 
 #[test]
-fn a_name_without_an_account_gets_an_attempt_from_a_flush_and_none_from_a_write() {
+fn a_name_without_an_account_gets_an_attempt_from_a_write_and_one_that_may_lock_only_from_a_flush() {
     for (write, found) in WRITES.into_iter().zip([Found::Nobody, Found::Unreadable]) {
         let mut site = without_account(found);
         assert_eq!(site.scattered_guesses(), 3);
         write(&mut site);
-        assert!(!site.guess(MAIL).ends_with("send"));
+        assert!(site.guess(MAIL).ends_with("send"));
+        write(&mut site);
+        assert!(!site.guess(3).ends_with("send"));
         site.flush();
         assert!(site.guess(WIKI).ends_with("send"));
     }
@@ -89,7 +92,7 @@ fn writes_do_not_keep_the_guesses_at_a_name_without_an_account_from_the_director
             write(&mut site);
             site.guess(MAIL)
         };
-        assert_eq!((0..100).filter(|_| guess().ends_with("held")).count(), 24);
+        assert_eq!((0..100).filter(|_| guess().ends_with("held")).count(), 22);
     }
 }
 
