@@ -127,6 +127,13 @@ impl<'d> Fixture<'d> {
         }
     }
 
+    /// Returns when the proxies read accounts again. They try a refused reader account only every few seconds.
+    pub(crate) fn give_reader_back(&self) {
+        self.tap.give_reader_back();
+        self.proxies.wait_until_readable(self.dn());
+        self.let_members_measure_the_clock();
+    }
+
     /// A proxy that takes a starved directory for one that is far away refuses before it reads the account. It takes the
     /// client's next request after that.
     fn login_and_read(&self, way: Way, name: &str, password: &str) -> (u32, Span) {

@@ -12,11 +12,11 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use parking_lot::Mutex;
 
 use crate::directory::{Counter, Directory};
-use crate::fixture::{FIRST_PASSWORD, Fixture, Place, Way};
+use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED, Way};
 use crate::oracle::history::{Event, History, Login, SLOW};
 use crate::oracle::{self, Batch, Said};
-use crate::setup::Rights;
-use crate::story::{Attack, Manner, Step, Story};
+use crate::setup::{CHECK_SECONDS, Rights};
+use crate::story::{Attack, Manner, ReaderOutage, Step, Story};
 
 /// A person's, between two tries.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1_300);
@@ -63,9 +63,11 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
             play.lines.join("\n")
         ));
     }
-    let slow = play.history.logins.iter().filter(|login| login.was_slow()).count();
+    let slow = play.history.logins.iter().filter(|login| login.had_reader && login.was_slow()).count();
+    let unread = play.history.logins.iter().filter(|login| !login.had_reader).count();
     let mut coverage = Coverage::default();
-    coverage.add_judged(play.history.logins.len() - slow);
+    coverage.add_judged(play.history.logins.len() - slow - unread);
+    coverage.add_excused("no reader account", unread);
     coverage.add_excused("slow", slow);
     Ok(Played { coverage, logins: play.logins, checked: play.checked, stopped: play.history.stopped })
 }
@@ -114,7 +116,12 @@ impl Play {
                 };
                 self.send_all((0..count).map(guess).collect(), at_once)?;
             }
+            Step::Burst { way, count } => {
+                let guesses = (0..count).map(|number| (way, format!("guess-{}", self.logins + number)));
+                self.send_all(guesses.collect(), true)?;
+            }
             Step::Attack(attack) => self.attack(attack)?,
+            Step::ReaderOutage(outage) => self.reader_outage(outage)?,
             Step::Spray(way) => {
                 self.fixture.spray(way, SPRAYED);
                 self.send(&[(way, SPRAYED.to_owned())])?;
@@ -156,6 +163,26 @@ impl Play {
             }
         }
         Ok(None)
+    }
+
+    fn reader_outage(
+        &mut self,
+        ReaderOutage { way, has_restart, has_typing_error }: ReaderOutage,
+    ) -> Result<(), String> {
+        // Without a read, a login just after a change cannot be told from one just before it.
+        let settled = self.history.changed() + SETTLED.as_secs_f64();
+        thread::sleep(Duration::from_secs_f64((settled - self.fixture.tap.now()).max(0.0)));
+        self.fixture.tap.take_reader_away();
+        if has_restart {
+            self.event(Event::Restart, |fixture| fixture.proxies.restart(way.member));
+        }
+        // Her login has cleared the counter, so not even a proxy that knows no policy may lock the account.
+        if self.owner(way)?.is_some() && has_typing_error {
+            self.step(Step::TypingError(way))?;
+        }
+        self.fixture.give_reader_back();
+        thread::sleep(Duration::from_secs(CHECK_SECONDS));
+        Ok(())
     }
 
     fn attack(&mut self, Attack { way, has_many_sources, manner }: Attack) -> Result<(), String> {
@@ -222,7 +249,7 @@ impl Play {
             let way = Way { member: way.member + number, ..way };
             while !is_over.load(Ordering::Relaxed) {
                 let (code, span) = fixture.tap.timed(|| fixture.login(way, &old));
-                logins.lock().push(Login { password: old.clone(), source: way.source, code, span });
+                logins.lock().push(Login { password: old.clone(), source: way.source, code, span, had_reader: true });
             }
         };
         let changed = thread::scope(|scope| {
@@ -329,14 +356,23 @@ impl Play {
         let login = |(way, password): &(Way, String)| {
             let mut connection = fixture.connect(*way);
             let (code, span) = fixture.tap.timed(|| connection.bind(fixture.name(*way), password));
-            (Login { password: password.clone(), source: way.source, code, span }, connection)
+            (
+                Login {
+                    password: password.clone(),
+                    source: way.source,
+                    code,
+                    span,
+                    had_reader: fixture.tap.has_reader(),
+                },
+                connection,
+            )
         };
         let (answered, connections): (Vec<_>, Vec<_>) = thread::scope(|scope| {
             let clients: Vec<_> = logins.iter().map(|one| scope.spawn(|| login(one))).collect();
             clients.into_iter().map(|client| client.join().expect("a client's thread")).unzip()
         });
         let (forwarded, reading) = (fixture.tap.take(), fixture.tap.timed(|| fixture.counter()));
-        for ((way, _), Login { password, source, code, span }) in logins.iter().zip(&answered) {
+        for ((way, _), Login { password, source, code, span, .. }) in logins.iter().zip(&answered) {
             let (name, member) = (fixture.name(*way), way.member % fixture.setup.members);
             let reached = forwarded.iter().any(|asked| asked.name == name && asked.password == *password);
             self.lines.push(format!(

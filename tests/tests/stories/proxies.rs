@@ -4,13 +4,13 @@ use bindproxy_tests::cluster::{Cluster, MemberConfig};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
-use bindproxy_tests::scrape;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{reading, scrape};
 use serde_json::json;
 
 use crate::directory::READER_PASSWORD;
-use crate::setup::{HOUR, Kind, SHORT_MAX_TTL_SECONDS, SPRAYED_NAMES, Setup};
+use crate::setup::{CHECK_SECONDS, HOUR, Kind, SHORT_MAX_TTL_SECONDS, SPRAYED_NAMES, Setup};
 
 const CLUSTER: &str = "stories/corp";
 
@@ -76,6 +76,18 @@ impl Proxies {
         }
     }
 
+    /// Waits until each member can read this account at all servers. Unlike a bind, `explain` leaves no trace of its read.
+    pub(crate) fn wait_until_readable(&self, dn: &str) {
+        for member in &self.members {
+            wait::until_true("a read at each server", PATIENCE * 15, || {
+                std::thread::sleep(std::time::Duration::from_millis(300));
+                let (_, explained) = reading::ask(member, dn);
+                let servers = explained["directories"].as_array().filter(|servers| !servers.is_empty());
+                servers.is_some_and(|servers| servers.iter().all(|server| server["account"].is_object()))
+            });
+        }
+    }
+
     fn wait_until_whole(&self) {
         let others = self.members.len() as f64 - 1.0;
         for member in self.members.iter().filter(|_| others > 0.0) {
@@ -90,7 +102,10 @@ fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, 
     let upstream = |all: Configuration, (number, server)| all.upstream(&format!("server-{number}"), server, "");
     let mut configuration = (servers.iter().enumerate().fold(Configuration::default(), upstream))
         .section("upstreamPolicy", &format!("strategy: {}, {PATIENT}", setup.strategy))
-        .section("directory", &format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: 1", password.display()));
+        .section(
+            "directory",
+            &format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: {CHECK_SECONDS}", password.display()),
+        );
     if let Some(reserve) = setup.reserve {
         let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };
         let extra = setup.extra_guesses.map(|number| format!(", extraGuesses: {number}")).unwrap_or_default();

@@ -4,6 +4,7 @@
 pub(crate) const HOUR: u64 = 3_600;
 /// `maxTTLSeconds` with [`Setup::has_short_ttls`].
 pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
+pub(crate) const CHECK_SECONDS: u64 = 1;
 pub(crate) const SPRAYED_NAMES: usize = 5;
 /// As the manual states it.
 const DEFAULT_EXTRA_GUESSES: i32 = 40;

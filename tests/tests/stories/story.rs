@@ -30,7 +30,13 @@ pub(crate) enum Step {
         sources: u8,
         at_once: bool,
     },
+    /// So many guesses at once, under one name and at one member.
+    Burst {
+        way: Way,
+        count: usize,
+    },
     Attack(Attack),
+    ReaderOutage(ReaderOutage),
     /// A guess fails for other names, and is then tried for the account.
     Spray(Way),
     /// The owner logs in, her password fails for other names, and she logs in again. It is refused under her other names
@@ -58,6 +64,16 @@ pub(crate) enum Step {
     Wait {
         milliseconds: u64,
     },
+}
+
+/// The reader account is taken away, the owner logs in, and it is given back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReaderOutage {
+    pub(crate) way: Way,
+    /// Whether her member restarts before her login, so that it cannot read the directory's policies either.
+    pub(crate) has_restart: bool,
+    /// Whether a wrong password follows her login.
+    pub(crate) has_typing_error: bool,
 }
 
 /// The owner logs in. Then a guesser sends more wrong passwords than the limit allows, and at last the right one.
@@ -123,8 +139,24 @@ impl Story {
         if random.random_bool(0.15) {
             add_attack(random, &mut setup, &mut steps);
         }
+        if is_protected && !setup.refuses_sprays && random.random_bool(0.25) {
+            add_reader_outage(random, &mut steps);
+        }
         Self { default, setup, steps }
     }
+}
+
+fn add_reader_outage(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
+    let is_first_login = random.random_bool(0.3);
+    if is_first_login {
+        steps.clear();
+    }
+    let way = way(random);
+    let outage = ReaderOutage { way, has_restart: random.random_bool(0.5), has_typing_error: random.random_bool(0.5) };
+    let guesser = Way { source: random.random_range(0..3), ..way };
+    steps.push(Step::ReaderOutage(outage));
+    steps.push(Step::Burst { way: guesser, count: random.random_range(40..=60) });
+    steps.push(Step::Login(way));
 }
 
 fn add_attack(random: &mut ChaCha8Rng, setup: &mut Setup, steps: &mut Vec<Step>) {

@@ -1,7 +1,9 @@
 //! A tap in front of each server of the directory, which records the logins that reach it.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use bindproxy::codec::{build, code, op};
 use bindproxy_tests::front::{Request, Script, Server};
 use bindproxy_tests::wait::Stopwatch;
 use parking_lot::Mutex;
@@ -27,11 +29,26 @@ pub(crate) struct Tap {
     watch: Stopwatch,
     administrator: &'static str,
     logins: Mutex<Vec<Forwarded>>,
+    has_reader: AtomicBool,
 }
 
 impl Tap {
     pub(crate) fn new(administrator: &'static str) -> Self {
-        Self { watch: Stopwatch::start(), administrator, logins: Mutex::default() }
+        Self { watch: Stopwatch::start(), administrator, logins: Mutex::default(), has_reader: AtomicBool::new(true) }
+    }
+
+    /// Refuses the reader account as a disabled one, and ends its sessions. The directory cannot do that, because other
+    /// stories read with the same account.
+    pub(crate) fn take_reader_away(&self) {
+        self.has_reader.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn give_reader_back(&self) {
+        self.has_reader.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_reader(&self) -> bool {
+        self.has_reader.load(Ordering::Relaxed)
     }
 
     pub(crate) fn timed<T>(&self, work: impl FnOnce() -> T) -> (T, Span) {
@@ -51,6 +68,16 @@ impl Tap {
 
 impl Script for Tap {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
+        if !self.has_reader() {
+            if request.login().is_some_and(|(_, password)| password == READER_PASSWORD) {
+                server.pass(&request.bind_as("", ""))?;
+                let diagnostic = "Account inactivated. Contact system administrator.";
+                return Ok(build::bind_response(request.message_id(), code::UNWILLING_TO_PERFORM, diagnostic));
+            }
+            if request.op() == op::SEARCH_REQUEST && server.bound_as.contains("=reader-") {
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
+        }
         let (answers, span) = self.timed(|| server.pass(request));
         let answers = answers?;
         if let Some((name, password)) = request.login()

@@ -91,7 +91,7 @@ pub(super) fn may_be_stopped(history: &History, login: &Login) -> bool {
     failures.sort_by_key(|span| tick(span.ended));
     failures.into_iter().for_each(|span| twin.failed(known(span, 0.0)));
     // A member that waits too long for its read goes on refusing.
-    if login.was_slow() {
+    if login.may_lack_read() {
         return twin.may_stop_unread(&login.source, tick(login.span.began));
     }
     twin.may_stop(&login.source, tick(login.span.began))

@@ -27,9 +27,15 @@ pub(crate) struct Login {
     pub(crate) source: u8,
     pub(crate) code: u32,
     pub(crate) span: Span,
+    /// False if the reader account was taken away.
+    pub(crate) had_reader: bool,
 }
 
 impl Login {
+    pub(crate) fn may_lack_read(&self) -> bool {
+        !self.had_reader || self.was_slow()
+    }
+
     pub(crate) fn was_slow(&self) -> bool {
         self.span.ended - self.span.began > SLOW
     }
@@ -44,7 +50,7 @@ pub(super) struct Failure {
     /// Active Directory does not count the two passwords before the present one.
     pub(super) counts: bool,
     pub(super) was_locked: bool,
-    pub(super) was_slow: bool,
+    pub(super) may_lack_read: bool,
     /// Whether it was in flight together with the failure before it. The last good password is sent without the
     /// account's lock. Other binds wait for it, but not if it is slow, so after a change several can fail at once.
     pub(super) has_raced: bool,
@@ -171,7 +177,7 @@ impl History {
         let Forwarded { name, password, code: _, span } = forwarded;
         let is_recent = self.passwords.iter().rev().skip(1).take(2).any(|former| *former == password);
         let counts = !(self.kind.is_active_directory() && is_recent);
-        let was_slow = logins.iter().any(|login| login.password == password && login.was_slow());
+        let may_lack_read = logins.iter().any(|login| login.password == password && login.may_lack_read());
         let began = logins.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
         let is_late = |login: &Login| login.span.ended - login.span.began > LOGIN_DRAIN_TIME.as_secs_f64() * 0.8;
         let mut successes = self.successes.iter().filter(|success| success.password == password).peekable();
@@ -186,7 +192,7 @@ impl History {
             span,
             counts,
             was_locked: self.locked.is_some(),
-            was_slow,
+            may_lack_read,
             has_raced,
         });
     }
@@ -196,7 +202,7 @@ impl History {
         self.events.iter().rfind(|(event, _)| is_meant(*event)).map_or(f64::MIN, |(_, span)| span.ended)
     }
 
-    pub(super) fn changed(&self) -> f64 {
+    pub(crate) fn changed(&self) -> f64 {
         self.last(|event| matches!(event, Event::Change(_)))
     }
 

@@ -31,7 +31,7 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     let mut last = history.failures.iter().rev().filter(|failure| failure.counts).take(setup.policy.threshold as usize);
     let is_one_password = last.all(|failure| {
         failure.password == newest.password
-            && !failure.was_slow
+            && !failure.may_lack_read
             && !failure.has_raced
             && failure.span.began > history.last(|_| true)
     });

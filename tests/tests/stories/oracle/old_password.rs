@@ -17,7 +17,7 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
 
     let settled = history.last(|event| matches!(event, Event::Change(_) | Event::Unlock)) + SEEN;
     let was_certain = previous.span.began > settled || still_shows_former_password(history, previous, newest);
-    if history.shows_state() && was_certain && [previous, newest].iter().all(|one| one.counts && !one.was_slow) {
+    if history.shows_state() && was_certain && [previous, newest].iter().all(|one| one.counts && !one.may_lack_read) {
         return Err(format!("C: {} has failed twice, at {:.2} s and now", newest.password, previous.span.began));
     }
     // Without `directory`, a failure is remembered for each spelling of the name: briefly the first time, and then for

@@ -22,6 +22,10 @@ pub(super) fn judge(history: &History, login: &Login) -> Result<(), String> {
     if is_known_as_right(history, login) {
         return Err("B: the owner is refused with a password that has logged in".to_owned());
     }
+    // The proxies then count by themselves, under the strictest policy of all stories in this directory.
+    if !login.had_reader {
+        return Ok(());
+    }
     match attempt_for(history, login, assumed_policy(history), reserve) {
         Some(attempt) => Err(format!("B: the owner is refused, although {attempt}")),
         None => Ok(()),
@@ -60,7 +64,7 @@ fn failure_of<'h>(history: &'h History, login: &Login) -> Option<&'h Failure> {
 fn may_be_remembered(history: &History, login: &Login) -> bool {
     let Some(failure) = failure_of(history, login) else { return false };
     let (now, failed) = (login.span.began, failure.span.ended);
-    let is_tied = !failure.was_slow
+    let is_tied = !failure.may_lack_read
         && if failure.was_locked { history.setup.rights == Rights::Full } else { history.shows_state() };
     let ends_it = |event| match event {
         Event::Change(Place::Proxy) | Event::Flush => is_tied,
@@ -70,7 +74,7 @@ fn may_be_remembered(history: &History, login: &Login) -> bool {
     if (failed..now - history.hearing()).contains(&history.last(ends_it)) {
         return false;
     }
-    if is_tied && !login.was_slow() {
+    if is_tied && !login.may_lack_read() {
         return now < history.changed().max(failed) + SEEN;
     }
     let policy = assumed_policy(history);
