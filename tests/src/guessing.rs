@@ -41,6 +41,21 @@ pub fn guess(front: &Endpoint, name: &str, numbers: Range<usize>) {
     }
 }
 
+/// A value of `applications` that names the listener of [`Proxy::endpoint`].
+pub const WEBMAIL: &str = "[{name: Webmail, listeners: [plain], hint: 'grep {login} webmail.log'}]";
+
+/// Returns the address of one of an application's 16 pods, which take turns.
+pub fn pod(turn: usize) -> Ipv4Addr {
+    Ipv4Addr::new(127, 0, 2, 1 + (turn % 16) as u8)
+}
+
+/// Sends the wrong passwords with these numbers, each from the next [`pod`].
+pub fn guess_through_pods(front: &Endpoint, name: &str, numbers: Range<usize>) {
+    for number in numbers {
+        assert_eq!(login_from(pod(number), front, name, &format!("guess-{number}")), 49, "guess {number} for {name}");
+    }
+}
+
 /// Asserts that the right password is refused from this address, although the directory has not locked the account and
 /// has not been asked.
 #[track_caller]

@@ -42,6 +42,10 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.conditions[?(@.type=="LockoutSafe")].status
+      name: LockoutSafe
+      priority: 1
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -50,6 +54,49 @@ spec:
           spec:
             description: A failed-bind cache in front of LDAP directory servers.
             properties:
+              applications:
+                description: |-
+                  Applications that have many pods, or share an address, and are told apart by their listeners. Each is one source
+                  for softLockout, the status page and kubectl bindproxy. Default: each address is a source.
+                items:
+                  description: >-
+                    An application that has listeners of its own. All their clients count as one
+                    source, whatever their addresses are.
+                  properties:
+                    hint:
+                      description: How to find the device behind it. {login} is replaced by the person's login.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    listeners:
+                      description: >-
+                        The names of its listeners. None may have relay, or belong to another
+                        application.
+                      items:
+                        maxLength: 15
+                        minLength: 1
+                        type: string
+                      maxItems: 16
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    name:
+                      description: What it is called, as in Webmail.
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                  required:
+                  - listeners
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: "applications[].listeners must not name a listener of another application: give each application a listener of its own"
+                  rule: self.all(a, a.listeners.all(n, self.exists_one(b, n in b.listeners)))
               audit:
                 description: "Events for the security team. Default: none."
                 properties:
@@ -799,7 +846,7 @@ spec:
                     rule: >-
                       self.proxyProtocol.mode == 'Disabled' || (has(self.proxyProtocol.trustedCIDRs)
                       && self.proxyProtocol.trustedCIDRs.size() > 0)
-                maxItems: 8
+                maxItems: 16
                 minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
@@ -2908,6 +2955,12 @@ spec:
             - fieldPath: .listeners
               message: "listeners[].relay must be the name of one of relays: correct it, or write the relay with its targets below relays"
               rule: self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))
+            - fieldPath: .applications
+              message: "applications[].listeners must be names of listeners: correct the name, or write the listener with a port of its own below listeners"
+              rule: "!has(self.applications) || self.applications.all(a, a.listeners.all(n, self.listeners.exists(l, l.name == n)))"
+            - fieldPath: .applications
+              message: "applications[].listeners must not name a relay, which sees no logins: name a listener without relay"
+              rule: "!has(self.applications) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))"
             - fieldPath: .softLockout
               message: "softLockout needs directory: write directory, so that the pods read the failure counter"
               rule: "!has(self.softLockout) || has(self.directory)"

@@ -6,6 +6,7 @@
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+mod application;
 mod audit;
 mod cache;
 mod client_tls;
@@ -25,6 +26,7 @@ mod status;
 mod status_page;
 mod upstream;
 
+pub use application::Application;
 pub use audit::{Audit, AuditOutput, SyslogServer};
 pub use cache::{Cache, Cluster, Verdicts};
 pub use client_tls::ClientTls;
@@ -75,6 +77,12 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
     ),
     printcolumn(name = "Config", type_ = "string", priority = 1, json_path = ".status.configHash"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(
+        name = "LockoutSafe",
+        type_ = "string",
+        priority = 1,
+        json_path = r#".status.conditions[?(@.type=="LockoutSafe")].status"#
+    ),
     validation = Rule::new("self.metadata.name.size() <= 40")
         .message("metadata.name must be 40 characters or fewer, because pod names and labels contain it: choose a shorter name"),
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')")
@@ -102,6 +110,12 @@ pub use upstream::{Discover, HealthCheck, Sharing, Upstream, UpstreamPolicy, Ups
     validation = Rule::new("self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))")
         .message("listeners[].relay must be the name of one of relays: correct it, or write the relay with its targets below relays")
         .field_path(".listeners"),
+    validation = Rule::new("!has(self.applications) || self.applications.all(a, a.listeners.all(n, self.listeners.exists(l, l.name == n)))")
+        .message("applications[].listeners must be names of listeners: correct the name, or write the listener with a port of its own below listeners")
+        .field_path(".applications"),
+    validation = Rule::new("!has(self.applications) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))")
+        .message("applications[].listeners must not name a relay, which sees no logins: name a listener without relay")
+        .field_path(".applications"),
     validation = Rule::new("!has(self.softLockout) || has(self.directory)")
         .message("softLockout needs directory: write directory, so that the pods read the failure counter")
         .field_path(".softLockout"),
@@ -149,7 +163,7 @@ pub struct BindProxySpec {
     pub relays: Vec<Relay>,
     /// The ports that clients connect to. Default: one listener on port 389 without TLS.
     #[serde(default = "Listener::defaults")]
-    #[schemars(length(min = 1, max = 8))]
+    #[schemars(length(min = 1, max = 16))]
     #[x_kube(
         merge_strategy = ListMerge::Map(vec!["name".into()]),
         validation = Rule::new("self.all(l, self.exists_one(m, (m.port == 389 ? 3389 : m.port == 636 ? 3636 : m.port < 1024 ? m.port + 10000 : m.port) == (l.port == 389 ? 3389 : l.port == 636 ? 3636 : l.port < 1024 ? l.port + 10000 : l.port)))")
@@ -185,6 +199,16 @@ pub struct BindProxySpec {
     #[schemars(length(max = 256))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["cidr".into()]))]
     pub sources: Vec<Source>,
+    /// Applications that have many pods, or share an address, and are told apart by their listeners. Each is one source
+    /// for softLockout, the status page and kubectl bindproxy. Default: each address is a source.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(
+        merge_strategy = ListMerge::Map(vec!["name".into()]),
+        validation = Rule::new("self.all(a, a.listeners.all(n, self.exists_one(b, n in b.listeners)))")
+            .message("applications[].listeners must not name a listener of another application: give each application a listener of its own")
+    )]
+    pub applications: Vec<Application>,
     /// Places that check passwords without the proxy. The status page and kubectl bindproxy name them when the
     /// directory counts failures that the pods do not know of. Needs directory.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -11,6 +11,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+mod application;
 mod audit;
 mod brief;
 mod cache;
@@ -49,6 +50,7 @@ mod tree;
 mod upstream;
 mod watch;
 
+pub use application::Application;
 pub use audit::{Audit, AuditFormat, AuditOperation, AuditOutput, SyslogServer};
 pub use brief::brief;
 pub use cache::{Cache, CacheMode, RequestPasswordPolicy, VerdictAction, VerdictPreset, VerdictRule, Verdicts};
@@ -123,6 +125,10 @@ pub struct Config {
     /// Names for the addresses that binds come from, for `explain`, `offenders` and the status page. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<Source>,
+    /// Applications that have many addresses, or share one, and are told apart by their listeners. Each is one source
+    /// for the soft lockout, `explain`, `offenders` and the status page. Default: each address is a source.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub applications: Vec<Application>,
     /// Places that check passwords without this proxy. `explain` and the status page name them when the directory counts
     /// failures that the proxy does not know of. Needs `directory`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -45,6 +45,7 @@ impl<'a> RestartOnly<'a> {
             spraying: _,
             search_cache: _,
             sources: _,
+            applications: _,
             elsewhere: _,
             limits: _,
             drain: _,

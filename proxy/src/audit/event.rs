@@ -64,7 +64,7 @@ impl<'a> Reporter<'a> {
     pub(super) fn place(&self, source: bind::Source) -> (Option<String>, Option<String>) {
         let address = source.to_string();
         let name = Source::of_address(self.sources, &address).map(|source| source.name.clone());
-        (Some(address).filter(|_| source != bind::Source::local()), name)
+        (source.address().is_some().then_some(address), name)
     }
 }
 

@@ -205,6 +205,7 @@ mod tests {
             let worker = worker();
             let listener = Arc::new(ListenerContext {
                 name: "ldap".into(),
+                position: None,
                 tls: ListenerTls::Disabled,
                 require_tls: false,
                 cache_mode: None,

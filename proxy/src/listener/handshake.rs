@@ -217,6 +217,7 @@ mod tests {
             let (admission, limits) = (Admission::default(), AdmissionLimits { all: 1, per_address: 0 });
             let listener = Arc::new(ListenerContext {
                 name: "ldap".into(),
+                position: None,
                 tls: ListenerTls::Disabled,
                 require_tls: false,
                 cache_mode: None,

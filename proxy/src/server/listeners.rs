@@ -55,7 +55,7 @@ pub(super) fn open_listeners(shared: &Arc<Shared>, opening: Opening) -> Result<(
     for (index, (socket, listener)) in opening.sockets.into_iter().zip(&opening.listeners).enumerate() {
         bind_sockets::listen(index, &socket)?;
         let reopening = Reopening::of(index, listener, &socket);
-        let (listener, admission) = (listener_context(shared, listener, &opening.relays), admission.clone());
+        let (listener, admission) = (listener_context(shared, index, listener, &opening.relays), admission.clone());
         if let Some(worker) = workers.get(index % workers.len().max(1)) {
             let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission, reopening)));
         }
@@ -80,7 +80,7 @@ pub(super) async fn open_when_joined(shared: Arc<Shared>, opening: Opening) {
     }
 }
 
-fn listener_context(shared: &Shared, listener: &Listener, relays: &Relays) -> Arc<ListenerContext> {
+fn listener_context(shared: &Shared, position: usize, listener: &Listener, relays: &Relays) -> Arc<ListenerContext> {
     let trusted = listener.proxy_protocol.as_ref().map(|proxy_protocol| {
         // The networks were validated when the file was loaded. An invalid one would be left out, so it trusts no
         // client.
@@ -89,6 +89,7 @@ fn listener_context(shared: &Shared, listener: &Listener, relays: &Relays) -> Ar
     });
     Arc::new(ListenerContext {
         name: listener.name.as_str().into(),
+        position: Some(position),
         tls: listener.tls,
         require_tls: listener.require_tls,
         cache_mode: listener.cache_mode,

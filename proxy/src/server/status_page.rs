@@ -57,6 +57,7 @@ fn connector(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) -> impl Fn(I
     let admission = Admission::default();
     let listener = Arc::new(ListenerContext {
         name: NAME.into(),
+        position: None,
         tls: ListenerTls::Disabled,
         require_tls: false,
         proxy_protocol: None,

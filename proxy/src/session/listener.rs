@@ -18,6 +18,8 @@ use crate::worker::Worker;
 /// One listener. A reload of the configuration does not change it, because changes to listeners need a restart.
 pub struct ListenerContext {
     pub name: Arc<str>,
+    /// Its index in `listeners` of the configuration. `None` for the logins of the status page.
+    pub position: Option<usize>,
     pub tls: ListenerTls,
     /// True if clients must start TLS before any other request.
     pub require_tls: bool,

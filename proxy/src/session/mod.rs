@@ -64,6 +64,7 @@ pub struct Session {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,
     handle: Rc<SessionHandle>,
+    /// Has the application that the listener belonged to at the latest bind.
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,

@@ -371,6 +371,7 @@ mod tests {
             // The proxy refuses these binds at once, without a directory.
             let listener = Arc::new(ListenerContext {
                 name: "ldap".into(),
+                position: None,
                 tls: ListenerTls::StartTLS,
                 require_tls: true,
                 cache_mode: None,

@@ -197,6 +197,9 @@ impl Session {
             // The operations finish or are abandoned before the bind is processed (RFC 4511 section 4.2.1).
             return Handled::Needs(Step::FinishOutstanding);
         }
+        // An application keeps its connections for days, and a reload may have named it meanwhile.
+        let application = self.worker.with_settings(|it| it.applications.of_listener(self.listener.position?));
+        self.source = self.source.with_application(application);
         let parsed = bind_request::parse(request, peek).ok();
         match (BindPlan::of(self, parsed.as_ref(), now), parsed) {
             (BindPlan::Answer { verdict, name, password }, Some(parsed))

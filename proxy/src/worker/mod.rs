@@ -3,6 +3,7 @@
 //! On the path of a bind, workers share only the failed-bind store, the metrics and the permits. A session never leaves
 //! its worker, so nothing here needs a lock.
 
+pub mod applications;
 pub(crate) mod request_budget;
 pub(crate) mod retirement;
 pub(crate) mod sessions;

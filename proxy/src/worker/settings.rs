@@ -8,6 +8,7 @@ use bindproxy_core::store::{HashKey, Keys, Servers, StorePolicy, VerdictRules};
 use rand::Rng as _;
 use rustls::ClientConfig;
 
+use super::applications::Applications;
 use super::sessions::TimeLimits;
 use crate::cluster::mesh::dial_plan::MAX_ADDRESSES;
 use crate::config::{self, AuditOperation, CertificateExpiry, Config, Loaded, Upstream};
@@ -41,6 +42,7 @@ pub struct Settings {
     pub certificates: Vec<CertificateExpiry>,
     pub pins: Vec<config::Pin>,
     pub targets: Arc<Targets>,
+    pub applications: Applications,
     /// How long the state of an account is used before it is read again. `None` if accounts are not read.
     pub check_accounts_after: Option<Duration>,
     /// The most clients that may be connected at once.
@@ -84,6 +86,7 @@ impl Settings {
             forward_external,
             max_clients: max_clients(&config, &targets),
             targets,
+            applications: Applications::of(&config),
             check_accounts_after: config.directory.as_ref().map(|directory| directory.check_seconds.duration()),
             max_message_bytes: config.limits.message_bytes() as usize,
             max_pipelined: config.limits.max_pipelined_requests as usize,

@@ -146,6 +146,7 @@ directory: {bindDN: "cn=bindproxy,dc=corp,dc=example", passwordFile: directory.p
 lockoutPolicy: {maxFailures: 5, windowSeconds: 1800, lockoutSeconds: 0}
 softLockout: {reserve: 2, extraGuesses: 10}
 spraying: {mode: Refuse, names: 20, windowSeconds: 3600}
+applications: [{name: Webmail, listeners: [starttls, local], hint: "grep {login} webmail.log"}]
 elsewhere: [{name: Wi-Fi, hint: "grep {login} radius.log"}]
 searchCache:
   maxBytes: 1048576

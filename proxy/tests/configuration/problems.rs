@@ -855,6 +855,36 @@ fn a_soft_lockout_needs_a_counter_and_a_budget() {
 }
 
 #[test]
+fn an_application_needs_a_name_and_ldap_listeners_of_its_own() {
+    const FILE: &str = "
+listeners:
+- {name: webmail, address: '127.0.0.1:3389'}
+- {name: smtp, address: '127.0.0.1:2525', relay: mail}
+upstreams: [{name: b, host: localhost}]
+relays: [{name: mail, targets: [{name: mx1, host: localhost, port: 25}]}]
+applications:
+- {name: Webmail, listeners: [webmail, webmial, wiki, smtp]}
+- {name: Webmail, listeners: [webmail]}
+- {name: ' ', listeners: []}
+";
+    expect(
+        FILE,
+        &[
+            "applications[0].listeners[1]: there is no listener \"webmial\"; write `webmail`",
+            "applications[0].listeners[2]: there is no listener \"wiki\"; write it below `listeners`, with a port of its own",
+            "applications[0].listeners[3]: the listener \"smtp\" is a relay, which sees no logins; name a listener without \
+             `relay`",
+            "applications[1].name: an earlier application has the same name; write another name, or list all its listeners \
+             in one entry",
+            "applications[1].listeners[0]: the listener \"webmail\" already belongs to \"Webmail\"; name it once, and give \
+             each application a listener of its own",
+            "applications[2].name: the name is empty; write what is there, as in `Webmail`",
+            "applications[2].listeners: there is no listener; write the name of the one that only it connects to",
+        ],
+    );
+}
+
+#[test]
 fn a_place_needs_a_name_of_its_own() {
     expect(
         &format!("{BASE}elsewhere: [{{name: Wi-Fi}}, {{name: ' '}}, {{name: VPN, hint: ' '}}, {{name: 'Wi-Fi '}}]\n"),

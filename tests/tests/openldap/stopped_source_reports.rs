@@ -79,7 +79,10 @@ fn explain_names_the_stopped_application_and_each_of_its_statements_holds() {
     println!("{said}");
     let sentence = said.lines().next().unwrap();
     let beginning = "Alice Moreau cannot log in through Mail server (127.20.4.17) for 30 minutes, until ";
-    assert!(sentence.starts_with(beginning) && sentence.ends_with("Other applications still work."), "{said}");
+    assert!(
+        sentence.starts_with(beginning) && sentence.ends_with("Applications at other addresses still work."),
+        "{said}"
+    );
     for words in ["grep 'alice.*rip='", "new allowance", "Unlocking the account in the directory does nothing"] {
         assert!(said.contains(words), "{words}: {said}");
     }
@@ -199,7 +202,7 @@ fn the_status_page_names_the_stopped_application() {
     for words in [
         "verdict bad",
         "Alice Moreau cannot log in through Mail server (127.20.4.17) for 30 minutes",
-        "Other applications still work.",
+        "Applications at other addresses still work.",
         "<code>grep 'alice.*rip=' /var/log/dovecot.log</code>",
         "gives the guesser a new allowance",
         "Unlocking the account in the directory does nothing",

@@ -39,6 +39,8 @@ const IN_THE_CRD: &[&str] = &[
     ".spec.upstreams[]: new rule !has(self.tls.ca) || !has(self.tls.pinnedCertificate)",
     ".spec: new rule !self.networkPolicy.enabled || self.upstreams.all(u, has(u.port) || !has(u.discover) || !has(u.discover.srv))",
     ".spec: new rule self.listeners.all(l, !has(l.relay) || self.relays.exists(r, r.name == l.relay))",
+    ".spec: new rule !has(self.applications) || self.applications.all(a, a.listeners.all(n, self.listeners.exists(l, l.name == n)))",
+    ".spec: new rule !has(self.applications) || self.listeners.all(l, !has(l.relay) || self.applications.all(a, !(l.name in a.listeners)))",
     ".spec: new rule !has(self.softLockout) || has(self.directory)",
     ".spec: new rule !has(self.softLockout) || !has(self.lockoutPolicy) || self.lockoutPolicy.maxFailures == 0 || self.softLockout.reserve < self.lockoutPolicy.maxFailures",
     ".spec: new rule !has(self.softLockout) || self.cluster.coordination != 'Local'",

@@ -111,6 +111,10 @@ fn an_old_pod_gets_the_changes_that_fit_it_and_no_others() {
         }),
         ("another listener", json!({}), secure.clone()),
         ("a section that its listener needs is removed", secure.clone(), json!({})),
+        ("an application at a new listener", json!({}), {
+            let listeners = json!([{"name": "ldap", "port": 389}, {"name": "webmail", "port": 1389}]);
+            json!({"listeners": listeners, "applications": [{"name": "Webmail", "listeners": ["webmail"]}]})
+        }),
         ("another port for peers", json!({}), json!({"cluster": {"port": 7950}})),
         ("a later field", json!({}), json!({"image": {"tag": "next"}, "upstreamPolicy": {"reuseConnections": false}})),
         ("a later value", json!({}), json!({"image": {"tag": "next"}, "upstreamPolicy": {"strategy": "Affinity"}})),
@@ -177,6 +181,21 @@ fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
 
     cluster.apply(&json!({"image": {"tag": "next"}, "upstreamPolicy": {"strategy": "Affinity"}})).unwrap();
     assert_eq!(cluster.file_of(0)["upstreamPolicy"]["strategy"], "Affinity");
+}
+
+#[test]
+fn naming_an_application_replaces_no_pod_and_needs_a_release_that_knows_it() {
+    let named = json!({"applications": [{"name": "Webmail", "listeners": ["ldap"], "hint": "grep {login} log"}]});
+    let mut cluster = Cluster::running(&json!({}));
+    assert!(cluster.file_of(0).get("applications").is_none());
+    cluster.apply(&named).unwrap();
+    assert_eq!(cluster.file_of(0)["applications"], named["applications"]);
+    assert_eq!(cluster.new_pod(), cluster.ours.pods[0]);
+
+    let mut pinned = Cluster::running(&json!({}));
+    pinned.annotations().insert(RELEASE_ANNOTATION.to_owned(), "0.4.0".to_owned());
+    let message = pinned.apply(&named).unwrap_err().message;
+    assert!(message.starts_with("spec.applications is not known to the release 8871b47"), "{message}");
 }
 
 #[test]

@@ -71,6 +71,7 @@ fn configuration(
         soft_lockout,
         spraying,
         sources,
+        applications,
         elsewhere,
         status_page,
         cluster,
@@ -117,6 +118,7 @@ fn configuration(
             }
         },
         sources: sources.iter().map(source).collect(),
+        applications: applications.iter().map(application).collect(),
         elsewhere: elsewhere.iter().map(place).collect(),
         limits: limits_config(limits)?,
         drain: config::Drain { timeout_seconds: seconds(drain.timeout_seconds)? },
@@ -388,6 +390,11 @@ fn audit_config(from: &crd::Audit) -> Result<config::Audit, TryFromIntError> {
         interval_seconds: seconds(*interval_seconds)?,
         operations: operations.clone(),
     })
+}
+
+fn application(from: &crd::Application) -> config::Application {
+    let crd::Application { name, listeners, hint } = from.clone();
+    config::Application { name, listeners, hint }
 }
 
 fn source(from: &crd::Source) -> config::Source {

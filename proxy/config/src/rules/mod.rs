@@ -2,6 +2,7 @@
 //!
 //! Every rule reports its problem and lets the check continue. No rule reads a file.
 
+mod applications;
 mod audit;
 mod cluster;
 mod directory;
@@ -48,6 +49,7 @@ pub(crate) fn check(config: &Config, report: &mut Report) {
         search_cache::check(settings, config, report);
     }
     sources::check(&config.sources, report);
+    applications::check(config, report);
     elsewhere::check(config, report);
     if let Some(settings) = &config.audit {
         audit::check(settings, report);

@@ -63,7 +63,7 @@ pub use replicate::{ComparedFacts, Export};
 pub use rules::{VerdictClass, VerdictRules};
 pub use saved::{Restorable, Role, Saved};
 pub use settle::{Outcome, Settled};
-pub use source::Source;
+pub use source::{ApplicationId, Source};
 pub use tree::Tree;
 pub use ttl::{EventTime, Servers};
 pub use unknown_changes::{UnknownChange, UnknownChanges};

@@ -1,58 +1,108 @@
-//! The source of a bind, as quotas and reports distinguish it.
+//! The source of a bind, as the soft lockout, quotas and reports distinguish it.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
+use std::num::NonZeroU32;
 
-/// A client's network address, or "local" for Unix sockets.
+/// A client's network address, or "local" for Unix sockets, and the application that its listener belongs to.
+///
+/// Only [`Self::tag`] goes by the application. Quotas and logs go by the address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Source(Option<IpAddr>);
+pub struct Source {
+    address: Option<IpAddr>,
+    application: Option<ApplicationId>,
+}
 
-/// Stands for a client's address, or for its IPv6 /64.
+/// Stands for a client's application. Without one, it stands for its address, or for its IPv6 /64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceTag(pub u32);
+
+/// Stands for the name of one of `applications`. The hash has no key, so a stop outlasts a rotation of the hashing key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+pub struct ApplicationId(NonZeroU32);
+
+impl ApplicationId {
+    #[must_use]
+    pub fn of(name: &str) -> Self {
+        let [a, b, c, d, ..] = *blake3::hash(name.as_bytes()).as_bytes();
+        Self(NonZeroU32::new(u32::from_be_bytes([a, b, c, d])).unwrap_or(NonZeroU32::MIN))
+    }
+
+    /// Returns `ff00:0:HASH::`. It is a multicast address, so no client has it.
+    fn address(self) -> Ipv6Addr {
+        Ipv6Addr::from_bits(0xFF00 << 112 | u128::from(self.0.get()) << 64)
+    }
+
+    /// Returns the application that `address` stands for, if any.
+    pub(crate) fn from_address(address: Ipv6Addr) -> Option<Self> {
+        let id = Self(NonZeroU32::new((address.to_bits() >> 64) as u32)?);
+        (id.address() == address).then_some(id)
+    }
+}
 
 impl Source {
     #[must_use]
     pub fn local() -> Self {
-        Self(None)
+        Self { address: None, application: None }
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn with_application(self, application: Option<ApplicationId>) -> Self {
+        Self { address: self.address, application }
+    }
+
+    #[must_use]
+    pub fn application(self) -> Option<ApplicationId> {
+        self.application
     }
 
     /// Returns `None` for a Unix socket.
-    pub(crate) fn address(self) -> Option<IpAddr> {
-        self.0
+    #[must_use]
+    pub fn address(self) -> Option<IpAddr> {
+        self.address
     }
 
-    /// Maps the source to one of `buckets` (a power of two). Quotas count buckets, so their memory does not grow with
+    /// Returns the address under which guesses are counted: the one that stands for the application, or else the client's.
+    /// Releases up to 0.4.0 know no applications, but derive the same tag from it.
+    pub(crate) fn counted_address(self) -> Option<IpAddr> {
+        match self.application {
+            Some(application) => Some(IpAddr::V6(application.address())),
+            None => self.address,
+        }
+    }
+
+    /// Maps the address to one of `buckets` (a power of two). Quotas count buckets, so their memory does not grow with
     /// the number of sources. One IPv6 host can use any address of its /64, so all of these are in one bucket.
     pub(crate) fn bucket(self, buckets: usize) -> usize {
-        (self.hash() >> 40) as usize & (buckets - 1)
+        (hash(self.address) >> 40) as usize & (buckets - 1)
     }
 
     #[must_use]
     pub fn tag(self) -> SourceTag {
-        SourceTag((self.hash() >> 32) as u32)
+        SourceTag((hash(self.counted_address()) >> 32) as u32)
     }
+}
 
-    fn hash(self) -> u64 {
-        let bits = match self.0 {
-            None => 0,
-            Some(IpAddr::V4(address)) => 1 << 32 | u64::from(address.to_bits()),
-            Some(IpAddr::V6(address)) => (address.to_bits() >> 64) as u64,
-        };
-        // Fibonacci hashing: the high bits of the product depend on every bit of the address.
-        bits.wrapping_mul(0x9E37_79B9_7F4A_7C15)
-    }
+fn hash(address: Option<IpAddr>) -> u64 {
+    let bits = match address {
+        None => 0,
+        Some(IpAddr::V4(address)) => 1 << 32 | u64::from(address.to_bits()),
+        Some(IpAddr::V6(address)) => (address.to_bits() >> 64) as u64,
+    };
+    // Fibonacci hashing: the high bits of the product depend on every bit of the address.
+    bits.wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }
 
 impl From<IpAddr> for Source {
     fn from(address: IpAddr) -> Self {
-        Self(Some(address.to_canonical()))
+        Self { address: Some(address.to_canonical()), application: None }
     }
 }
 
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
+        match self.address {
             None => f.write_str("local"),
             Some(address) => address.fmt(f),
         }
@@ -76,6 +126,26 @@ mod tests {
         assert_eq!(source("::ffff:192.0.2.1"), source("192.0.2.1"));
         assert_eq!(source("2001:db8:1:2::5").to_string(), "2001:db8:1:2::5");
         assert_eq!(Source::local().to_string(), "local");
+    }
+
+    #[test]
+    fn the_tag_goes_by_the_application_and_the_quota_by_the_address() {
+        let [webmail, wiki] = ["Webmail", "Wiki"].map(|name| Some(ApplicationId::of(name)));
+        let address = source("10.0.0.1");
+        let pod = address.with_application(webmail);
+        for other in [source("10.0.0.2"), source("2001:db8::1"), Source::local()] {
+            assert_eq!(other.with_application(webmail).tag(), pod.tag());
+        }
+        assert_ne!(pod.tag(), address.with_application(wiki).tag());
+        assert_ne!(pod.tag(), address.tag());
+        assert_eq!(pod.bucket(1024), address.bucket(1024));
+        assert_eq!(pod.to_string(), "10.0.0.1");
+    }
+
+    /// State files hold it. The BLAKE3 hash of "abc" begins with 6437b3ac.
+    #[test]
+    fn the_address_that_stands_for_a_name_never_changes() {
+        assert_eq!(ApplicationId::of("abc").address().to_string(), "ff00:0:6437:b3ac::");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use bindproxy_core::account::{AccountId, AccountState};
-use bindproxy_core::decision::judge::{AccountView, CachedAttempt, Stop, StoppedSources};
+use bindproxy_core::decision::judge::{AccountView, CachedAttempt};
 use bindproxy_core::store as bind;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
@@ -17,12 +17,10 @@ use super::records::{Recorded, Sought};
 use super::subject::{Fit, Subject};
 use super::{Api, hints, merge_explain};
 use crate::admin::api::{
-    AccountReport, Explanation, LockedAccount, LockedAccounts, Offender, Person, Place, Product, Refusals, StopReport,
-    StoppedSource, Unresolved,
+    AccountReport, Explanation, LockedAccount, LockedAccounts, Offender, Person, Place, Product, Refusals, Unresolved,
 };
 use crate::admin::finding::{Account, Diagnosis, Failures, History, Protection, Record, WrongPassword};
 use crate::admin::words::shortened;
-use crate::status::rfc3339;
 
 impl Api {
     pub(super) async fn explain_all(&self, raw: String) -> Result<Explanation, Unresolved> {
@@ -72,8 +70,8 @@ impl Api {
         let report_of = |state: &AccountState, server: &str| {
             let mut report = self.account_report(state, server, last_login);
             if let Some(stop) = &mut report.stop {
-                hints::describe_stop(stop, &self.settings.load().config.sources, person.as_ref(), first);
-                stop.except_at = merge_explain::without_limit(&answers.views);
+                hints::describe_stop(stop, &self.settings.load(), person.as_ref(), first);
+                stop.except_at = merge_explain::not_enforcing(stop, &answers.views);
             }
             report
         };
@@ -180,7 +178,7 @@ impl Api {
             let failures = Failures { devices, remembered, last_login, record, history: self.history(sought.id) };
             let mut account = self.account_report(&state, &upstream, last_login);
             if let Some(stop) = &mut account.stop {
-                hints::describe_stop(stop, &self.settings.load().config.sources, Some(&person), &person.dn);
+                hints::describe_stop(stop, &self.settings.load(), Some(&person), &person.dn);
             }
             let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
             let diagnosis = Diagnosis::of(&evidence, &failures);
@@ -205,7 +203,7 @@ impl Api {
         let basis = self.basis_of_account(state, server);
         let judge = self.judge(&basis, last_login);
         let mut report = AccountReport::of(state, judge.as_ref().map(Protection::of).unwrap_or_default());
-        report.stop = judge.and_then(|judge| judge.stop()).map(|stop| self.stop_report(stop));
+        report.stop = judge.and_then(|judge| judge.stop()).and_then(|stop| self.stop_report(stop));
         let reader = self.settings.load().targets.reader.clone();
         let surveyed = reader.and_then(|reader| Some((reader.directory(server)?, reader)));
         if surveyed.as_ref().is_some_and(|(directory, _)| directory.domain.is_samba) {
@@ -228,23 +226,6 @@ impl Api {
         }
         let judges = bases.iter().filter_map(|basis| self.judge(basis, last_login));
         judges.max_by_key(AccountView::spent).as_ref().map(Protection::of)
-    }
-
-    fn stop_report(&self, Stop { sources, until, guesses }: Stop) -> StopReport {
-        let remaining = until.since(self.shared.gate.time().now());
-        let until = self.shared.clock.since_1970().saturating_add(remaining);
-        let stopped = |source: &bind::Source| StoppedSource { source: source.to_string(), ..StoppedSource::default() };
-        StopReport {
-            all_sources: matches!(sources, StoppedSources::All),
-            sources: match &sources {
-                StoppedSources::All => Vec::new(),
-                StoppedSources::Guessing(sources) => sources.iter().map(stopped).collect(),
-            },
-            until: rfc3339(i64::try_from(until.as_secs()).unwrap_or(i64::MAX)),
-            remaining_seconds: remaining.as_secs().max(1),
-            guesses,
-            except_at: Vec::new(),
-        }
     }
 
     /// Collects the keys of an account's names: those under the present hashing key first, because members with an

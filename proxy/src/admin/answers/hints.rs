@@ -1,23 +1,35 @@
-//! Adds the names and hints of the configuration's `sources` and `elsewhere` to an answer.
+//! Adds the names and hints of the configuration's `applications`, `sources` and `elsewhere` to an answer.
 
 use bindproxy_core::account::people::login_of;
 
 use crate::admin::api::{Offender, Person, Place, StopReport};
 use crate::config::{self, Source};
+use crate::worker::applications::Applications;
+use crate::worker::settings::Settings;
 
-/// Fills in the name of a device's source, and the hint for finding the device.
-pub(super) fn describe(device: &mut Offender, sources: &[Source]) {
-    let Some(source) = Source::of_address(sources, &device.source) else { return };
-    device.source_name = Some(source.name.clone());
-    device.hint = source.hint.as_deref().map(|hint| with_login(hint, device.person.as_ref(), &device.name));
+/// Fills in the name of a device's address, unless it comes through an application, and the hint for finding the device.
+pub(super) fn describe(device: &mut Offender, applications: &Applications, sources: &[Source]) {
+    let hint = if let Some(name) = device.application() {
+        applications.hint(name)
+    } else {
+        let Some(source) = Source::of_address(sources, &device.source) else { return };
+        device.source_name = Some(source.name.clone());
+        source.hint.as_deref()
+    };
+    device.hint = hint.map(|hint| with_login(hint, device.person.as_ref(), &device.name));
 }
 
-/// Fills in the names of the stopped sources, and the hints for finding the guesser behind them.
-pub(super) fn describe_stop(stop: &mut StopReport, sources: &[Source], person: Option<&Person>, bind_name: &str) {
+/// Fills in the names of the stopped addresses, and the hints for finding the guesser behind each source.
+pub(super) fn describe_stop(stop: &mut StopReport, settings: &Settings, person: Option<&Person>, bind_name: &str) {
     for stopped in &mut stop.sources {
-        let Some(source) = Source::of_address(sources, &stopped.source) else { continue };
-        stopped.source_name = Some(source.name.clone());
-        stopped.hint = source.hint.as_deref().map(|hint| with_login(hint, person, bind_name));
+        let hint = if stopped.is_application {
+            stopped.source_name.as_deref().and_then(|name| settings.applications.hint(name))
+        } else {
+            let Some(source) = Source::of_address(&settings.config.sources, &stopped.source) else { continue };
+            stopped.source_name = Some(source.name.clone());
+            source.hint.as_deref()
+        };
+        stopped.hint = hint.map(|hint| with_login(hint, person, bind_name));
     }
 }
 
@@ -65,7 +77,7 @@ mod tests {
             ("local", "uid=alice", (None, None)),
         ] {
             let mut device = Offender { name: name.to_owned(), source: address.to_owned(), ..Offender::default() };
-            describe(&mut device, &sources);
+            describe(&mut device, &Applications::default(), &sources);
             assert_eq!((device.source_name.as_deref(), device.hint), expected, "{address} {name}");
         }
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Answers;
 use super::query::{self, Hex};
-use crate::admin::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation};
+use crate::admin::api::{ExplainedEntry, Explanation, NodeEntry, NodeExplanation, StopReport};
 
 /// The most entries of one name that are sent and shown. A name with more is under a brute-force attack.
 const MAX_ENTRIES: usize = 1000;
@@ -30,6 +30,9 @@ pub(super) struct View {
     /// Releases up to 0.2.0 do not send it. They have no limit on guessing.
     #[serde(default)]
     can_stop_sources: bool,
+    /// Releases up to 0.4.0 do not send it. They stop only addresses.
+    #[serde(default)]
+    can_stop_applications: bool,
 }
 
 /// One remembered failed bind in a member's view.
@@ -57,13 +60,20 @@ struct ViewEntry {
 impl View {
     pub(super) fn of(known: Option<&bind::Explanation>, now: Tick) -> Self {
         let Some(bind::Explanation { name: _, entries, last_good, in_flight }) = known else {
-            return Self { can_stop_sources: true, ..Self::default() };
+            return Self { can_stop_sources: true, can_stop_applications: true, ..Self::default() };
         };
         let mut entries: Vec<_> = entries.iter().map(|entry| ViewEntry::of(entry, now)).collect();
         entries.sort_by_key(|entry| (std::cmp::Reverse(entry.remaining_milliseconds), entry.digest));
         let truncated = entries.len() > MAX_ENTRIES;
         entries.truncate(MAX_ENTRIES);
-        Self { known_good: last_good.is_some(), in_flight: *in_flight > 0, entries, truncated, can_stop_sources: true }
+        Self {
+            known_good: last_good.is_some(),
+            in_flight: *in_flight > 0,
+            entries,
+            truncated,
+            can_stop_sources: true,
+            can_stop_applications: true,
+        }
     }
 
     /// Shortens the view to fit into a reply to another member.
@@ -78,7 +88,7 @@ impl View {
     }
 
     fn is_empty(&self) -> bool {
-        let Self { known_good, in_flight, entries, truncated: _, can_stop_sources: _ } = self;
+        let Self { known_good, in_flight, entries, truncated: _, can_stop_sources: _, can_stop_applications: _ } = self;
         !known_good && !in_flight && entries.is_empty()
     }
 }
@@ -183,9 +193,11 @@ pub(super) fn is_known(views: &[(String, View)]) -> bool {
     views.iter().any(|(_, view)| !view.is_empty())
 }
 
-/// Returns the node names of the members whose release has no limit on guessing.
-pub(super) fn without_limit(views: &[(String, View)]) -> Vec<String> {
-    views.iter().filter(|(_, view)| !view.can_stop_sources).map(|(node, _)| node.clone()).collect()
+/// Returns the node names of the members whose release cannot enforce all of `stop`.
+pub(super) fn not_enforcing(stop: &StopReport, views: &[(String, View)]) -> Vec<String> {
+    let enforces =
+        |view: &View| if stop.has_application() { view.can_stop_applications } else { view.can_stop_sources };
+    views.iter().filter(|(_, view)| !enforces(view)).map(|(node, _)| node.clone()).collect()
 }
 
 fn explained_entry(entry: &ViewEntry) -> ExplainedEntry {
@@ -289,7 +301,8 @@ mod tests {
     fn a_member_of_an_earlier_release_is_known_to_stop_nobody() {
         let earlier = query::decoded(br#"{"knownGood":true,"inFlight":false,"entries":[],"truncated":false}"#).unwrap();
         let present = query::decoded(&query::encoded(&View::of(None, Tick(0)))).unwrap();
-        assert_eq!(without_limit(&[("corp-0".to_owned(), present), ("corp-1".to_owned(), earlier)]), ["corp-1"]);
+        let views = [("corp-0".to_owned(), present), ("corp-1".to_owned(), earlier)];
+        assert_eq!(not_enforcing(&StopReport::default(), &views), ["corp-1"]);
     }
 
     #[test]

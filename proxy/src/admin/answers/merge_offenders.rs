@@ -2,19 +2,23 @@
 //!
 //! A member that does not list a pair may have suppressed up to `unlisted` of its binds, as with the sketches of
 //! workers. So the total keeps the guarantee of [`bindproxy_core::stats::offenders`].
+//!
+//! The members count by address, because audit events need that, and the addresses of one application are joined here.
+//! Its total can be too low: nothing tells how many of its pods a full table has lost.
 
 use std::collections::HashMap;
 
 use bindproxy_core::cluster::wire::MAX_QUERY_BYTES;
 use bindproxy_core::stats::offenders::{MAX_NAME, Ranking};
 use bindproxy_core::stats::{PasswordCounter, Tally};
-use bindproxy_core::store::{NameKey, ShortHash};
+use bindproxy_core::store::{ApplicationId, NameKey, ShortHash};
 use bindproxy_core::time::Tick;
 use bindproxy_terminal::Escaped;
 use serde::{Deserialize, Serialize};
 
 use super::query::{self, Hex, milliseconds};
-use crate::admin::api::{Offender, Offenders};
+use crate::admin::api::{Offender, Offenders, SourceKey};
+use crate::worker::applications::Applications;
 
 /// The most pairs that a member sends, which is also the most that the API shows.
 pub(super) const MAX_PAIRS: usize = 1000;
@@ -52,6 +56,9 @@ struct Pair {
     /// Cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. Earlier versions do not send it.
     name: Option<String>,
     source: String,
+    /// Releases up to 0.4.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    application: Option<ApplicationId>,
     listener: String,
     /// All failures. The name is that of earlier versions, which do not know the next two fields.
     suppressed: u64,
@@ -79,6 +86,7 @@ impl View {
             key: Hex(offender.key.0),
             name: Some(String::from_utf8_lossy(&offender.name).into_owned()),
             source: offender.source.to_string(),
+            application: offender.source.application(),
             listener: offender.listener.to_string(),
             suppressed: offender.failures,
             forwarded: offender.tally.forwarded,
@@ -129,14 +137,15 @@ impl Pair {
 }
 
 /// Merges the rankings of the members that answered, given by node name. `key_of` hashes a name with this member's key,
-/// so that rankings under different keys match.
+/// so that rankings under different keys match. The pairs of a name that is no longer in `applications` go by address.
 pub(super) fn merged(
     views: &[(String, View)],
     missing: Vec<String>,
     key_of: impl Fn(&[u8]) -> NameKey,
+    applications: &Applications,
     limit: usize,
 ) -> Offenders {
-    let mut sums: HashMap<(NameKey, &str), Sum<'_>> = HashMap::new();
+    let mut sums: HashMap<(NameKey, SourceKey<'_>), Sum<'_>> = HashMap::new();
     let mut unlisted = 0_u64;
     let mut truncated = false;
     for (at, (_, view)) in views.iter().enumerate() {
@@ -144,7 +153,8 @@ pub(super) fn merged(
         truncated |= view.truncated;
         for pair in &view.pairs {
             let key = pair.common_key(&key_of);
-            sums.entry((key, &pair.source)).or_insert_with(|| Sum::empty(pair)).add(at, view, pair);
+            let source = SourceKey::new(applications.name(pair.application), &pair.source);
+            sums.entry((key, source)).or_insert_with(|| Sum::empty(pair)).add(at, view, pair);
         }
     }
     let mut offenders: Vec<Offender> =
@@ -153,7 +163,9 @@ pub(super) fn merged(
     offenders.sort_by(|a, b| {
         let failures = |offender: &Offender| offender.suppressed.saturating_add(offender.forwarded);
         let order = failures(b).cmp(&failures(a)).then(a.last_seen_seconds_ago.cmp(&b.last_seen_seconds_ago));
-        order.then_with(|| a.name.cmp(&b.name)).then_with(|| a.source.cmp(&b.source))
+        order
+            .then_with(|| a.name.cmp(&b.name))
+            .then_with(|| (&a.source, &a.source_name).cmp(&(&b.source, &b.source_name)))
     });
     truncated |= offenders.len() > limit;
     offenders.truncate(limit);
@@ -164,7 +176,8 @@ pub(super) fn merged(
 /// The sums of one pair over all members.
 struct Sum<'a> {
     name: Option<&'a str>,
-    listener: &'a str,
+    /// The pair with the latest bind.
+    latest: &'a Pair,
     failures: u64,
     tally: Tally,
     overcount: u64,
@@ -179,7 +192,7 @@ impl<'a> Sum<'a> {
     fn empty(pair: &'a Pair) -> Self {
         Self {
             name: None,
-            listener: &pair.listener,
+            latest: pair,
             failures: 0,
             tally: Tally::default(),
             overcount: 0,
@@ -193,35 +206,40 @@ impl<'a> Sum<'a> {
     fn add(&mut self, node: usize, view: &View, pair: &'a Pair) {
         self.name = self.name.or(pair.name.as_deref());
         if pair.last_seen_milliseconds_ago < self.last_milliseconds {
-            self.listener = &pair.listener;
+            self.latest = pair;
         }
         self.failures = self.failures.saturating_add(pair.suppressed);
         self.tally.add(pair.tally());
         self.overcount = self.overcount.saturating_add(pair.overcount);
         self.first_milliseconds = self.first_milliseconds.max(pair.first_seen_milliseconds_ago);
         self.last_milliseconds = self.last_milliseconds.min(pair.last_seen_milliseconds_ago);
-        // After a key rotation, one member may list a name under both keys.
+        // One member lists each pod of an application, and after a key rotation a name under both keys.
         if self.nodes.last() != Some(&node) {
             self.nodes.push(node);
             self.unlisted = self.unlisted.saturating_add(view.unlisted);
         }
     }
 
-    fn offender(self, key: NameKey, source: &str, unlisted: u64, views: &[(String, View)]) -> Offender {
+    fn offender(self, key: NameKey, source: SourceKey<'_>, unlisted: u64, views: &[(String, View)]) -> Offender {
         let short = ShortHash(key.short()).to_string();
         let elsewhere = unlisted.saturating_sub(self.unlisted);
         let Tally { forwarded, barred, held_back, passwords, wrong_passwords } = self.tally;
         let binds = self.failures.saturating_sub(self.overcount);
         let passwords = passwords.number(binds);
+        let application = match source {
+            SourceKey::Application(name) => Some(name.to_owned()),
+            SourceKey::Address(_) => None,
+        };
         let offender = Offender {
             // Shows the name even if the log does not: readers of the report have the token and must find the device.
             name: self.name.map_or_else(|| short.clone(), |name| Escaped(name.as_bytes()).to_string()),
             person: None,
             short_hash: short,
-            source: source.to_owned(),
-            source_name: None,
+            source: self.latest.source.clone(),
+            is_application: application.is_some(),
+            source_name: application,
             hint: None,
-            listener: self.listener.to_owned(),
+            listener: self.latest.listener.clone(),
             suppressed: self.failures.saturating_add(elsewhere).saturating_sub(forwarded),
             held_back,
             forwarded,
@@ -287,7 +305,7 @@ mod tests {
 
     fn whole(views: &[(&str, View)], keys: &Keys) -> Offenders {
         let views: Vec<_> = views.iter().map(|(node, view)| ((*node).to_owned(), view.clone())).collect();
-        merged(&views, Vec::new(), |name| keys.name_keys(name).current, 20)
+        merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default(), 20)
     }
 
     #[test]
@@ -403,7 +421,7 @@ mod tests {
                 let told = View::of(&merge([&sketch], *told), Tick(0));
                 views.push((views.len().to_string(), travelled(told)));
             }
-            let whole = merged(&views, Vec::new(), |name| keys.name_keys(name).current, usize::MAX);
+            let whole = merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default(), usize::MAX);
             let unlisted: u64 = views.iter().map(|(_, view)| view.unlisted).sum();
             for ((name, source), &times) in &truth {
                 match whole.offenders.iter().find(|seen| (&seen.name, &seen.source) == (name, source)) {

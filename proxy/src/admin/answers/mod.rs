@@ -41,6 +41,7 @@ mod report;
 mod several;
 mod soft_lockout;
 mod sprays;
+mod stop;
 mod subject;
 mod upstreams;
 
@@ -120,7 +121,8 @@ impl Api {
         let own = offenders_view(&self.shared, merge_offenders::MAX_PAIRS);
         let query = Query::Offenders { limit: merge_offenders::MAX_PAIRS, wanted: None };
         let Answers { views, missing } = self.ask_all(&query, own).await;
-        merge_offenders::merged(&views, missing, |name| self.shared.gate.cache().name_key(name), limit)
+        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        merge_offenders::merged(&views, missing, key_of, &self.settings.load().applications, limit)
     }
 
     /// Adds the people behind the devices, and the names of their sources.
@@ -129,7 +131,7 @@ impl Api {
         self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {
-            hints::describe(device, &settings.config.sources);
+            hints::describe(device, &settings.applications, &settings.config.sources);
             device.is_in_shadow = next_bind::shadow_listeners(&settings.config).any(|name| name == device.listener);
         }
     }

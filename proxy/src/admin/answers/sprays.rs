@@ -24,15 +24,26 @@ impl Api {
         let mut all = SprayReport { mode: own.mode, ..SprayReport::default() };
         let Answers { views, missing } = self.ask_all(&Query::Sprays, own).await;
         let settings = self.settings.load();
-        let named = |address: &str| Source::of_address(&settings.config.sources, address).map(|it| it.name.clone());
+        let named = |application, address: &str| match settings.applications.name(application) {
+            Some(name) => Some(name.to_owned()),
+            None => Source::of_address(&settings.config.sources, address).map(|it| it.name.clone()),
+        };
         for (node, view) in views {
             all.passwords.extend(view.passwords.into_iter().map(|password| SprayedPassword {
                 node: node.clone(),
-                source_name: named(&password.source),
+                source_name: named(password.application_id, &password.source),
+                is_application: settings.applications.name(password.application_id).is_some(),
+                application_id: None,
                 ..password
             }));
             let hits = view.hits.into_iter();
-            all.hits.extend(hits.map(|hit| SprayHit { node: node.clone(), source_name: named(&hit.source), ..hit }));
+            all.hits.extend(hits.map(|hit| SprayHit {
+                node: node.clone(),
+                source_name: named(hit.application_id, &hit.source),
+                is_application: settings.applications.name(hit.application_id).is_some(),
+                application_id: None,
+                ..hit
+            }));
             all.sprayed = all.sprayed.max(view.sprayed);
             all.truncated |= view.truncated;
             all.answered.push(node);
@@ -75,6 +86,7 @@ pub(super) fn view(shared: &Shared) -> SprayReport {
         names,
         refused,
         source: source.to_string(),
+        application_id: source.application(),
         first_seen_seconds_ago: now.since(first).as_secs(),
         last_seen_seconds_ago: now.since(last).as_secs(),
         ..SprayedPassword::default()
@@ -84,6 +96,7 @@ pub(super) fn view(shared: &Shared) -> SprayReport {
         password: hit.password,
         binds: hit.count,
         source: hit.source.to_string(),
+        application_id: hit.source.application(),
         listener: hit.listener.to_string(),
         last_seen_seconds_ago: now.since(hit.last).as_secs(),
         ..SprayHit::default()

@@ -19,7 +19,7 @@ pub use explain::{
 };
 pub use flush::{FlushReport, FlushRequest};
 pub(super) use offenders::FEW_PASSWORDS;
-pub use offenders::{Offender, Offenders};
+pub use offenders::{Offender, Offenders, SourceKey};
 pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
 use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};

@@ -18,9 +18,12 @@ pub struct Offender {
     #[serde(default)]
     pub short_hash: String,
     pub source: String,
-    /// The name of the source in `sources` of the configuration, as in `Mail server`.
+    /// The name of the source in `applications` or `sources` of the configuration, as in `Mail server`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`. The entry then covers all its addresses, and `source` is the latest.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
     /// How to find the device behind the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
@@ -32,7 +35,7 @@ pub struct Offender {
     /// earlier do not count it.
     #[serde(default)]
     pub held_back: u64,
-    /// By how much `suppressed` may be too high. It is never too low.
+    /// By how much `suppressed` may be too high. It is too low only if a full table has lost an address of an application.
     #[serde(default)]
     pub overcount: u64,
     /// Failed binds that reached the directory.
@@ -65,13 +68,38 @@ pub struct Offender {
     pub nodes: Vec<String>,
 }
 
+/// Is the same for all entries of one source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SourceKey<'a> {
+    Application(&'a str),
+    Address(&'a str),
+}
+
+impl<'a> SourceKey<'a> {
+    #[must_use]
+    pub fn new(application: Option<&'a str>, address: &'a str) -> Self {
+        application.map_or(Self::Address(address), Self::Application)
+    }
+}
+
 impl Offender {
+    /// Returns the name of the source if it is one of `applications`.
+    #[must_use]
+    pub fn application(&self) -> Option<&str> {
+        if self.is_application { self.source_name.as_deref() } else { None }
+    }
+
+    #[must_use]
+    pub fn source_key(&self) -> SourceKey<'_> {
+        SourceKey::new(self.application(), &self.source)
+    }
+
     /// Returns one entry for each account and source, in the order of their first ones. A device may send several names.
     #[must_use]
     pub fn by_account<'a>(devices: impl IntoIterator<Item = &'a Self>) -> Vec<Self> {
         let (mut merged, mut places) = (Vec::<Self>::new(), HashMap::new());
         for device in devices {
-            let place = *places.entry((device.account(), &device.source)).or_insert(merged.len());
+            let place = *places.entry((device.account(), device.source_key())).or_insert(merged.len());
             match merged.get_mut(place) {
                 Some(known) => known.add_other_name(device),
                 None => merged.push(device.clone()),
@@ -87,6 +115,9 @@ impl Offender {
     }
 
     fn add_other_name(&mut self, other: &Self) {
+        if other.last_seen_seconds_ago < self.last_seen_seconds_ago {
+            self.source.clone_from(&other.source);
+        }
         self.suppressed = self.suppressed.saturating_add(other.suppressed);
         self.held_back = self.held_back.saturating_add(other.held_back);
         self.barred = self.barred.saturating_add(other.barred);

@@ -1,5 +1,6 @@
 //! The answer to `/api/v1/sprays`.
 
+use bindproxy_core::store::ApplicationId;
 use serde::{Deserialize, Serialize};
 
 use crate::config::SprayingMode;
@@ -42,9 +43,15 @@ pub struct SprayedPassword {
     pub refused: u64,
     /// The address of the latest bind.
     pub source: String,
-    /// Its name in `sources`.
+    /// The name of its application, or else its name in `sources`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
+    /// Only sent between members. The one that was asked replaces it with the name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub application_id: Option<ApplicationId>,
     pub first_seen_seconds_ago: u64,
     pub last_seen_seconds_ago: u64,
 }
@@ -60,9 +67,15 @@ pub struct SprayHit {
     pub password: u64,
     pub binds: u64,
     pub source: String,
-    /// Its name in `sources`.
+    /// The name of its application, or else its name in `sources`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
+    /// Only sent between members. The one that was asked replaces it with the name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub application_id: Option<ApplicationId>,
     pub listener: String,
     pub last_seen_seconds_ago: u64,
 }

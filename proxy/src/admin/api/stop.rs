@@ -15,7 +15,7 @@ pub struct StopReport {
     pub remaining_seconds: u64,
     /// The guesses that were counted in this prevented lock.
     pub guesses: u32,
-    /// Node names of the members that stop nobody, because they run an earlier release.
+    /// Node names of the members that do not enforce all of this stop, because they run an earlier release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub except_at: Vec<String>,
 }
@@ -25,10 +25,21 @@ pub struct StopReport {
 pub struct StoppedSource {
     /// The address, or `local` for a unix socket.
     pub source: String,
-    /// Its name in `sources` of the configuration, as in `Mail server`.
+    /// Its name in `applications` or `sources` of the configuration, as in `Mail server`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`. It is then stopped at every address, and `source` is one from which
+    /// it has guessed, or `::` if that is not known.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
     /// How to find the client behind the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
+}
+
+impl StopReport {
+    #[must_use]
+    pub fn has_application(&self) -> bool {
+        self.sources.iter().any(|source| source.is_application)
+    }
 }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::failures::{Failures, Record, failures_needed};
 use super::repeats::{OldPassword, Recent};
 use super::surplus::{self, Period};
-use crate::admin::api::{AccountReport, Offender};
+use crate::admin::api::{AccountReport, Offender, SourceKey};
 
 /// A device that was silent for longer no longer sends an old password.
 const STILL_SECONDS: u64 = 24 * 3600;
@@ -94,10 +94,15 @@ impl Failures {
     }
 
     /// Returns the sources whose failures have caused a lock. A source may come more than once.
-    pub(super) fn sources_of_lock(&self, lock: &AccountReport, cause: &Cause<'_>, has_one_server: bool) -> Vec<&str> {
+    pub(super) fn sources_of_lock(
+        &self,
+        lock: &AccountReport,
+        cause: &Cause<'_>,
+        has_one_server: bool,
+    ) -> Vec<SourceKey<'_>> {
         let fits_cause = |device: &Offender| match cause {
             Cause::Guesses => true,
-            Cause::OldPassword(old) => old.iter().any(|old| old.source.source == device.source),
+            Cause::OldPassword(old) => old.iter().any(|old| old.source.source_key() == device.source_key()),
             Cause::RefusedAtLock | Cause::TooFew | Cause::Elsewhere { .. } | Cause::Unknown(_) => false,
         };
         let period = Period::of(lock, self, has_one_server);
@@ -116,7 +121,7 @@ impl Failures {
             }
             unexplained = unexplained.saturating_sub(device.checked_failures());
             if fits_cause(device) {
-                sources.push(device.source.as_str());
+                sources.push(device.source_key());
             }
         }
         sources

@@ -126,7 +126,7 @@ impl<'a> Diagnosis<'a> {
             _ => Vec::new(),
         };
         let marked =
-            |device: &Offender| Offender { caused_lock: causes.contains(&device.source.as_str()), ..device.clone() };
+            |device: &Offender| Offender { caused_lock: causes.contains(&device.source_key()), ..device.clone() };
         self.failed.devices.iter().map(marked).collect()
     }
 

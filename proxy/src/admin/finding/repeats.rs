@@ -63,7 +63,7 @@ impl<'a> Recent<'a> {
     pub(super) fn with_old_password(&self) -> Vec<OldPassword<'a>> {
         let mut sources: Vec<&Offender> = Vec::new();
         for &device in self.devices.iter().filter(|device| device.repeats()) {
-            if sources.iter().all(|known| known.source != device.source) {
+            if sources.iter().all(|known| known.source_key() != device.source_key()) {
                 sources.push(device);
             }
         }

@@ -356,6 +356,7 @@ fn find(devices: &[OldPassword<'_>]) -> Vec<String> {
             Offender { source_name: Some(place), hint: Some(hint), .. } => {
                 format!("{find} through {place}, which knows {it}: {hint}")
             }
+            Offender { source_name: Some(place), is_application: true, .. } => format!("{find} through {place}."),
             Offender { source_name: Some(place), source, .. } => format!("{find} through {place} ({source})."),
             Offender { source, .. } => format!("{find} from {source}."),
         }

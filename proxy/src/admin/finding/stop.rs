@@ -1,5 +1,7 @@
 //! Puts into words that the limit on guessing has stopped some sources of an account, or all.
 
+use std::net::Ipv6Addr;
+
 use super::diagnosis::{Case, Diagnosis};
 use super::sentence::{FLUSH, MAX_STEPS, for_and_until};
 use crate::admin::api::{HeldBack, StopReport, StoppedSource};
@@ -24,11 +26,14 @@ impl Diagnosis<'_> {
         if stop.all_sources {
             format!("{stopped} were tried. Logins that do not pass bindproxy are not affected.")
         } else {
-            format!("{stopped} came from there. {}", self.other_applications(who))
+            format!("{stopped} came from there. {}", self.other_applications(stop, who))
         }
     }
 
-    fn other_applications(&self, who: &str) -> String {
+    fn other_applications(&self, stop: &StopReport, who: &str) -> String {
+        // Behind a mesh, the wiki has the address of the webmail, and is stopped with it.
+        let are_all_named = stop.sources.iter().all(|source| source.is_application);
+        let others = if are_all_named { "Other applications" } else { "Applications at other addresses" };
         let rest = match (&self.case, self.last_login_passes()) {
             (Case::Open(_), _) | (Case::HeldBack { passwords: HeldBack::Repeated, .. }, true) => "still work",
             (Case::HeldBack { passwords: HeldBack::Repeated, .. }, false) => "still work, but may need two tries",
@@ -36,9 +41,9 @@ impl Diagnosis<'_> {
             (Case::HeldBack { .. }, false) => {
                 "do not work either: bindproxy holds back every password, to prevent a lockout"
             }
-            _ => return format!("Other applications are not stopped. {}", self.sentence_of_case(who)),
+            _ => return format!("{others} are not stopped. {}", self.sentence_of_case(who)),
         };
-        format!("Other applications {rest}.")
+        format!("{others} {rest}.")
     }
 
     pub(super) fn steps_of_stop(&self, stop: &StopReport, who: &str) -> Vec<String> {
@@ -61,7 +66,8 @@ impl Diagnosis<'_> {
         );
         if !stop.except_at.is_empty() {
             let members = stop.except_at.join(", ");
-            steps.push(format!("Update {members}: an earlier release stops nobody, so logins and guesses pass there."));
+            let whom = if stop.has_application() { "no application by its name" } else { "nobody" };
+            steps.push(format!("Update {members}: an earlier release stops {whom}, so logins and guesses pass there."));
         }
         steps
     }
@@ -78,11 +84,20 @@ fn place(stop: &StopReport) -> String {
     format!("through {}", names.join(" or "))
 }
 
-fn name(StoppedSource { source, source_name, hint: _ }: &StoppedSource) -> String {
+fn name(StoppedSource { source, source_name, is_application, hint: _ }: &StoppedSource) -> String {
     match source_name {
-        Some(name) => format!("{name} ({source})"),
+        Some(name) if *is_application => name.clone(),
+        Some(name) => format!("{name} ({})", stopped_addresses(source)),
         None if source == "local" => "the unix socket".to_owned(),
-        None => source.clone(),
+        None => stopped_addresses(source),
+    }
+}
+
+/// Returns the /64 of an IPv6 address, because all of it is stopped.
+fn stopped_addresses(source: &str) -> String {
+    match source.parse::<Ipv6Addr>() {
+        Ok(address) => format!("{}/64", Ipv6Addr::from_bits(address.to_bits() & (u128::MAX << 64))),
+        Err(_) => source.to_owned(),
     }
 }
 
@@ -90,6 +105,10 @@ fn find_guesser(source: &StoppedSource) -> String {
     match source {
         StoppedSource { source_name: Some(place), hint: Some(hint), .. } => {
             format!("Find the guesser, and block him. {place} knows his address: {hint}")
+        }
+        // The /64 may hold all pods of a node, and the address tells which of them to look at.
+        StoppedSource { source: address, is_application: false, .. } if address.parse::<Ipv6Addr>().is_ok() => {
+            format!("Find the guesser, and block him. He comes through {}, and has used {address}.", name(source))
         }
         _ => format!("Find the guesser, and block him. He comes through {}.", name(source)),
     }

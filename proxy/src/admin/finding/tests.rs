@@ -190,6 +190,7 @@ fn stop(sources: &[&str]) -> StopReport {
     let stopped = |source: &&str| StoppedSource {
         source: (*source).to_owned(),
         source_name: (*source == "10.20.4.17").then(|| "Mail server".to_owned()),
+        is_application: false,
         hint: None,
     };
     StopReport {
@@ -202,9 +203,19 @@ fn stop(sources: &[&str]) -> StopReport {
 }
 
 #[test]
+fn a_stop_names_the_whole_ipv6_network_and_an_application_without_its_address() {
+    let mut stop = stop(&["2001:db8:1:2::5", "10.20.4.17"]);
+    stop.sources[1].is_application = true;
+    let account = Account::of(AccountReport { stop: Some(stop), ..AccountReport::default() });
+    let said = sentence(&account, &failed(&[], &[]));
+    assert!(said.starts_with("Alice cannot log in through 2001:db8:1:2::/64 or Mail server for "), "{said}");
+    assert!(said.ends_with("Applications at other addresses still work."), "{said}");
+}
+
+#[test]
 fn a_stop_comes_first_and_what_holds_for_other_applications_follows() {
     const STOPPED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
-                           because too many different passwords came from there. Other applications ";
+                           because too many different passwords came from there. Applications at other addresses ";
     let login = Some(Duration::from_secs(HOUR));
     for (held_back, unsure, last_login, others) in [
         (None, None, None, "still work."),

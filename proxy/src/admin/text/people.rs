@@ -61,6 +61,7 @@ pub(super) fn person(person: &Person) -> String {
 /// Formats the place that a device's binds come from, as in `Mail server (10.20.4.17)`.
 pub(super) fn place(device: &Offender) -> String {
     match &device.source_name {
+        Some(name) if device.is_application => safe(name),
         Some(name) => format!("{} ({})", safe(name), safe(&device.source)),
         None => safe(&device.source),
     }

@@ -6,7 +6,7 @@ use bindproxy_core::account::people::login_of;
 use bindproxy_terminal::safe;
 
 use super::layout::{age, facts, table, without};
-use crate::admin::api::{SprayReport, SprayedPassword};
+use crate::admin::api::{SourceKey, SprayReport, SprayedPassword};
 
 const COLUMNS: [&str; 7] = ["MEMBER", "PASSWORD", ">NAMES", ">REFUSED HERE", "COMES FROM", ">FIRST SEEN", ">LAST SEEN"];
 
@@ -21,7 +21,10 @@ pub(in crate::admin) fn sprays(report: &SprayReport) -> String {
         (table(COLUMNS, &passwords.iter().map(row).collect::<Vec<_>>()), "These accounts have one of those passwords.")
     };
     let mut listed = HashSet::new();
-    let latest = hits.iter().filter(|hit| listed.insert((&hit.name, &hit.source)));
+    let latest = hits.iter().filter(|hit| {
+        let application = if hit.is_application { hit.source_name.as_deref() } else { None };
+        listed.insert((&hit.name, SourceKey::new(application, &hit.source)))
+    });
     let (logins, origins): (Vec<String>, Vec<String>) = latest
         .map(|hit| {
             let place = safe(hit.source_name.as_ref().unwrap_or(&hit.source));
@@ -68,6 +71,7 @@ mod tests {
             source_name: source_name.clone(),
             first_seen_seconds_ago: 720,
             last_seen_seconds_ago: 5,
+            ..SprayedPassword::default()
         };
         let hit = |name: &str, last_seen_seconds_ago| SprayHit {
             name: name.to_owned(),

@@ -38,7 +38,10 @@ pub(super) fn card(device: &Offender) -> Markup {
                 @if let Some(habit) = habit(device) { span.tag.warn { (habit) } }
             }
             dl {
-                div { dt { "Address" } dd { (device.source) } }
+                div {
+                    dt { @if device.is_application { "Last address" } @else { "Address" } }
+                    dd { (device.source) }
+                }
                 div { dt { "First try" } dd { (ago(device.first_seen_seconds_ago)) } }
                 div { dt { "Last try" } dd { (ago(device.last_seen_seconds_ago)) } }
                 div {
@@ -107,7 +110,7 @@ fn row(device: &Offender) -> Markup {
             }
             td {
                 (place(device))
-                @if device.source_name.is_some() { small { (device.source) } }
+                @if device.source_name.is_some() && !device.is_application { small { (device.source) } }
                 @if device.guesses() { " " span.tag.warn { (device.passwords) " different passwords" } }
             }
             td data-l="Since" { (ago(device.first_seen_seconds_ago)) }

@@ -3,6 +3,7 @@
 //! A password is *checked* if it would have logged in, had it been the right one. So each test sends wrong passwords, and
 //! then the right one.
 
+mod applications;
 mod crowds;
 mod detours;
 mod ends;

@@ -69,10 +69,47 @@ fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
 }
 
 mod slow {
+    use bindproxy_tests::guessing::{WEBMAIL, guess_through_pods, pod};
+    use bindproxy_tests::reading::ask;
     use bindproxy_tests::releases;
     use serde_json::Value;
 
     use super::*;
+
+    #[test]
+    fn the_stop_of_an_application_outlives_a_rollback_to_the_last_release_without_applications() {
+        let Some(release) = releases::since("8871b47").into_iter().next() else { return };
+        let Some(site) = Site::start(&Settings::default()) else { return };
+        let files = Scratch::new("state");
+        let unnamed = with_state_file(&site, &files);
+        let named = unnamed.clone().section("applications", WEBMAIL);
+        let open_whole = |configuration: &Configuration| {
+            let proxy = start(configuration);
+            let status: Value = serde_json::from_str(&proxy.get("/statusz").unwrap().1).unwrap();
+            assert_eq!(status["stateFile"]["unread"].as_array().map(Vec::len), Some(0), "{status}");
+            proxy
+        };
+        let proxy = start(&named);
+        let [alice, bob] = ["alice", "bob"].map(|user| site.add_known_account(user, &proxy.endpoint()));
+        guess_through_pods(&proxy.endpoint(), &alice, 0..30);
+        stop(proxy);
+
+        let earlier = open_whole(&unnamed.clone().program(&release.binary()));
+        for turn in 0..16 {
+            assert_eq!(login_from(pod(turn), &earlier.endpoint(), &alice, RIGHT), 0, "no address is stopped");
+        }
+        guess(&earlier.endpoint(), &bob, 0..30);
+        stop(earlier);
+
+        let proxy = open_whole(&unnamed);
+        assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &bob);
+        stop(proxy);
+        let proxy = open_whole(&named);
+        assert_stopped(&site.slapd, OWNER, &proxy.endpoint(), &alice);
+        let (_, explained) = ask(&proxy, &alice);
+        assert!(explained["sentence"].as_str().unwrap().contains("through Webmail for"), "{explained}");
+        assert_eq!(explained["stop"]["sources"][0]["source"], "::");
+    }
 
     #[test]
     fn a_state_file_with_a_prevented_lock_opens_in_the_last_release_without_the_limit() {

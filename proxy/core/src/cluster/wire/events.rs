@@ -13,6 +13,14 @@
 //! prevented lock:  26 began 8 | 34 password version 8 | 46 stops sources 1 | 47 has stopped all 1 | 48 until 8 | 57 changed 8
 //! guessing source: 26 IPv6 address 16 | 46 is a Unix socket 1 | 47 was stopped 1 | 56 guesses 1
 //! ```
+//!
+//! A guessing application has `ff00:0:HASH::` as its address. A member of 0.4.0 keeps that and passes it on, but stops
+//! no client for it. With the client's address there, it would send back a stop of that address, which all applications
+//! behind a mesh share. So the client is in bytes that 0.4.0 drops, and is `::` after passing through such a member:
+//!
+//! ```text
+//! 42 is a Unix socket 1 | 48 first half of the IPv6 address 8 | 57 second half 8
+//! ```
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -22,7 +30,7 @@ use crate::store::record::{
     AccountEvent, AccountFact, EventKind, FailedAttempt, GuessCount, GuessingSource, PresentedPassword, PreventedLock,
     RecordKey, ServerTag, SourceTag, Validity,
 };
-use crate::store::{NameKey, Origin, PasswordTag, Source};
+use crate::store::{ApplicationId, NameKey, Origin, PasswordTag, Source};
 use crate::time::Tick;
 
 pub(super) const RECORD_BYTES: usize = 65;
@@ -84,10 +92,18 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
             set(57, &time_bits(changed));
         }
         EventKind::GuessingSource(GuessingSource { source, guesses, was_stopped }) => {
-            match source.address() {
-                Some(IpAddr::V4(address)) => set(26, &address.to_ipv6_mapped().octets()),
-                Some(IpAddr::V6(address)) => set(26, &address.octets()),
+            match source.counted_address() {
+                Some(address) => set(26, &octets(address)),
                 None => set(46, &[1]),
+            }
+            if source.application().is_some() {
+                match source.address().map(octets) {
+                    Some(client) => {
+                        set(48, &client[..8]);
+                        set(57, &client[8..]);
+                    }
+                    None => set(42, &[1]),
+                }
             }
             set(47, &[u8::from(was_stopped)]);
             set(56, &[guesses]);
@@ -151,8 +167,7 @@ pub(super) fn read(record: &[u8; RECORD_BYTES], tick: fn(u64) -> Tick) -> Option
             has_stopped_all: record[47] != 0,
         }),
         12 => {
-            let address = IpAddr::V6(Ipv6Addr::from_octets(part(record, 26)));
-            let source = if record[46] == 0 { Source::from(address) } else { Source::local() };
+            let source = read_source(record);
             EventKind::GuessingSource(GuessingSource { source, guesses: record[56], was_stopped: record[47] != 0 })
         }
         13 => EventKind::CounterReset,
@@ -162,9 +177,46 @@ pub(super) fn read(record: &[u8; RECORD_BYTES], tick: fn(u64) -> Tick) -> Option
     Some(AccountFact { record_key, event: AccountEvent { at: tick(long(18)), kind } })
 }
 
+fn octets(address: IpAddr) -> [u8; 16] {
+    match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
+        IpAddr::V6(address) => address.octets(),
+    }
+}
+
+fn read_source(record: &[u8; RECORD_BYTES]) -> Source {
+    if record[46] != 0 {
+        return Source::local();
+    }
+    let counted = Ipv6Addr::from_octets(part(record, 26));
+    let Some(application) = ApplicationId::from_address(counted) else { return Source::from(IpAddr::V6(counted)) };
+    let half = |start| u128::from(u64::from_be_bytes(part(record, start)));
+    let address = IpAddr::V6(Ipv6Addr::from_bits(half(48) << 64 | half(57)));
+    let client = if record[42] == 0 { Source::from(address) } else { Source::local() };
+    client.with_application(Some(application))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_copy_without_the_clients_address_replaces_only_a_lower_count_of_its_application() {
+        let event = |address: &str, guesses| {
+            let client = Source::from(address.parse::<IpAddr>().unwrap());
+            let source = client.with_application(Some(ApplicationId::of("Webmail")));
+            let kind = EventKind::GuessingSource(GuessingSource { source, guesses, was_stopped: false });
+            AccountEvent { at: Tick(10), kind }
+        };
+        let original = event("10.0.0.1", 2);
+        let mut bytes = Vec::new();
+        put(&mut bytes, &AccountFact { record_key: RecordKey::Account(AccountId([9; 16])), event: original });
+        bytes[48..56].fill(0);
+        bytes[57..].fill(0);
+        let copy = read(&bytes.try_into().unwrap(), Tick).unwrap().event;
+        assert_eq!(copy, event("::", 2));
+        assert!(event("2001:db8::1", 1) < copy && copy < original);
+    }
 
     #[test]
     fn the_events_that_came_with_the_limit_on_guessing_are_read_as_they_were_written() {
@@ -195,7 +247,9 @@ mod tests {
         ];
         let addresses = ["192.0.2.1", "2001:db8::1", "::"].map(|text| Source::from(text.parse::<IpAddr>().unwrap()));
         for (source, was_stopped) in addresses.into_iter().chain([Source::local()]).zip([true, false, true, false]) {
-            kinds.push(EventKind::GuessingSource(GuessingSource { source, guesses: 3, was_stopped }));
+            for source in [source, source.with_application(Some(ApplicationId::of("Webmail")))] {
+                kinds.push(EventKind::GuessingSource(GuessingSource { source, guesses: 3, was_stopped }));
+            }
         }
         for kind in kinds {
             let record_key = RecordKey::Account(AccountId([9; 16]));

@@ -40,7 +40,7 @@ pub struct Stop {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoppedSources {
     All,
-    /// Never empty. An IPv6 address stands for its /64.
+    /// Never empty. A client of an application stands for all of them, and any other IPv6 address for its /64.
     Guessing(Vec<Source>),
 }
 

@@ -1,5 +1,7 @@
 //! The events with which the members count the guesses at an account. The rules are in `decision::judge::limit`.
 
+use std::cmp::Ordering;
+
 use crate::account::{DirectoryTime, PasswordVersion};
 use crate::store::key::PasswordTag;
 use crate::store::origin::Origin;
@@ -37,11 +39,30 @@ pub struct PreventedLock {
 }
 
 /// A source from which guesses have come during a prevented lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GuessingSource {
     pub source: Source,
     /// Counted only up to the number that can stop it.
     pub guesses: u8,
     /// True once a bind was refused because it is stopped.
     pub was_stopped: bool,
+}
+
+/// Of two events with the same time, a record keeps the greater one. A member of 0.4.0 does not see which pod of an
+/// application has guessed, so the pod's address comes last: otherwise the two releases could keep different counts, and
+/// send them to each other for ever. The copy that such a member passes on has `::`, and must not replace the original.
+impl Ord for GuessingSource {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let key = |&Self { source, guesses, was_stopped }: &Self| {
+            let is_original = source.address().is_none_or(|address| !address.is_unspecified());
+            (source.counted_address(), guesses, was_stopped, is_original, source)
+        };
+        key(self).cmp(&key(other))
+    }
+}
+
+impl PartialOrd for GuessingSource {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }

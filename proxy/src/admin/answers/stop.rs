@@ -1,0 +1,52 @@
+//! Reports the part of a stop that a client can meet under the present configuration.
+
+use bindproxy_core::decision::judge::{Stop, StoppedSources};
+use bindproxy_core::store::Source;
+
+use super::Api;
+use crate::admin::api::{StopReport, StoppedSource};
+use crate::config::CacheMode;
+use crate::status::rfc3339;
+use crate::worker::settings::Settings;
+
+impl Api {
+    /// Returns `None` if the stop affects no client.
+    pub(super) fn stop_report(&self, Stop { sources, until, guesses }: Stop) -> Option<StopReport> {
+        let settings = self.settings.load();
+        let all_sources = sources == StoppedSources::All;
+        let sources = match sources {
+            StoppedSources::All => Vec::new(),
+            StoppedSources::Guessing(sources) => sources.into_iter().filter_map(|it| stopped(it, &settings)).collect(),
+        };
+        if !all_sources && sources.is_empty() {
+            return None;
+        }
+        let remaining = until.since(self.shared.gate.time().now());
+        let until = self.shared.clock.since_1970().saturating_add(remaining);
+        Some(StopReport {
+            all_sources,
+            sources,
+            until: rfc3339(i64::try_from(until.as_secs()).unwrap_or(i64::MAX)),
+            remaining_seconds: remaining.as_secs().max(1),
+            guesses,
+            except_at: Vec::new(),
+        })
+    }
+}
+
+/// Returns `None` if no bind can have this source. After the webmail has been renamed, the record still has the stop
+/// of its former name, but Alice can log in. The same goes for the stop of an address once every listener is named.
+fn stopped(source: Source, Settings { config, applications, .. }: &Settings) -> Option<StoppedSource> {
+    let is_refused_by_listener = config.listeners.iter().enumerate().any(|(position, listener)| {
+        applications.of_listener(position) == source.application()
+            && listener.mode(&config.cache) == Some(CacheMode::Enforce)
+    });
+    let has_login_page = config.status_page.as_ref().is_some_and(|page| page.login.is_some());
+    let is_refused_by_page = has_login_page && source.application().is_none();
+    (is_refused_by_listener || is_refused_by_page).then(|| StoppedSource {
+        source: source.to_string(),
+        source_name: applications.name(source.application()).map(str::to_owned),
+        is_application: source.application().is_some(),
+        hint: None,
+    })
+}

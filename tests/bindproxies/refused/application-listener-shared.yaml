@@ -1,0 +1,11 @@
+# Two applications at one listener.
+# refused: spec.applications
+# refused: must not name a listener of another application
+# refused: give each application a listener of its own
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams: [{name: dc1, host: dc1.corp.example}]
+  listeners: [{name: ldap, port: 389}, {name: webmail, port: 1389}]
+  applications: [{name: Webmail, listeners: [webmail]}, {name: Wiki, listeners: [ldap, webmail]}]

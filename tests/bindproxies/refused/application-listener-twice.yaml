@@ -1,0 +1,11 @@
+# One listener twice in an application.
+# refused: spec.applications[0].listeners[1]
+# refused: Duplicate value
+# by: schema
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams: [{name: dc1, host: dc1.corp.example}]
+  listeners: [{name: ldap, port: 389}, {name: webmail, port: 1389}]
+  applications: [{name: Webmail, listeners: [webmail, webmail]}]

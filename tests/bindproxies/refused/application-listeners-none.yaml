@@ -1,0 +1,11 @@
+# An application without a listener.
+# refused: spec.applications[0].listeners
+# refused: at least 1 items
+# by: schema
+apiVersion: bindproxy.io/v1alpha1
+kind: BindProxy
+metadata: {name: corp}
+spec:
+  upstreams: [{name: dc1, host: dc1.corp.example}]
+  listeners: [{name: ldap, port: 389}, {name: webmail, port: 1389}]
+  applications: [{name: Webmail, listeners: []}]
