@@ -195,7 +195,8 @@ mod slow {
 
     #[test]
     fn faults_in_the_limit_on_guessing_are_found() {
-        for fault in [Fault::NoLimit, Fault::NoExtraGuesses, Fault::SpraysAreNotCounted] {
+        for fault in [Fault::NoLimit, Fault::NoExtraGuesses, Fault::SpraysAreNotCounted, Fault::ApplicationsAreNotNamed]
+        {
             must_be_found(fault, run);
         }
     }

@@ -86,7 +86,7 @@ pub(super) fn evidence(
     } else if was_searched && !unread.is_empty() && unread.iter().all(is_missing) {
         Account::Missing
     } else {
-        without_state(lookup, Account::Hidden)
+        without_state(lookup, Account::Hidden { stop: None })
     };
     (account, directories)
 }

@@ -67,21 +67,26 @@ impl Api {
             device.person = device.person.take().or_else(|| person.clone());
         }
 
-        let report_of = |state: &AccountState, server: &str| {
-            let mut report = self.account_report(state, server, last_login);
-            if let Some(stop) = &mut report.stop {
-                hints::describe_stop(stop, &self.settings.load(), person.as_ref(), first);
-                stop.except_at = merge_explain::not_enforcing(stop, &answers.views);
-            }
-            report
+        let described = |mut stop| {
+            hints::describe_stop(&mut stop, &self.settings.load(), person.as_ref(), first);
+            stop.except_at = merge_explain::not_enforcing(&stop, &answers.views);
+            stop
         };
-        let (account, directories) = accounts::evidence(&lookup, &asked, report_of, was_searched);
+        let report_of = |state: &AccountState, server: &str| {
+            let report = self.account_report(state, server, last_login);
+            AccountReport { stop: report.stop.map(described), ..report }
+        };
+        let (mut account, directories) = accounts::evidence(&lookup, &asked, report_of, was_searched);
         let is_known = merge_explain::is_known(&answers.views);
         if account == Account::Missing && devices.is_empty() && answers.missing.is_empty() && !is_known {
             let similar = if let Fit::Literal { similar } = fit { similar } else { Vec::new() };
             return Err(Unresolved::Nobody { similar });
         }
         let bases = self.bases(&asked, keys);
+        if let Account::Hidden { stop } = &mut account {
+            *stop =
+                bases.iter().find_map(|basis| self.stop_report(self.judge(basis, last_login)?.stop()?)).map(described);
+        }
         let next_try = |cached: &CachedAttempt| self.next_try(cached, &bases, last_login);
         let mut merged = merge_explain::merged(first, keys.first().map_or(0, NameKey::short), &answers, now, next_try);
         if lost_login.is_some() {

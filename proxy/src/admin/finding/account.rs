@@ -21,7 +21,10 @@ pub enum Account {
     /// No directory answers.
     Down,
     /// The directory was asked, but has not shown the account.
-    Hidden,
+    Hidden {
+        /// One that began while the account could still be read.
+        stop: Option<StopReport>,
+    },
     /// The directory was not asked, because the configuration has no `directory`.
     NotConfigured,
     /// The directory was not asked, because only a hash or a part of the name is known.
@@ -65,6 +68,9 @@ impl Account {
     /// Returns the widest stop. A replica that lacks a change of the password shows one that has ended at the others.
     #[must_use]
     pub fn stop(&self) -> Option<&StopReport> {
+        if let Self::Hidden { stop } = self {
+            return stop.as_ref();
+        }
         let stops = self.reports().iter().filter_map(|report| report.stop.as_ref());
         stops.max_by_key(|stop| (stop.all_sources, stop.sources.len()))
     }

@@ -69,7 +69,7 @@ impl<'a> Case<'a> {
         let unknown = |why| Self::Unknown(why, failed.seen());
         let (reports, unread) = match account {
             Account::Read { reports, unread } if !reports.is_empty() => (reports, unread),
-            Account::Read { .. } | Account::Hidden => return unknown(Unknown::Hidden),
+            Account::Read { .. } | Account::Hidden { .. } => return unknown(Unknown::Hidden),
             Account::NotConfigured => return unknown(Unknown::NotConfigured),
             Account::Nameless => return unknown(Unknown::Nameless),
             Account::Missing => return Self::Missing,

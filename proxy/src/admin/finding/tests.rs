@@ -290,7 +290,7 @@ fn a_lock_comes_before_a_stop_and_an_unlock_is_said_not_to_end_that() {
 fn unknown_is_never_taken_for_open() {
     let open = AccountReport::default;
     for account in [
-        Account::Hidden,
+        Account::Hidden { stop: None },
         Account::NotConfigured,
         Account::Nameless,
         Account::Read { reports: Vec::new(), unread: Vec::new() },

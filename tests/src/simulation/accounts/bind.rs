@@ -13,7 +13,7 @@ use bindproxy_core::decision::step::{
 };
 use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::decision::{Accounts, Found, Read};
-use bindproxy_core::store::{BindCache, Credential, NameKey, Outcome, Release, StoreEffect};
+use bindproxy_core::store::{BindCache, Credential, NameKey, Outcome, Release, Source, StoreEffect};
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
@@ -130,6 +130,12 @@ impl World {
         self.plan.reserve.map(|reserve| SoftLockout { reserve, extra_guesses, ..SoftLockout::default() })
     }
 
+    /// Returns the source that a member sees for the next bind of this client.
+    pub(super) fn as_seen(&self, client: Source) -> Source {
+        let source = self.applications.next_source(client);
+        if self.fault == Some(Fault::ApplicationsAreNotNamed) { source.with_application(None) } else { source }
+    }
+
     fn refused(&self, login: Login, told: Told) -> Told {
         self.tally_refusal(login, told);
         told
@@ -151,11 +157,12 @@ impl World {
         let soft_lockout = self.soft_lockout();
         let protection = Protection { reread_after: Some(CHECK), soft_lockout, is_shadow: false };
         let (credential, mut out) = (self.credential(member, name, password), Output::default());
-        let (mut flow, mut step) = match Flow::begin(&presented, &credential, source, protection, &mut out) {
-            FirstLookup::Open(flow, step) => (flow, step),
-            FirstLookup::Stopped(_) => return self.refused(login, Told::Stopped),
-            FirstLookup::Remembered(_) => return self.refused(login, Told::Remembered),
-        };
+        let (mut flow, mut step) =
+            match Flow::begin(&presented, &credential, self.as_seen(source), protection, &mut out) {
+                FirstLookup::Open(flow, step) => (flow, step),
+                FirstLookup::Stopped(_) => return self.refused(login, Told::Stopped),
+                FirstLookup::Remembered(_) => return self.refused(login, Told::Remembered),
+            };
         let (mut _owner, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
         let (mut last_read, mut check) = (LastRead::Skipped, None);
         let Member { cache, accounts, .. } = presented.member;

@@ -104,7 +104,7 @@ impl World {
         self.plan.reserve.and(self.plan.extra_guesses)?;
         let state = self.servers.borrow()[0].read(name.account, self.now());
         let stop = self.view(member, 0, name.account, &state, |view| view.stop())?;
-        stop.applies_to(source).then_some(stop.until)
+        stop.applies_to(self.as_seen(source)).then_some(stop.until)
     }
 
     /// Holds what [`Self::stop_for`] has said just before a bind against its answer.
@@ -151,7 +151,7 @@ impl World {
     fn sentence(&self, member: usize, server: usize, account: usize, knows: Knows) -> String {
         let now = self.now();
         let state = match knows {
-            Knows::NoState => Account::Hidden,
+            Knows::NoState => Account::Hidden { stop: None },
             Knows::All | Knows::NoFailures => {
                 let state = self.servers.borrow()[server].read(account, now);
                 let protection = self.view(member, server, account, &state, Protection::of);

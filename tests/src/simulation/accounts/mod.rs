@@ -1,6 +1,6 @@
 //! Simulates members that read account state, in front of directories whose replicas lag. Around them are owners,
 //! devices with old passwords, brute-force attacks, password changes and unlocks at the directory, flushes, and reads
-//! that fail.
+//! that fail. In two runs of three, clients come through named applications with changing addresses.
 //!
 //! Checked against what the directory itself counts:
 //! * With soft lockout, binds through the members never lock an account.
@@ -13,6 +13,7 @@
 //! The per-account lock and the lease for a password are plain semaphores here. `super::cluster` checks that members
 //! grant a lease to one session at a time.
 
+mod applications;
 mod attack;
 mod bind;
 mod explain;
@@ -50,6 +51,8 @@ pub enum Fault {
     NoExtraGuesses,
     /// The members refuse every sprayed password that is wrong, without counting it.
     SpraysAreNotCounted,
+    /// The members go by the addresses of an application's pods.
+    ApplicationsAreNotNamed,
 }
 
 /// Runs one seed, with a fault built in or without.

@@ -133,6 +133,12 @@ pub(super) struct Plan {
 pub(super) const START: Tick = Tick(3_600_000);
 /// Passwords from here on are guesses.
 pub(super) const GUESSES: u32 = 1_000_000;
+/// The numbers of the hosts from which clients and attacks come.
+pub(super) const HOSTS: Range<u8> = 1..5;
+
+pub(super) fn host(number: u8) -> Source {
+    IpAddr::from([192, 0, 2, number]).into()
+}
 
 impl Plan {
     pub(super) fn new(random: &mut ChaCha8Rng) -> Self {
@@ -208,7 +214,7 @@ impl Plan {
             // One long run must not get through. Short ones may, but their logins must not renew the extra guesses.
             let is_long = random.random_bool(0.6);
             // The owner and her devices have the first two addresses.
-            let source = IpAddr::from([192, 0, 2, random.random_range(1..5)]).into();
+            let source = host(random.random_range(HOSTS));
             self.attacks.push(Attack {
                 at: Tick(random.random_range(START.0..self.end.0)),
                 name: Name { account: random.random_range(0..self.accounts), is_second: random.random_bool(0.3) },
@@ -225,7 +231,7 @@ impl Plan {
         let mut client = |presents, every: Range<u64>, at_once, active| {
             let name = Name { account, is_second: random.random_bool(0.3) };
             let every = Duration::from_millis(random.random_range(every));
-            let source = IpAddr::from([192, 0, 2, random.random_range(1..3)]).into();
+            let source = host(random.random_range(1..3));
             self.clients.push(Client { name, source, presents, every, at_once, active });
         };
         client(Presents::Right, 5_000..300_000, 1, START..self.end);

@@ -22,6 +22,7 @@ use super::super::directory::{Check, Directory, Kind};
 use super::super::policy::{Ttls, policy};
 use super::super::{Report, Violation};
 use super::Fault;
+use super::applications::Applications;
 use super::attack::attack;
 use super::explain::Device;
 use super::limit::Guessing;
@@ -91,6 +92,7 @@ pub(super) struct History {
 
 pub(super) struct World {
     pub(super) plan: Plan,
+    pub(super) applications: Applications,
     pub(super) fault: Option<Fault>,
     pub(super) time: Timeline,
     pub(super) members: Vec<Member>,
@@ -145,6 +147,7 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
         login_slots: LoginSlots::default(),
     };
     let world = Rc::new(World {
+        applications: Applications::of_seed(seed),
         fault,
         time: Timeline::starting(START),
         members: (0..plan.members).map(member).collect(),

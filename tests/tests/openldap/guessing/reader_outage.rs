@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, Site, login_from, start, try_twice};
+use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, Site, guess, login_from, start, try_twice};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::request::{self, Change};
@@ -104,6 +104,18 @@ fn explain_advises_the_flush_that_lets_her_in_after_a_reset_elsewhere() {
     let name = serde_json::json!({"name": outage.alice});
     bindproxy_tests::scrape::ask(outage.proxy.admin_address(), "POST", "/api/v1/flush", &name).unwrap();
     assert_eq!(try_twice(OWNER, &outage.proxy.endpoint(), &outage.alice, "new"), 0);
+}
+
+#[test]
+fn a_reset_ends_no_stop_and_explain_tells_of_it() {
+    let Some(mut outage) = Outage::prepare(Some(WRITTEN_POLICY)) else { return };
+    assert_eq!(outage.login(RIGHT), 0);
+    guess(&outage.proxy.endpoint(), &outage.alice, 0..30);
+    outage.begin();
+    outage.write_through_proxy(&request::replace_password(&outage.alice, "new"));
+    assert_eq!(try_twice(GUESSER, &outage.proxy.endpoint(), &outage.alice, "new"), 49);
+    assert_eq!(outage.explain()["finding"], "stopped");
+    assert_eq!(outage.login("new"), 0);
 }
 
 #[test]

@@ -1,0 +1,37 @@
+//! Turns the hosts of a plan into named applications, each of whose binds comes from another pod.
+//!
+//! The oracle goes on seeing the hosts. So an application must get what one address gets, and no more.
+
+use std::cell::Cell;
+
+use bindproxy_core::store::{ApplicationId, Source};
+
+use super::plan::{HOSTS, host};
+
+/// The applications share these addresses with each other, and with the hosts that have no name.
+const PODS: u8 = 31;
+
+pub(super) struct Applications {
+    named: Vec<(Source, ApplicationId)>,
+    last_pod: Cell<u8>,
+}
+
+impl Applications {
+    /// Names no host, every second one, or all. It draws no random number, so the rest of the run does not depend on it.
+    pub(super) fn of_seed(seed: u64) -> Self {
+        let is_named = |number: &u8| match seed % 3 {
+            0 => false,
+            1 => number.is_multiple_of(2),
+            _ => true,
+        };
+        let application = |number| (host(number), ApplicationId::of(&format!("application {number}")));
+        Self { named: HOSTS.filter(is_named).map(application).collect(), last_pod: Cell::new(0) }
+    }
+
+    /// Returns the source that a member sees for the next bind of this client.
+    pub(super) fn next_source(&self, client: Source) -> Source {
+        let Some(&(_, application)) = self.named.iter().find(|(host, _)| *host == client) else { return client };
+        self.last_pod.set(self.last_pod.get() % PODS + 1);
+        host(self.last_pod.get()).with_application(Some(application))
+    }
+}
