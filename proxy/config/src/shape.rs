@@ -458,7 +458,7 @@ mod tests {
             "ttlSeconds: no such field; move it to `cache.ttlSeconds` or `searchCache.rules[].ttlSeconds`"
         );
         assert!(
-            found[2].starts_with("zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`"),
+            found[2].starts_with("zzz: no such field; remove it, or write one of `admin`, `applications`, `audit`"),
             "{found:?}"
         );
         assert_eq!(found[3], "servertls: no such field; write `serverTLS`");

@@ -78,7 +78,7 @@ upstreamPolicy: {healthCheck: {interval: 5}}
         &[
             "chache: no such field; write `cache`",
             "ttlSeconds: no such field; move it to `cache.ttlSeconds` or `searchCache.rules[].ttlSeconds`",
-            "zzz: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `elsewhere`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "zzz: no such field; remove it, or write one of `admin`, `applications`, `audit`, `cache`, `cluster`, `directory`, `drain`, `elsewhere`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
             "cache.ttlSecond: no such field; write `ttlSeconds`",
             "cache.maxTtlSeconds: no such field; write `maxTTLSeconds`",
             "cache.verdicts.prset: no such field; write `preset`",
@@ -994,7 +994,7 @@ gossip: {}
             "limits.maxConnections: 0 is too small; write at least 1",
             r#"limits.idleTimeoutSeconds: expected a whole number, found the text "soon"; write a whole number from 0 to 31622400, in seconds"#,
             r#"logging.level: "loud" is not a valid value; write one of `error`, `warn`, `info`, `debug`, `trace`"#,
-            "gossip: no such field; remove it, or write one of `admin`, `audit`, `cache`, `cluster`, `directory`, `drain`, `elsewhere`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
+            "gossip: no such field; remove it, or write one of `admin`, `applications`, `audit`, `cache`, `cluster`, `directory`, `drain`, `elsewhere`, `limits`, `listeners`, `lockoutPolicy`, `logging`, `relays`, `searchCache`, `serverTLS`, `softLockout`, `sources`, `spraying`, `statusPage`, `upstreamPolicy`, `upstreams`",
         ],
     );
 }
