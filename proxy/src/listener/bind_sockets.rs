@@ -13,6 +13,7 @@ use bindproxy_process::dual_stack::tcp_socket;
 use thiserror::Error;
 
 use crate::config::Listener;
+use crate::net::linux_options;
 
 /// Length of the kernel's queue of connections that wait to be accepted. `net.core.somaxconn` shortens it.
 pub(super) const BACKLOG: i32 = 65_535;
@@ -102,7 +103,7 @@ fn bind_tcp(address: SocketAddr) -> io::Result<(std::net::TcpListener, SocketAdd
 /// TCP_NODELAY, Nagle's algorithm would delay answers.
 fn prepare(socket: &socket2::Socket) -> io::Result<()> {
     socket.set_tcp_nodelay(true)?;
-    socket.set_tcp_notsent_lowat(UNSENT_BYTES)?;
+    linux_options::limit_unsent_bytes(socket, UNSENT_BYTES)?;
     socket.set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL))
 }
 

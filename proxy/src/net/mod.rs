@@ -3,6 +3,7 @@
 pub mod carry;
 pub mod descriptors;
 pub mod event_loop;
+pub(crate) mod linux_options;
 pub mod outbox;
 pub mod proxy_protocol;
 pub(crate) mod records;

@@ -17,6 +17,7 @@ use super::dial_plan::Failure;
 use super::hello::negotiate;
 use super::link::{Frames, Stream, kind};
 use crate::metrics::cluster::{ClusterRejection, MessageDirection};
+use crate::net::linux_options;
 use crate::tls::{PeerError, peer_server_name};
 
 /// The protocol pings idle members. Keepalive also finds peers that vanished while nothing is sent, and the timeout
@@ -177,7 +178,7 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     socket.set_tcp_nodelay(true)?;
     socket
         .set_tcp_keepalive(&socket2::TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL))?;
-    socket.set_tcp_user_timeout(Some(TCP_USER_TIMEOUT))
+    linux_options::set_user_timeout(&socket, TCP_USER_TIMEOUT)
 }
 
 async fn send_message(

@@ -14,9 +14,9 @@ use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, race};
 use crate::clock::Clock;
 use crate::codec::{build, code, oid, result};
 use crate::metrics::ConnectFailure;
-use crate::net::descriptors;
 use crate::net::resolve::{ResolveError, Resolver};
 use crate::net::stream::Transport;
+use crate::net::{descriptors, linux_options};
 use crate::tls::{self, TlsFault};
 use crate::upstream::server::addresses::Address;
 use crate::upstream::server::permits::Permit;
@@ -172,7 +172,7 @@ impl Dialer {
         if let Transport::Tcp(stream) = &transport {
             // Not in `prepare`: the option also ends connections to a server that stops reading for so long, which only
             // a directory never does. It cannot fail on a TCP socket.
-            let _ = socket2::SockRef::from(stream).set_tcp_user_timeout(Some(TCP_USER_TIMEOUT));
+            let _ = linux_options::set_user_timeout(&socket2::SockRef::from(stream), TCP_USER_TIMEOUT);
         }
         let mut connection = UpstreamConnection::new(transport, target.clone(), address, self.clock);
         let Some(tls) = &target.tls else { return Ok(connection) };
