@@ -13,7 +13,7 @@ TELL_TIMES = trap '.ci/timed --report target/ci/$@.phases' EXIT; rm -f target/ci
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
 .PHONY: help demo check advisories test test-slow simulation exhaustive mutants differential stories sick ordinary outage sick-table directories guides generate e2e e2e-full cluster-up cluster-down images \
-  bench fuzz dist packages publish rehearse verify-release clean
+  dockerfile bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -191,6 +191,9 @@ cluster-down: ## ends it and leaves nothing behind
 
 images: ## OCI archives of both images in target/images, without a container daemon (IMAGE_REGISTRY, IMAGE_TAG, BINARIES)
 	@.ci/need cargo $(if $(BINARIES),,cc); deploy/images.sh
+
+dockerfile: ## builds both images from deploy/Dockerfile, and runs the demo from the result (BUILDER=buildah, RUST_IMAGE, PROFILE=release)
+	@deploy/from-dockerfile.sh
 
 bench: ## every benchmark against its peers: one table, and target/bench/results.json (ROUNDS=5 SECS=2 ONLY=cached)
 	@.ci/need cargo cc

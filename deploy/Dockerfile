@@ -3,28 +3,28 @@
 #   docker build --file deploy/Dockerfile --target bindproxy --tag localhost/bindproxy:dev .
 #   docker build --file deploy/Dockerfile --target bindproxy-operator --tag localhost/bindproxy-operator:dev .
 #
-# `make images` needs no daemon, and the tests use it.
-FROM debian:12 AS build
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates curl gcc jq libc6-dev
-# What https://sh.rustup.rs would fetch. The compiler itself is named by rust-toolchain.toml.
-RUN curl --proto '=https' --tlsv1.2 -sSf -o /tmp/rustup-init \
-      "https://static.rust-lang.org/rustup/dist/$(uname -m)-unknown-linux-gnu/rustup-init" \
-    && chmod +x /tmp/rustup-init && /tmp/rustup-init -y --profile minimal --default-toolchain none
-ENV PATH="/root/.cargo/bin:$PATH"
-WORKDIR /source
-COPY . .
-RUN mkdir /out && folder=$(PROFILE=dist deploy/static.sh bindproxy bindproxy-operator | tail -n 1) \
-    && cp "$folder/bindproxy" "$folder/bindproxy-operator" /out/ && strip --strip-all /out/*
+# `make dockerfile` does both, with Docker or buildah, and runs the demo from the result.
+
+# The version is that of rust-toolchain.toml. Another image must be based on Debian too, for its licence files.
+ARG RUST_IMAGE=docker.io/library/rust:1.95.0-bookworm
+FROM ${RUST_IMAGE} AS build
+# For licenses.sh.
+RUN apt-get update && apt-get install -y --no-install-recommends git jq
 RUN mkdir -p /root-fs/etc/ssl/certs \
     && cp /etc/ssl/certs/ca-certificates.crt /root-fs/etc/ssl/certs/ \
     && printf 'nonroot:x:65532:65532:nonroot:/:/nonexistent\n' >/root-fs/etc/passwd \
     && printf 'nonroot:x:65532:\n' >/root-fs/etc/group
+WORKDIR /source
+COPY . .
 RUN set -e; for program in bindproxy bindproxy-operator; do \
       mkdir "/licenses-$program"; \
       deploy/licenses.sh "$program" >/tmp/licenses; \
       cat /tmp/licenses /usr/share/doc/ca-certificates/copyright | gzip -9 >"/licenses-$program/THIRD-PARTY-LICENSES.txt.gz"; \
     done
+# `release` builds faster, because it does not optimise at link time.
+ARG PROFILE=dist
+RUN mkdir /out && folder=$(deploy/static.sh bindproxy bindproxy-operator) \
+    && cp "$folder/bindproxy" "$folder/bindproxy-operator" /out/ && strip --strip-all /out/*
 
 FROM scratch AS bindproxy
 COPY --from=build /root-fs /
