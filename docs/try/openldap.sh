@@ -55,11 +55,27 @@ pwdChangedTime: 20260101000000Z
 LDIF
 PATH=$PATH:/usr/sbin
 slapadd -q -f "$dir/slapd.conf" -l "$dir/seed.ldif"
-echo "OpenLDAP listens on ldap://$address and prints every bind that it receives. Ctrl-C stops it."
-slapd -f "$dir/slapd.conf" -h "ldap://$address" -d stats \
-  2> >(grep --line-buffered -E 'BIND dn=".+" method|RESULT tag=97 err=[1-9]') &
+
+# Reads slapd's log. Prints the binds once slapd has started, or the whole log if it never does.
+report() {
+  local line log=
+  while IFS= read -r line; do
+    if [[ "$line" == *"slapd starting" ]]; then
+      echo "OpenLDAP listens on ldap://$address and prints every bind that it receives. Ctrl-C stops it."
+      grep --line-buffered -E 'BIND dn=".+" method|RESULT tag=97 err=[1-9]' || true
+      return
+    fi
+    log+=$line$'\n'
+  done
+  echo "${log}OpenLDAP did not start on ldap://$address. See the error above, and docs/getting-started.md for remedies." >&2
+}
+
+exec 3> >(report)
+reporter=$!
+slapd -f "$dir/slapd.conf" -h "ldap://$address" -d stats 2>&3 &
 server=$!
-# Stop the server too when a signal ends only this script.
-trap 'kill "$server" 2>/dev/null; rm -rf "$dir"' EXIT
+exec 3>&-
+# Stop the server too when a signal ends only this script, and let the report end first.
+trap 'kill "$server" 2>/dev/null || true; wait "$reporter" || true; rm -rf "$dir"' EXIT
 trap 'exit 0' INT TERM
 wait "$server"

@@ -1,6 +1,6 @@
 //! Plays the story of `docs/commands.md`, and compares the page with what the commands print.
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -84,6 +84,21 @@ fn the_page_of_the_commands_shows_their_real_output() {
     }
     assert!(std::env::var_os("BINDPROXY_REFRESH").is_some(), "{PAGE} is stale: run `{REFRESH}`. It should be\n{real}");
     std::fs::write(repository().join(PAGE), real).expect("write the page");
+}
+
+#[test]
+fn the_script_for_trying_out_shows_why_slapd_did_not_start() {
+    if !packages::installed(&["/usr/sbin/slapd"]) {
+        return;
+    }
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let files = Scratch::new("try");
+    let mut script = Command::new(repository().join("docs/try/openldap.sh"));
+    script.arg(taken.local_addr().expect("its address").to_string()).env("TMPDIR", files.path());
+    let (status, output) = process::outcome(&mut script);
+    assert!(!status.success(), "{output}");
+    assert!(output.contains("Address already in use") && !output.contains("listens"), "{output}");
+    assert_eq!(std::fs::read_dir(files.path()).expect("the folder").count(), 0, "the script left its files");
 }
 
 fn with_real_output(page: &str) -> String {
