@@ -14,10 +14,8 @@ use rustix::process::Signal;
 
 use crate::page::{AUTHORITY, PROXY, Page, SERVICE_PASSWORD, find_device};
 
-const INITDB: &str = "/usr/lib/postgresql/15/bin/initdb";
-const POSTGRES: &str = "/usr/lib/postgresql/15/bin/postgres";
-const CREATEUSER: &str = "/usr/lib/postgresql/15/bin/createuser";
-const PSQL: &str = "/usr/lib/postgresql/15/bin/psql";
+/// Debian has a folder here for each major version.
+const VERSIONS: &str = "/usr/lib/postgresql";
 
 struct PostgreSql {
     process: Process,
@@ -53,11 +51,11 @@ impl PostgreSql {
         );
 
         process::run(Command::new("chown").args(["-R", "postgres:"]).arg(scratch.path()));
-        process::run(as_postgres(INITDB).args(["--no-sync", "--no-locale"]).arg(scratch.join("data")));
+        process::run(as_postgres("initdb").args(["--no-sync", "--no-locale"]).arg(scratch.join("data")));
         let log = scratch.join("log");
         let mut process = Process::start(
             "postgres",
-            as_postgres(POSTGRES).arg("-D").arg(scratch.path()).env("LDAPCONF", ldap_conf),
+            as_postgres("postgres").arg("-D").arg(scratch.path()).env("LDAPCONF", ldap_conf),
             &log,
         );
         process.wait_until("ready", Duration::from_secs(60), || {
@@ -68,13 +66,13 @@ impl PostgreSql {
 
     fn add_role(&self, user: &str) {
         let port = self.port.to_string();
-        process::run(as_postgres(CREATEUSER).arg("--host").arg(self.scratch.path()).args(["--port", &port, user]));
+        process::run(as_postgres("createuser").arg("--host").arg(self.scratch.path()).args(["--port", &port, user]));
     }
 
     /// Returns true if the server lets this user in.
     fn login(&self, user: &str, password: &str) -> bool {
         let (status, output) = process::outcome(
-            Command::new(PSQL)
+            Command::new(path_of("psql"))
                 .args(["--no-psqlrc", "--host", "127.0.0.1", "--port", &self.port.to_string()])
                 .args(["--username", user, "--command", "select 1", "postgres"])
                 .env("PGPASSWORD", password),
@@ -94,17 +92,26 @@ impl Drop for PostgreSql {
     }
 }
 
+/// Returns the path of a program of the newest server. If none is installed, the path does not exist.
+fn path_of(program: &str) -> String {
+    let folders = std::fs::read_dir(VERSIONS).into_iter().flatten().flatten();
+    let servers = folders.filter(|folder| folder.path().join("bin/postgres").exists());
+    let newest = servers.filter_map(|folder| folder.file_name().to_str()?.parse::<u32>().ok()).max();
+    let version = newest.map_or("*".to_owned(), |version| version.to_string());
+    format!("{VERSIONS}/{version}/bin/{program}")
+}
+
 /// PostgreSQL refuses to run as root.
 fn as_postgres(program: &str) -> Command {
     let mut command = Command::new("setpriv");
-    command.args(["--reuid", "postgres", "--regid", "postgres", "--clear-groups", program]);
+    command.args(["--reuid", "postgres", "--regid", "postgres", "--clear-groups", &path_of(program)]);
     command.current_dir("/").env("LC_ALL", "C");
     command
 }
 
 #[test]
 fn a_stale_password_counts_once() {
-    if !packages::installed(&[INITDB, POSTGRES, CREATEUSER, PSQL]) {
+    if !packages::installed(&[&path_of("postgres"), &path_of("psql")]) {
         return;
     }
     let Some(slapd) = Slapd::shared() else { return };
