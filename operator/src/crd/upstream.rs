@@ -111,6 +111,7 @@ pub struct UpstreamPolicy {
     /// Affinity (all binds of one name go to one server).
     pub strategy: Strategy,
     /// Seconds within which a request has tried the best healthy servers, and for which it waits for a free connection.
+    /// Keep it below 5 if sssd is a client, or sssd goes offline before the proxy gives up on a frozen primary.
     #[schemars(range(min = 1, max = 3600))]
     pub connect_timeout_seconds: i32,
     /// Seconds to wait for the answer to a bind or an extended operation, and for a slow server to accept a connection.

@@ -133,6 +133,7 @@ pub struct UpstreamPolicy {
     /// The choice among healthy servers.
     pub strategy: Strategy,
     /// Seconds within which a request has tried the best healthy servers, and for which it waits for a free connection.
+    /// Keep it below 5 if sssd is a client, or sssd goes offline before the proxy gives up on a frozen primary.
     #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
     /// Seconds to wait for the answer to a bind or an extended operation, and for a slow server to accept a connection.
