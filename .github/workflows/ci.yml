@@ -78,6 +78,19 @@ jobs:
       - run: make test-slow
       - run: make demo ONCE=1
 
+  # Linux is the platform, but the first command of the README must work on a Mac too.
+  demo:
+    name: demo on macOS
+    if: *each-change
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - *checkout
+      - *rust
+      - run: make demo ONCE=1
+        env:
+          RUSTFLAGS: -D warnings
+
   packages:
     if: *each-change
     runs-on: ubuntu-latest
@@ -134,6 +147,15 @@ jobs:
       - *checkout
       - *rust
       - run: make guides
+
+  # Without a container, because it uses the runner's Docker.
+  dockerfile:
+    if: *nightly
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - *checkout
+      - run: make dockerfile
 
   # An advisory can appear while nothing changes here.
   advisories:
