@@ -205,10 +205,12 @@ pub fn joined_name(arguments: &[String]) -> String {
     arguments.join(if has_quoted { "\t" } else { " " })
 }
 
-/// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy.
+/// Replaces fields of the configuration file, which hold paths, by the fields of a BindProxy, and a command for hosts by
+/// that of the kubectl plugin.
 #[must_use]
 pub fn in_terms_of_spec(text: &str) -> String {
-    const FIELDS: [(&str, &str); 4] = [
+    const FIELDS: [(&str, &str); 5] = [
+        ("`bindproxy check --connect`", "`kubectl bindproxy check`"),
         ("tls.caFile", "tls.ca"),
         ("tls.pinnedCertificateFile", "tls.pinnedCertificate"),
         (", with tls.keyFile", ""),

@@ -229,6 +229,17 @@ pub fn safety_while_down(targets: &Targets) -> Safety {
     }
 }
 
+/// Like [`safety`], for a server whose first survey has not ended.
+///
+/// Not yet read is not unreadable. Otherwise every start with `softLockout` would report unprotected accounts for a
+/// moment, and the operator would publish that as a warning.
+#[must_use]
+pub fn safety_before_survey(targets: &Targets) -> Safety {
+    let unread = safety(targets, None);
+    let depends_on_survey = unread.is_at_risk() || unread == Safety::PolicyUnreadable;
+    if targets.reader.is_some() && depends_on_survey { Safety::Pending } else { unread }
+}
+
 fn has_too_many_logins(targets: &Targets) -> bool {
     targets.reader.as_ref().is_some_and(|reader| reader.has_too_many_logins())
 }

@@ -55,6 +55,10 @@ pub struct UpstreamHealth {
     pub name: String,
     /// True if the server receives requests.
     pub up: bool,
+    /// True while the server is only assumed to be up: it has passed no health check yet, and has not failed enough of
+    /// them to be down.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pending: bool,
     /// The reason why the server receives no requests, or not from all sessions.
     pub reason: UpstreamReason,
     /// The last error as text. `null` while all sessions use the server.

@@ -27,6 +27,8 @@ pub enum Safety {
     PolicyUnreadable,
     /// The server takes no binds, so it locks nobody, and it does not show whether its accounts can be read.
     Down,
+    /// `directory` is configured, and the first read after a start or a reload has not ended yet.
+    Pending,
     /// Neither `directory` nor `lockoutPolicy` is configured. Unknown reasons of later versions are read as this one.
     #[serde(other)]
     NotAsked,
@@ -42,6 +44,7 @@ impl Safety {
             | Self::Unprotected { .. }
             | Self::PolicyUnreadable
             | Self::Down
+            | Self::Pending
             | Self::NotAsked => false,
         }
     }
@@ -59,6 +62,7 @@ impl Safety {
             | Self::Shadow
             | Self::PolicyUnreadable
             | Self::Down
+            | Self::Pending
             | Self::NotAsked => false,
         }
     }
@@ -88,6 +92,7 @@ impl Safety {
             Self::Unprotected { .. } => "Unprotected",
             Self::PolicyUnreadable => "PolicyUnreadable",
             Self::Down => "Down",
+            Self::Pending => "Pending",
             Self::NotAsked => "NotAsked",
         }
     }
@@ -131,6 +136,7 @@ impl fmt::Display for Safety {
                  see it",
             ),
             Self::Down => f.write_str("the server takes no binds, so it locks nobody; its accounts are checked when it is back"),
+            Self::Pending => f.write_str("its lockout policy and its accounts have not been read yet"),
             Self::NotAsked => f.write_str(
                 "the lockout policy is not known; write lockoutPolicy, or directory so that bindproxy reads it",
             ),

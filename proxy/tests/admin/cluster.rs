@@ -460,8 +460,9 @@ fn statusz_shows_the_members_and_nothing_of_what_they_know() {
         {"name": "corp-2", "state": "suspect"},
     ]});
     assert_eq!(report["cluster"], expected);
-    let upstream =
-        json!({"name": "a", "up": true, "reason": "Healthy", "message": null, "lockout": {"reason": "NotAsked"}});
+    let upstream = json!({
+        "name": "a", "up": true, "pending": true, "reason": "Healthy", "message": null, "lockout": {"reason": "NotAsked"},
+    });
     assert_eq!(report["upstreams"], json!([upstream]));
     let text = report.to_string();
     for secret in ["Secretname", "10.0.0.7", "~"] {

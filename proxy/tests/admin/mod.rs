@@ -89,6 +89,7 @@ impl AdminApi for BindCache {
                 name: "dc1".to_owned(),
                 endpoints: Vec::new(),
                 up: false,
+                pending: false,
                 reason: UpstreamReason::DNSFailed,
                 message: Some("cannot resolve dc1.example".to_owned()),
                 accounts: Some(Access { reason: AccessReason::Readable, message: None }),

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test says by panicking what went wrong")]
 
 mod directory_server_389;
+mod first_read;
 mod openldap;
 mod samba;
 

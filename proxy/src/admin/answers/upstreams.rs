@@ -65,15 +65,24 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints) -> UpstreamHealth 
     let accesses = servers.iter().filter_map(|target| reader?.public_access(&target.name));
     let directories = servers.iter().filter_map(|target| reader?.directory(&target.name));
     let safeties = directories.map(|directory| unpooled_reads::safety(targets, Some(&directory)));
-    let unread =
-        if reason.is_up() { unpooled_reads::safety(targets, None) } else { unpooled_reads::safety_while_down(targets) };
+    let accounts = accesses.min_by_key(|access| (access.is_readable(), access.message.is_none()));
+    let unread = if !reason.is_up() {
+        unpooled_reads::safety_while_down(targets)
+    } else if accounts.is_none() {
+        unpooled_reads::safety_before_survey(targets)
+    } else {
+        unpooled_reads::safety(targets, None)
+    };
+    let has_served = upstream.iter().any(|target| target.state.health().has_served());
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
         name: upstream.configured.name.clone(),
         up: reason.is_up(),
+        // Without health checks, the server would be pending until a client comes.
+        pending: targets.policy.health_check.enabled && reason == UpstreamReason::Healthy && !has_served,
         reason,
         message,
-        accounts: accesses.min_by_key(|access| (access.is_readable(), access.message.is_none())),
+        accounts,
         lockout: Some(Safety::worst(safeties).unwrap_or(unread)),
         endpoints: listed
             .map(|target| EndpointHealth { address: target.endpoint.to_string(), reason: target.verdict().0 })

@@ -157,6 +157,7 @@ fn pod() -> PodStatus {
             name: "dc1".to_owned(),
             endpoints: Vec::new(),
             up: true,
+            pending: false,
             reason: UpstreamReason::Healthy,
             message: None,
             accounts: None,

@@ -47,6 +47,7 @@ pub struct Watches {
 #[derive(Debug, Default)]
 pub struct ServerHealth {
     availability: Availability,
+    has_served: bool,
     /// Kept until the server comes up after it was down.
     last_fault: Option<Fault>,
     sickness: Option<Diagnosis>,
@@ -64,6 +65,7 @@ impl ServerHealth {
             Err(fault) if fault.reason == UpstreamReason::OwnIdentity => ProbeResult::Harmful,
             Err(_) => ProbeResult::Fails,
         };
+        self.has_served |= outcome.is_ok();
         let transition = self.availability.record(result, policy);
         match outcome {
             Err(fault) => self.last_fault = Some(fault),
@@ -117,6 +119,12 @@ impl ServerHealth {
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.availability.is_up()
+    }
+
+    /// Returns true if it has ever passed a check. Until then it is up only because every server starts so.
+    #[must_use]
+    pub fn has_served(&self) -> bool {
+        self.has_served
     }
 
     /// Returns true if its addresses make it sick, whether it counts as up or not.

@@ -17,7 +17,7 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
             reason: AccessReason::Failed,
             message: Some(format!("{cause}; write each whole DN in quotes, as in ['dc=corp,dc=example']")),
         },
-        (Err(cause), _) => no_rights(format!("{cause}; {}", grant::advice(kind, reader))),
+        (Err(cause), _) => no_rights(format!("{cause}; {}", advice(cause, kind, reader))),
         // Without the soft lockout, no decision depends on the policy.
         (Ok(()), Some(gap @ UnprotectedReason::HiddenPolicy)) if soft_lockout.is_some() => {
             let advice = grant::policy_advice(kind, reader, !directory.policies.covers_default_policy());
@@ -35,6 +35,21 @@ pub fn of(directory: &Directory, reader: &str, soft_lockout: Option<&SoftLockout
             }
         }
         (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
+    }
+}
+
+/// Returns what to do about accounts that cannot be read.
+///
+/// A directory answers `noSuchObject` both for `ou=peple` and for an entry that the reader account may not see, so the
+/// proxy cannot tell a typing error from a missing right.
+pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &str) -> String {
+    let grant = grant::advice(kind, reader);
+    match cause {
+        Unreadable::NoEntry => format!(
+            "if directory.baseDNs is set, check that the accounts are below these DNs; otherwise access rules hide them: \
+             {grant}"
+        ),
+        Unreadable::NoBase | Unreadable::Hidden(_) => grant,
     }
 }
 

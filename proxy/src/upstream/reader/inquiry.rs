@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bindproxy_core::account::lookup::{self, Lookup};
 use bindproxy_core::account::read::{self, Reading};
 use bindproxy_core::account::visible_entry::{self, VisibleEntry};
-use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable, grant};
+use bindproxy_core::account::{Directory, DirectoryTime, Kind, Unreadable};
 use bindproxy_core::time::ProcessTick;
 
-use super::{Answer, ReadError, Reader};
+use super::{Answer, ReadError, Reader, access};
 use crate::codec::code;
 use crate::codec::dn::Dn;
 use crate::codec::search::{Entry, Search};
@@ -162,6 +162,6 @@ impl Inquiry<'_> {
     }
 
     fn no_rights(&self, cause: Unreadable) -> ReadError {
-        ReadError::NoRights { cause, advice: grant::advice(self.directory.kind, self.reader.name()) }
+        ReadError::NoRights { cause, advice: access::advice(cause, self.directory.kind, self.reader.name()) }
     }
 }

@@ -20,7 +20,8 @@ pub(super) enum Survey {
     Known(Arc<Directory>),
     Failed {
         at: ProcessTick,
-        access: Access,
+        /// `None` while only brief surveys have failed, for reasons that may pass.
+        access: Option<Access>,
         is_unknown_kind: bool,
         /// The time limit that the survey had, if it ran out of time.
         timed_out_within: Option<Duration>,
@@ -70,7 +71,7 @@ impl Reader {
             Survey::Known(directory) => {
                 access::of(directory, self.login.as_ref().map_or("", |_| READER), self.soft_lockout.as_ref())
             }
-            Survey::Failed { access, .. } => access.clone(),
+            Survey::Failed { access, .. } => access.clone()?,
         })
     }
 
@@ -133,7 +134,13 @@ impl Reader {
             Ok(directory) => Survey::Known(directory.clone()),
             Err(error) => Survey::Failed {
                 at: self.clock.now(),
-                access: error.access(),
+                // A login just after the start gives its survey half a second. If that is too short, the accounts are
+                // not unreadable: the full survey, which is under way, decides that.
+                access: if depth == Depth::Brief && error.is_temporary() {
+                    self.public_access(&connection.target.name)
+                } else {
+                    Some(error.access())
+                },
                 is_unknown_kind: matches!(error, ReadError::UnknownDirectory | ReadError::Lightweight),
                 timed_out_within: matches!(error, ReadError::Exchange(ExchangeError::Timeout(_))).then_some(limit),
             },
