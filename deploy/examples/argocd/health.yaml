@@ -6,11 +6,23 @@ data:
     local health = {status = "Progressing", message = "not reconciled yet"}
     local status = obj.status or {}
     if status.observedGeneration ~= obj.metadata.generation then return health end
+    -- Ready does not depend on the directory. The pods still use a server with one of these reasons.
+    local used = {HeldByClients = true, DatabaseUnavailable = true, EntriesMissing = true, LoginsFail = true}
+    local down = 0
+    for _, upstream in ipairs(status.upstreams or {}) do
+      if upstream.healthyPods == 0 and not used[upstream.reason] then down = down + 1 end
+    end
+    local untried = nil
     for _, condition in ipairs(status.conditions or {}) do
       local state = condition.type .. "=" .. condition.status .. "/" .. (condition.reason or "")
       -- The change has failed for good, although the pods go on with what they had.
       if state == "ConfigApplied=False/Rejected" or state == "Progressing=False/Stalled" then
         return {status = "Degraded", message = condition.message}
+      -- No directory server can be used, as with a wrong CA, so every login fails.
+      elseif condition.type == "UpstreamsHealthy" and condition.status == "False" and down >= #(obj.spec.upstreams or {}) then
+        return {status = "Degraded", message = condition.message}
+      elseif state == "UpstreamsHealthy=Unknown/NotAsked" then
+        untried = condition.message
       elseif condition.type == "Ready" then
         health.message = condition.message
         if condition.status == "True" then health.status = "Healthy"
@@ -18,4 +30,5 @@ data:
         elseif condition.reason == "NotAccepted" then health.status = "Degraded" end
       end
     end
+    if untried and health.status == "Healthy" then return {status = "Progressing", message = untried} end
     return health

@@ -39,14 +39,15 @@ fn ready_condition(bind_proxy: &BindProxy) -> Option<&Condition> {
     bind_proxy.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == "Ready")
 }
 
-/// Describes each BindProxy in a line, and below it the last week, or why it is not ready.
+/// Describes each BindProxy in a line, and below it the last week, or why it is not ready, and then its other false
+/// conditions. With a wrong CA, a BindProxy is ready although no login works.
 pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
     let name = |one: &BindProxy| format!("{}/{}", one.namespace().unwrap_or_default(), one.name_any());
     let width = bind_proxies.iter().map(|(one, _)| name(one).len()).max().unwrap_or_default();
     let mut text = String::new();
     for (one, week) in bind_proxies {
         let empty_status = Status::default();
-        let Status { ready_replicas, upstream_summary, conditions: _ } = one.status.as_ref().unwrap_or(&empty_status);
+        let Status { ready_replicas, upstream_summary, conditions } = one.status.as_ref().unwrap_or(&empty_status);
         let state = if is_ready(one) { "Ready    " } else { "Not ready" };
         let _ = write!(text, "{:<width$}  {state}  {ready_replicas}/{} pods", name(one), one.spec.replicas);
         if let Some(summary) = upstream_summary {
@@ -62,8 +63,19 @@ pub fn status(bind_proxies: &[(BindProxy, Option<String>)]) -> String {
             }
             None => text.push_str("  The operator has not looked at it yet: is it running?\n"),
         }
+        // `Ready` repeats the message of the condition that makes it false.
+        let shown = ready_condition(one).filter(|ready| ready.status != "True").map(|ready| &ready.message);
+        for condition in conditions.iter().filter(|it| is_problem(it) && Some(&it.message) != shown) {
+            let Condition { type_, reason, message, .. } = condition;
+            let _ = writeln!(text, "  {type_}=False/{reason}: {message}");
+        }
     }
     text
+}
+
+/// `Progressing` is false also when there is nothing to do.
+fn is_problem(condition: &Condition) -> bool {
+    condition.status == "False" && (condition.type_ != "Progressing" || condition.reason == "Stalled")
 }
 
 /// Describes each condition in a line, as `check` describes servers. The rows of docs/troubleshooting.md have the
@@ -74,7 +86,7 @@ pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
     for condition in bind_proxy.status.iter().flat_map(|status| &status.conditions) {
         let Condition { type_, status, reason, message, .. } = condition;
         let sign = match (type_.as_str(), status.as_str()) {
-            ("Progressing", "False") if reason != "Stalled" => "ok  ",
+            ("Progressing", "False") if !is_problem(condition) => "ok  ",
             ("Accepted", "True") if message.starts_with("the spec is valid; ") => "WARN",
             (_, "True") => "ok  ",
             // Only a warning: accounts may still be locked out, but logins work.
@@ -136,6 +148,23 @@ mod tests {
              \x20 NotAccepted: spec.upstreams: correct host\n\
              mail/new       Not ready  0/3 pods\n\
              \x20 The operator has not looked at it yet: is it running?\n"
+        );
+    }
+
+    #[test]
+    fn a_ready_bind_proxy_is_shown_with_its_false_conditions() {
+        let conditions = [
+            condition("Ready", "True", "Ready", "3 of 3 pods are ready"),
+            condition("Progressing", "False", "Complete", "all pods are new"),
+            condition("UpstreamsHealthy", "False", "TLSVerifyFailed", "dc1: correct tls.ca"),
+            condition("LockoutSafe", "Unknown", "NotAsked", "the policy is not known"),
+        ];
+        let corp = bind_proxy("corp", json!({"readyReplicas": 3, "upstreamSummary": "0/1", "conditions": conditions}));
+        assert!(is_ready(&corp));
+        assert_eq!(
+            status(&[(corp, None)]),
+            "mail/corp  Ready      3/3 pods  0/1 directories\n\
+             \x20 UpstreamsHealthy=False/TLSVerifyFailed: dc1: correct tls.ca\n"
         );
     }
 

@@ -31,7 +31,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show a line for each BindProxy, with the reason if it is not ready.
+    /// Show a line for each BindProxy, and its conditions that are false.
     Status {
         /// The BindProxy [default: all in the namespace].
         name: Option<String>,

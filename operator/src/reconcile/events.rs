@@ -27,8 +27,13 @@ pub fn events(previous: &BindProxyStatus, next: &BindProxyStatus) -> Vec<Event> 
         if !has_changed || now.status == "Unknown" || !is_published(kind) {
             continue;
         }
+        let was_true = find(previous).is_some_and(|before| before.status == "True");
         events.push(Event {
-            type_: if is_warning(kind, &now.status, &now.reason) { EventType::Warning } else { EventType::Normal },
+            type_: if is_warning(kind, was_true, &now.status, &now.reason) {
+                EventType::Warning
+            } else {
+                EventType::Normal
+            },
             reason: now.reason.clone(),
             action: kind.as_str().to_owned(),
             note: Some(truncate_note(&now.message)),
@@ -74,18 +79,20 @@ fn is_published(kind: ConditionType) -> bool {
     }
 }
 
-fn is_warning(kind: ConditionType, status: &str, reason: &str) -> bool {
+fn is_warning(kind: ConditionType, was_true: bool, status: &str, reason: &str) -> bool {
     match kind {
         ConditionType::Progressing => reason == "Stalled",
         ConditionType::ConfigApplied => status == "False" && reason != "Pending",
         ConditionType::PeersConnected => status == "False" && reason != "Joining",
+        // The first pods are not ready at once. If they never are, `Progressing` warns with `Stalled`.
+        ConditionType::Available => status == "False" && was_true && reason != "ScaledToZero",
+        // The spec asks for shadow mode, and every guide begins with it.
+        ConditionType::LockoutSafe => status == "False" && reason != "Shadow",
         ConditionType::Ready
         | ConditionType::Accepted
-        | ConditionType::Available
         | ConditionType::UpstreamsHealthy
         | ConditionType::RelaysHealthy
-        | ConditionType::AccountStateReadable
-        | ConditionType::LockoutSafe => status == "False" && reason != "ScaledToZero",
+        | ConditionType::AccountStateReadable => status == "False" && reason != "ScaledToZero",
     }
 }
 

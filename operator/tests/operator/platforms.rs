@@ -138,6 +138,13 @@ mod slow {
 
     /// Runs the example's script, as Argo CD does, for conditions that are written as in the manual.
     fn health_in_argo_cd(observed_generation: u32, conditions: &[&str]) -> String {
+        health_with_servers(observed_generation, conditions, &[])
+    }
+
+    /// The spec has two servers. `servers` has `healthyPods` and `reason` of those in the status.
+    fn health_with_servers(observed_generation: u32, conditions: &[&str], servers: &[(u32, &str)]) -> String {
+        let servers: String =
+            servers.iter().map(|(pods, reason)| format!("{{healthyPods = {pods}, reason = '{reason}'}}, ")).collect();
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/argocd/health.yaml");
         let patch: Value = serde_saphyr::from_str(&fs::read_to_string(file).unwrap()).unwrap();
         let script = patch["data"]["resource.customizations.health.bindproxy.io_BindProxy"].as_str().unwrap();
@@ -147,7 +154,8 @@ mod slow {
         };
         let conditions = conditions.iter().map(in_lua).collect::<Vec<_>>().join(", ");
         let program = format!(
-            "obj = {{metadata = {{generation = 2}}, status = {{observedGeneration = {observed_generation}, conditions = \
+            "obj = {{metadata = {{generation = 2}}, spec = {{upstreams = {{{{}}, {{}}}}}}, \
+             status = {{upstreams = {{{servers}}}, observedGeneration = {observed_generation}, conditions = \
              {{{conditions}}}}}}}\nlocal health = (function()\n{script}\nend)()\nio.write(health.status, ': ', health.message)"
         );
         let output = Command::new("lua5.1").args(["-e", &program]).output().expect("the package lua5.1");
@@ -172,6 +180,23 @@ mod slow {
             assert_eq!(health_in_argo_cd(2, &[other, ready]), health);
         }
         assert_eq!(health_in_argo_cd(1, &["ConfigApplied=False/Rejected"]), "Progressing: not reconciled yet");
+    }
+
+    #[test]
+    fn argo_cd_shows_degraded_only_if_no_server_can_be_used() {
+        let wrong_ca = (0, "TLSVerifyFailed");
+        for (upstreams, servers, health) in [
+            ("False/TLSVerifyFailed", &[wrong_ca, wrong_ca][..], "Degraded: TLSVerifyFailed"),
+            ("False/AllDown", &[wrong_ca, (0, "DNSFailed")], "Degraded: AllDown"),
+            ("False/TLSVerifyFailed", &[wrong_ca, (3, "Healthy")], "Healthy: Ready"),
+            ("False/Degraded", &[wrong_ca, (2, "ConnectTimeout")], "Healthy: Ready"),
+            ("False/Degraded", &[wrong_ca, (0, "HeldByClients")], "Healthy: Ready"),
+            ("Unknown/NotAsked", &[], "Progressing: NotAsked"),
+        ] {
+            let upstreams = format!("UpstreamsHealthy={upstreams}");
+            assert_eq!(health_with_servers(2, &["Ready=True/Ready", &upstreams], servers), health);
+            assert_eq!(health_with_servers(2, &[&upstreams, "Ready=True/Ready"], servers), health);
+        }
     }
 }
 

@@ -4,7 +4,8 @@
 
 use std::cmp::Reverse;
 
-use bindproxy_status::{Safety, UnprotectedReason};
+use bindproxy_client::in_terms_of_spec;
+use bindproxy_status::{Safety, UnprotectedReason, UpstreamHealth};
 
 use super::judgement::{Judgement, Status};
 use super::situation::Situation;
@@ -23,6 +24,8 @@ pub enum Reason {
     Unprotected,
     /// `spec.directory` is set, but the directory does not show its lockout policy, or a server is down.
     PolicyUnreadable,
+    /// A pod has not read the policy and the accounts yet.
+    Pending,
     /// Neither `spec.directory` nor `spec.lockoutPolicy` is set.
     NotAsked,
     NoPods,
@@ -37,6 +40,7 @@ named!(Reason {
     Shadow,
     Unprotected,
     PolicyUnreadable,
+    Pending,
     NotAsked,
     NoPods,
     NotAnswered
@@ -46,7 +50,7 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     if let Some(unknown) = situation.unknown_without_answers(Reason::NoPods, Reason::NotAnswered) {
         return unknown;
     }
-    let Some((place, safety)) = worst(situation, |upstream| upstream.lockout, severity) else {
+    let Some((place, safety)) = worst(situation, reported, severity) else {
         return Judgement::unknown(Reason::NotAsked, "no pod reports a lockout policy");
     };
     let (status, reason) = match safety {
@@ -57,9 +61,20 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
         Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => (Status::Unknown, Reason::Unprotected),
         Safety::Unprotected { .. } => (Status::False, Reason::Unprotected),
         Safety::PolicyUnreadable | Safety::Down => (Status::Unknown, Reason::PolicyUnreadable),
+        Safety::Pending => (Status::Unknown, Reason::Pending),
         Safety::NotAsked => (Status::Unknown, Reason::NotAsked),
     };
-    Judgement { status, reason, message: format!("{place}: {safety}") }
+    Judgement { status, reason, message: format!("{place}: {}", in_terms_of_spec(&safety.to_string())) }
+}
+
+/// Pods up to 0.4.0 call the accounts unreadable before they have tried to read them.
+fn reported(upstream: &UpstreamHealth) -> Option<Safety> {
+    match upstream.lockout? {
+        Safety::Unprotected { gap: UnprotectedReason::Unreadable } if upstream.accounts.is_none() => {
+            Some(Safety::Pending)
+        }
+        safety => Some(safety),
+    }
 }
 
 /// The fewer old passwords a person may have, the worse.
@@ -67,7 +82,7 @@ fn severity(safety: Safety) -> (u8, Reverse<u32>) {
     match safety {
         Safety::NoLockout => (0, Reverse(0)),
         Safety::Safe { failures: _, max_failures: _, old_passwords } => (1, Reverse(old_passwords)),
-        Safety::NotAsked => (2, Reverse(0)),
+        Safety::NotAsked | Safety::Pending => (2, Reverse(0)),
         Safety::PolicyUnreadable | Safety::Down | Safety::Unprotected { gap: UnprotectedReason::OtherDomains } => {
             (3, Reverse(0))
         }

@@ -32,10 +32,10 @@ fn names<'a>(situation: &Situation<'a>) -> Vec<&'a str> {
     names
 }
 
-/// Returns the reports of all pods about one directory server.
+/// Returns the reports about one directory server, from the pods that have found out whether they reach it.
 pub(super) fn reports_about<'a>(situation: &Situation<'a>, name: &str) -> Vec<&'a UpstreamHealth> {
     let reported = situation.answers().flat_map(|(_, status)| &status.upstreams);
-    reported.filter(|upstream| upstream.name == name).collect()
+    reported.filter(|upstream| upstream.name == name && !upstream.pending).collect()
 }
 
 /// Returns the worst of the pods' reports about their directory servers, and its place: the server, and the pod if others

@@ -44,7 +44,7 @@ pub enum Reason {
     EntriesMissing,
     /// The server answers no binds, or refuses passwords that were right.
     LoginsFail,
-    /// No pod has the directory server in its configuration yet.
+    /// No pod has the directory server in its configuration yet, or a pod is still trying to reach it for the first time.
     NotAsked,
     NoPods,
     /// Pods are running, but none answered the operator. `status.upstreams` has their last answers.
@@ -77,6 +77,9 @@ pub fn judge(situation: &Situation<'_>, entries: &[UpstreamStatus]) -> Judgement
     let failing: Vec<&UpstreamStatus> =
         entries.iter().filter(|entry| entry.reason != UpstreamReason::Healthy).collect();
     let Some(first) = failing.first() else {
+        if let Some(name) = pending(situation) {
+            return Judgement::unknown(Reason::NotAsked, format!("not every pod has reached {name} yet"));
+        }
         return match unknown_to_pods(situation, entries) {
             None => Judgement::holds(Reason::Healthy, "all pods reach all directory servers"),
             Some(name) => Judgement::unknown(Reason::NotAsked, format!("no pod has {name} in its configuration yet")),
@@ -84,10 +87,16 @@ pub fn judge(situation: &Situation<'_>, entries: &[UpstreamStatus]) -> Judgement
     };
     let is_shared = failing.iter().all(|entry| entry.reason == first.reason);
     let is_down = |entry: &UpstreamStatus| entry.healthy_pods == 0 && !entry.reason.is_up();
-    let all_down = entries.iter().all(is_down);
+    let all_down = entries.iter().all(is_down) && unknown_to_pods(situation, entries).is_none();
     let extent = if all_down { Reason::AllDown } else { Reason::Degraded };
     let reason = if is_shared { of_cause(first.reason).unwrap_or(extent) } else { extent };
     Judgement::fails(reason, message(situation, entries, &failing, reason))
+}
+
+/// Returns a directory server that a pod has neither reached nor given up on.
+fn pending<'a>(situation: &Situation<'a>) -> Option<&'a str> {
+    let mut reports = situation.answers().flat_map(|(_, status)| &status.upstreams);
+    reports.find(|report| report.pending).map(|report| report.name.as_str())
 }
 
 /// Returns a directory server of the spec that no pod reports yet.

@@ -7,6 +7,7 @@ mod no_churn;
 mod over_time;
 mod relays;
 mod requeue;
+mod start;
 
 use std::sync::LazyLock;
 
@@ -265,6 +266,7 @@ fn up(name: &str) -> UpstreamHealth {
         name: name.into(),
         endpoints: Vec::new(),
         up: true,
+        pending: false,
         reason: UpstreamReason::Healthy,
         message: None,
         accounts: None,

@@ -13,9 +13,18 @@ fn upstream(name: &'static str) -> impl Strategy<Value = UpstreamHealth> {
     let accounts = prop::option::of((access, text()).prop_map(|(reason, message)| Access { reason, message }));
     let safe = |old_passwords| Safety::Safe { failures: 1, max_failures: 5, old_passwords };
     let lockout = prop::option::of(prop::sample::select(vec![safe(4), safe(1), Safety::PolicyUnreadable]));
-    (any::<bool>(), reason, text(), accounts, lockout).prop_map(move |(up, reason, message, accounts, lockout)| {
-        UpstreamHealth { name: name.into(), up, reason, message, accounts, lockout, endpoints: Vec::new() }
-    })
+    (any::<(bool, bool)>(), reason, text(), accounts, lockout).prop_map(
+        move |((up, pending), reason, message, accounts, lockout)| UpstreamHealth {
+            name: name.into(),
+            up,
+            pending,
+            reason,
+            message,
+            accounts,
+            lockout,
+            endpoints: Vec::new(),
+        },
+    )
 }
 
 fn answer(ordinal: usize) -> impl Strategy<Value = PodAnswer> {

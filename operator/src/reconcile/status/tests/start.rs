@@ -1,0 +1,73 @@
+//! A BindProxy that starts claims nothing that its pods have not found out, and warns of nothing that is in order.
+
+use bindproxy_status::UnprotectedReason;
+use kube::runtime::events::EventType;
+
+use super::*;
+use crate::reconcile::events::events;
+
+const UNREADABLE: Safety = Safety::Unprotected { gap: UnprotectedReason::Unreadable };
+
+fn all_report(case: Case, change: impl Fn(&mut UpstreamHealth)) -> Case {
+    (0..3).fold(case, |case, pod| {
+        case.with_pod(pod, |pod| edit_answer(pod, |answer| answer.upstreams.iter_mut().for_each(&change)))
+    })
+}
+
+fn warnings(case: &Case) -> Vec<String> {
+    let all = events(&case.previous, &case.status());
+    all.into_iter().filter(|event| event.type_ == EventType::Warning).map(|event| event.reason).collect()
+}
+
+#[test]
+fn servers_are_not_called_healthy_until_every_pod_has_reached_them() {
+    let none = all_report(Case::healthy(), |upstream| upstream.pending = true);
+    check("none has", &none, "UpstreamsHealthy=Unknown/NotAsked Ready=True/Ready");
+    assert_eq!(none.status().upstream_summary, None);
+
+    let some = Case::healthy().with_pod(2, |pod| edit_answer(pod, |answer| answer.upstreams[1].pending = true));
+    check("one has not", &some, "UpstreamsHealthy=Unknown/NotAsked");
+    assert_eq!(message(&some, ConditionType::UpstreamsHealthy), "not every pod has reached dc2 yet");
+}
+
+#[test]
+fn a_new_pod_does_not_count_as_reaching_a_server_that_is_down() {
+    let case = all_report(Case::settled(), |it| *it = down(&it.name, UpstreamReason::Unavailable, "no answer"));
+    let untried = ["dc1", "dc2"].map(|name| UpstreamHealth { pending: true, ..up(name) });
+    let case = case.with_pod(2, |pod| edit_answer(pod, |answer| answer.upstreams = untried.to_vec()));
+    check("a new pod", &case, "UpstreamsHealthy=False/AllDown");
+}
+
+#[test]
+fn a_healthy_start_has_no_warning() {
+    let new = Case::new().with(|case| case.spec.directory = Some(directory())).reconciled();
+    let running = |case: Case| case.with(|case| case.observation = Case::healthy().observation);
+    let created = (0..3).fold(running(new), |case, pod| case.with_pod(pod, just_created));
+    assert_eq!(warnings(&created), [""; 0]);
+    for (lockout, expected) in [
+        (Safety::Pending, "LockoutSafe=Unknown/Pending"),
+        (UNREADABLE, "LockoutSafe=Unknown/Pending"),
+        (Safety::Shadow, "LockoutSafe=False/Shadow"),
+    ] {
+        let case = all_report(running(created.clone().reconciled()), |upstream| upstream.lockout = Some(lockout));
+        check("not read yet", &case, expected);
+        assert_eq!(warnings(&case), [""; 0], "{lockout:?}");
+    }
+}
+
+#[test]
+fn pods_that_were_available_and_fail_are_warned_of() {
+    let case = (0..3).fold(Case::settled(), |case, pod| case.with_pod(pod, just_created));
+    assert_eq!(warnings(&case), ["PodsNotReady"]);
+}
+
+#[test]
+fn accounts_that_turn_out_unreadable_are_warned_of_with_a_command_for_kubernetes() {
+    let case = all_report(Case::settled().with(|case| case.spec.directory = Some(directory())), |upstream| {
+        upstream.accounts = Some(Access { reason: AccessReason::NoRights, message: None });
+        upstream.lockout = Some(UNREADABLE);
+    });
+    assert_eq!(warnings(&case), ["NoRights", "Unprotected"]);
+    let shown = message(&case, ConditionType::LockoutSafe);
+    assert!(shown.ends_with("; `kubectl bindproxy check` says what to do"), "{shown}");
+}
