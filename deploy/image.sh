@@ -6,6 +6,7 @@
 #   LABELS="title=x version=1"   labels, each as org.opencontainers.image.NAME (words without blanks)
 #   SOURCE_DATE_EPOCH=0          the time of every file and of the image
 #   COMPRESSION=9        from 1 (quick) to 9 (small)
+#   SECOND_TAG=1.2.3             containerd, and so kind and k3d, load the image under this tag too
 #
 # The process runs as 65532:65532, and root owns all files. Load the archive with `ctr images import`, `podman load`,
 # `skopeo copy oci-archive:…` or `crane`.
@@ -67,7 +68,17 @@ cat >"$work/index.json" <<JSON
 {"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[{"mediaType":"application/vnd.oci.image.manifest.v1+json","digest":"sha256:$manifest","size":$(size "$manifest"),"platform":{"architecture":"$architecture","os":"linux"},"annotations":{"io.containerd.image.name":"$reference","org.opencontainers.image.ref.name":"${reference##*:}"}}]}
 JSON
 
+# With a second entry in index.json, `skopeo copy oci-archive:FILE` would refuse the archive. So both tags go into the
+# manifest.json of Docker's format, which containerd reads only if there is no file oci-layout.
+format=oci-layout
+if [ -n "${SECOND_TAG:-}" ]; then
+  format=manifest.json
+  cat >"$work/manifest.json" <<JSON
+[{"Config":"blobs/sha256/$config","RepoTags":["$reference","${reference%:*}:$SECOND_TAG"],"Layers":["blobs/sha256/$layer"]}]
+JSON
+fi
+
 mkdir -p "$(dirname "$archive")"
-pack "$work" blobs index.json oci-layout >"$archive.new"
+pack "$work" blobs index.json "$format" >"$archive.new"
 mv "$archive.new" "$archive"
 echo "$archive: $reference sha256:$manifest"

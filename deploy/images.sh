@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Writes target/images/bindproxy.tar and bindproxy-operator.tar: OCI archives that contain only a static binary, its
+# Writes target/images/bindproxy.tar and bindproxy-operator.tar: images that contain only a static binary, its
 # user, the list of public certificate authorities and the licences of all of it.
 #
 #   IMAGE_REGISTRY=localhost   what their names begin with: localhost/bindproxy:dev
-#   IMAGE_TAG=dev              and end with
+#   IMAGE_TAG=dev              and end with. Beside dev they get the version, which deploy/local-images.yaml selects
 #   BINARIES=FOLDER            packs the programs in this folder, and builds nothing
 #   IMAGE_LIMIT_MB=30          fails if an image is larger when it is unpacked; by default there is no limit
 #   SOURCE_DATE_EPOCH=0        the time of every file, for builds that can be repeated
@@ -30,6 +30,9 @@ binaries=${BINARIES:-}
 [ -n "$binaries" ] || binaries=$(deploy/static.sh bindproxy bindproxy-operator | tail -n 1)
 
 version=$(sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
+# Kubernetes replaces a pod only if the name of its image changes, so an update needs a tag that does.
+second_tag=
+[ "$tag" != dev ] || second_tag=$version
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
 [ -z "$(git status --porcelain 2>/dev/null)" ] || revision=$revision-modified
 
@@ -52,8 +55,9 @@ for program in bindproxy bindproxy-operator; do
   chmod 0644 "$root"/etc/{passwd,group} "$root"/*.gz
 
   archive=target/images/$program.tar
-  LABELS="title=$program version=$version revision=$revision licenses=Apache-2.0" \
+  LABELS="title=$program version=$version revision=$revision licenses=Apache-2.0" SECOND_TAG=$second_tag \
     deploy/image.sh "$registry/$program:$tag" "$root" "$archive" "/$program"
+  [ -z "$second_tag" ] || echo "  also tagged $second_tag"
   bytes=$(du --summarize --apparent-size --bytes "$root" | cut -f1)
   printf '  %s MB unpacked, %s MB as archive\n' \
     "$(awk "BEGIN { printf \"%.1f\", $bytes / 1e6 }")" "$(awk "BEGIN { printf \"%.1f\", $(stat -c %s "$archive") / 1e6 }")"
