@@ -4,6 +4,7 @@
 #   localhost/pause:e2e    holds a pod's namespaces
 #   localhost/client:e2e   for pods that play a client: a shell, curl, ldapwhoami, ldapsearch, a few of coreutils
 #   localhost/slapd:e2e    for pods that play a directory: a shell, slapd and its core schema
+#   localhost/apache:e2e   for pods that play an application: Apache, with the modules for logins by LDAP
 
 client_programs=(dash curl ldapwhoami ldapsearch getent cat date env false head hostname id ls mkdir sleep timeout true)
 
@@ -21,6 +22,12 @@ make_pause_image() {
   make_image pause "$root" /pause
 }
 
+# copy_libraries ROOT FILE
+copy_libraries() {
+  ldd "$2" | sed -n 's|^[^/]*\(/[^ ]*\).*|\1|p' |
+    xargs --no-run-if-empty cp --dereference --parents --update --target-directory="$1"
+}
+
 # copy_programs ROOT PROGRAM...
 # This machine's programs with the libraries that they are linked with, and nothing else of Debian.
 copy_programs() {
@@ -32,7 +39,7 @@ copy_programs() {
   for program in "${@:2}"; do
     program=$(type -P "$program")
     cp --dereference "$program" "$root/bin/"
-    ldd "$program" | grep -o '/[^ ]*' | xargs cp --dereference --parents --update --target-directory="$root"
+    copy_libraries "$root" "$program"
   done
   ln -s dash "$root/bin/sh"
   printf 'root:x:0:0::/:/bin/sh\nnonroot:x:65532:65532::/:/bin/sh\n' >"$root/etc/passwd"
@@ -52,6 +59,17 @@ make_slapd_image() {
   make_image slapd "$root"
 }
 
+make_apache_image() {
+  local root=$cluster/images/apache module
+  copy_programs "$root" dash /usr/sbin/apache2
+  for module in /usr/lib/apache2/modules/mod_{mpm_event,authn_core,authz_core,authz_user,auth_basic,ldap,authnz_ldap,dir}.so \
+    /usr/lib/*/apr-util-1/apr_ldap-1.so /usr/lib/*/libgcc_s.so.1; do
+    cp --parents "$module" "$root"
+    copy_libraries "$root" "$module"
+  done
+  make_image apache "$root" /bin/apache2
+}
+
 make_state() {
   local program
   mkdir -p "$cluster"
@@ -68,4 +86,5 @@ make_state() {
   make_pause_image
   make_client_image
   make_slapd_image
+  make_apache_image
 }

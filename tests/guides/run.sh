@@ -19,7 +19,8 @@ refuse() {
 if [ "${1:-}" != --inside ] || [ $$ -ne 1 ]; then
   [ $# -gt 0 ] || set -- openldap active-directory
   for guide; do
-    [ -f "docs/going-live-$guide.md" ] || refuse "there is no guide \"$guide\"; write openldap or active-directory"
+    [[ -f docs/going-live-$guide.md && -f tests/guides/$guide.sh ]] ||
+      refuse "there is no guide \"$guide\" for hosts; write openldap or active-directory"
   done
   [ "$(id -u)" -eq 0 ] || refuse "the hosts are made of namespaces, which needs root"
   [ -x "$BINDPROXY_BIN" ] || refuse "$BINDPROXY_BIN is no program; build it, or set BINDPROXY_BIN"

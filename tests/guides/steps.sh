@@ -172,7 +172,4 @@ go_back() {
   done
   expect_cost apache 3 'without a proxy'
   expect_cost dovecot 3 'without a proxy'
-
-  skip Kubernetes 'kubectl create namespace'
-  skip Kubernetes 'kubectl patch'
 }

@@ -72,6 +72,14 @@ impl<'n> Proxies<'n> {
         deleted.unwrap_or_else(|error| panic!("delete {}: {error}", self.name));
     }
 
+    /// Returns the reason and the message of each of its events of the type Warning.
+    pub fn warnings(&self) -> Vec<String> {
+        let fields = format!("type=Warning,involvedObject.kind=BindProxy,involvedObject.name={}", self.name);
+        let columns = "jsonpath={range .items[*]}{.reason}: {.message}{\"\\n\"}{end}";
+        let lines = self.namespace.must(&["get", "events", "--field-selector", &fields, "-o", columns]);
+        lines.lines().map(str::to_owned).collect()
+    }
+
     /// Waits until `Ready` is True for the spec as it is now, and as many pods as it asks for are there and ready.
     pub fn ready(&self) -> &Self {
         let watch = Stopwatch::start();

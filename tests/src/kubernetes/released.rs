@@ -34,7 +34,15 @@ pub fn chart(release: Release, scratch: &Scratch) -> PathBuf {
 
 fn load(release: Release, name: &str, program: &Path) {
     let scratch = Scratch::new("image");
-    let (root, archive) = (scratch.join("root"), scratch.join("image.tar"));
+    let archive = scratch.join("image.tar");
+    pack(release, name, program, &archive);
+    cluster().images(&["import", archive.to_str().expect("UTF-8")]);
+}
+
+/// Writes the image `localhost/NAME:RELEASE`, which runs `program`, to `archive`.
+pub fn pack(release: Release, name: &str, program: &Path, archive: &Path) {
+    let scratch = Scratch::new("image");
+    let root = scratch.join("root");
     fs::create_dir(&root).expect("make the image's folder");
     fs::copy(program, root.join(name)).expect("copy the program");
     for path in [root.join(name), root.clone()] {
@@ -42,6 +50,5 @@ fn load(release: Release, name: &str, program: &Path) {
     }
     let mut pack = Command::new(repository().join("deploy/image.sh"));
     pack.env("COMPRESSION", "1").arg(format!("localhost/{name}:{release}"));
-    process::run(pack.args([&root, &archive]).arg(format!("/{name}")));
-    cluster().images(&["import", archive.to_str().expect("UTF-8")]);
+    process::run(pack.arg(&root).arg(archive).arg(format!("/{name}")));
 }

@@ -81,3 +81,15 @@ fn a_missing_kind_is_skipped_or_fails_by_choice() {
         only(&rendered(&[&on, &api]).unwrap(), kind);
     }
 }
+
+/// Otherwise kube-prometheus-stack scrapes the operator, and no proxy.
+#[test]
+fn the_manual_gives_both_pod_monitors_the_same_labels() {
+    let page = fs::read_to_string(crate::helm::root().join("docs/operations-kubernetes.md")).unwrap();
+    let (_, section) = page.split_once("\n## Monitoring\n").unwrap();
+    let blocks = section.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let blocks: Vec<Value> = blocks.map(|block| serde_saphyr::from_str(block).unwrap()).collect();
+    let of_operator = &blocks[0]["metrics"]["podMonitor"];
+    assert!(of_operator["labels"].is_object(), "{of_operator}");
+    assert_eq!(&blocks[1]["spec"]["monitoring"]["podMonitor"], of_operator);
+}

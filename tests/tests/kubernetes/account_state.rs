@@ -30,7 +30,7 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_reported() {
         let proxies = namespace.bind_proxy(
             "corp",
             &format!(
-                "replicas: {PODS}\nupstreams: [{}]\ndirectory: {{credentialsSecretRef: {{name: reader}}}}\nsoftLockout: {{reserve: 1, extraGuesses: {EXTRA_GUESSES}}}",
+                "replicas: {PODS}\nupstreams: [{}]\ndirectory: {{credentialsSecretRef: {{name: reader}}}}\nlockoutPolicy: {{maxFailures: 3, windowSeconds: 0}}\nsoftLockout: {{reserve: 1, extraGuesses: {EXTRA_GUESSES}}}",
                 directory.clear("dc1")
             ),
         );
@@ -41,6 +41,7 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_reported() {
             safe.message,
             "dc1: an old password costs 1 failure, and 3 lock the account, so it stays open with up to 2 old passwords"
         );
+        assert_eq!(proxies.warnings(), [""; 0], "a healthy start");
 
         let service = proxies.service_that_answers(389);
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0));

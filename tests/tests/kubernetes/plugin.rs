@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Secret;
 
+use bindproxy_tests::certificates::Authority;
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::cluster::repository;
 use bindproxy_tests::kubernetes::kubectl::{Answer, kubectl, must, plugin};
@@ -106,6 +108,28 @@ fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() 
 
         let refused = helpdesk.asks(&["status", "-n", "kube-system"]);
         assert!(!refused.done && refused.errors.contains("cannot be listed: pods is forbidden"), "{}", refused.errors);
+    });
+}
+
+#[test]
+fn with_a_wrong_authority_the_servers_are_never_called_healthy_and_status_says_why() {
+    with_namespace("plugin-ca", |namespace| {
+        let scratch = Scratch::new("authority");
+        let other = std::fs::read_to_string(&Authority::new(&scratch.join("tls")).ca_file).expect("its certificate");
+        namespace.config_map("other", &[("ca.crt", &other)]);
+        let spec = format!("replicas: 1\nupstreams: [{}]", Upstream::shared().ldaps("dc1", "other"));
+        let proxies = namespace.bind_proxy("corp", &spec);
+        proxies.until("the server to be down", PATIENCE, || {
+            let healthy = proxies.condition_now("UpstreamsHealthy")?;
+            assert_ne!(healthy.status, "True", "{}", healthy.message);
+            (healthy.reason == "TLSVerifyFailed").then_some(())
+        });
+        proxies.ready();
+        let status = Helpdesk::of(namespace).told(&["status"]);
+        assert!(
+            status.contains("  Ready  ") && status.contains("UpstreamsHealthy=False/TLSVerifyFailed: dc1"),
+            "{status}"
+        );
     });
 }
 

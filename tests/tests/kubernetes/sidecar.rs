@@ -49,6 +49,28 @@ fn the_policy_of_the_chart_injects_it_into_pods_that_ask() {
     });
 }
 
+/// This is why the manual advises a BindProxy. slapd locks at the third failure, and only two pods run at a time.
+#[test]
+fn each_new_pod_tries_an_old_password_again_until_the_account_is_locked() {
+    with_namespace("sidecar-pods", |namespace| {
+        if cluster().own_or_skip("sidecars in several pods").is_none() {
+            return;
+        }
+        let directory = Upstream::shared();
+        let user = directory.slapd.add_user("sidecar-pods", "right");
+        namespace.apply(&configuration("bindproxy-sidecar", directory));
+        let script = format!("for i in 1 2 3; do {}; done; true", whoami(&user, "stale"));
+        let template = with_snippet(pod("job", restricted(&script)));
+        let job = json!({
+            "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "job"},
+            "spec": {"completions": 3, "parallelism": 2, "template": {"spec": template["spec"]}},
+        });
+        namespace.apply(&job.to_string());
+        namespace.must(&["wait", "job/job", "--for=condition=Complete", "--timeout=5m"]);
+        assert_eq!((directory.slapd.binds(&user), directory.slapd.locked(&user)), (3, true));
+    });
+}
+
 /// A pod template, given the one of an application, that has the sidecar; its configuration is `bindproxy-sidecar` unless
 /// the pod is named `wrong`.
 type Add<'a> = &'a dyn Fn(Value) -> Value;

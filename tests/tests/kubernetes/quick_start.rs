@@ -1,20 +1,16 @@
 //! From `kubectl apply` of a BindProxy to a service that answers, as docs/quick-start.md has it.
 
 use bindproxy_tests::kubernetes::clients::{Outcome, login};
-use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, figures};
-use bindproxy_tests::wait::Stopwatch;
+use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 
 /// Three pods, every condition as a person would like it, and a login through the Service.
 #[test]
 fn three_replicas_become_ready_and_serve_after_one_apply() {
-    // Alone, because it measures.
-    alone_with_namespace("quick-start", |namespace| {
+    with_namespace("quick-start", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("quick-start", "right");
-        let watch = Stopwatch::start();
         let proxies = namespace.bind_proxy("corp", &format!("upstreams: [{}]", directory.clear("dc1")));
         proxies.ready();
-        figures::record_seconds("quick start: from apply to Ready, 3 replicas", watch.elapsed());
         assert_eq!(login(proxies.service_that_answers(389), &user, "right"), Outcome::Code(0));
 
         for condition in ["Accepted", "Available", "ConfigApplied", "UpstreamsHealthy", "PeersConnected"] {

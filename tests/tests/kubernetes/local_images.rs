@@ -1,0 +1,27 @@
+//! The manual's upgrade moves an installation from the tag `dev` to the version, which `make images` has loaded too.
+
+use std::fs;
+use std::process::Command;
+
+use bindproxy_tests::kubernetes::cluster::{RELEASE, kubeconfig, program, repository};
+use bindproxy_tests::kubernetes::{Cluster, with_namespace};
+use bindproxy_tests::process;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The suite's installation names its tags, as deploy/local-images.yaml did up to 0.4.0.
+#[test]
+fn the_upgrade_of_the_manual_changes_both_images() {
+    with_namespace("local-images", |_| {
+        let page = fs::read_to_string(repository().join("docs/operations-kubernetes.md")).expect("read the page");
+        let command = page.lines().find(|line| line.starts_with("helm ") && line.contains(" upgrade "));
+        let command = command.expect("an upgrade").replace("upgrade bindproxy ", &format!("upgrade {RELEASE} "));
+        let mut helm = Command::new(program("HELM", "helm"));
+        helm.current_dir(repository()).env("KUBECONFIG", kubeconfig().expect("a cluster"));
+        let manifests = process::run(helm.args(command.split_whitespace().skip(1)).arg("--dry-run=server"));
+        for name in ["bindproxy", "bindproxy-operator"] {
+            assert!(manifests.contains(&format!("localhost/{name}:{VERSION}")), "{name} does not get the version");
+            assert!(!manifests.contains(&Cluster::image(name)), "{name} keeps its tag");
+        }
+    });
+}

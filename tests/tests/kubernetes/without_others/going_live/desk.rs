@@ -1,0 +1,126 @@
+//! The reader's machine: a home folder with a clone, her tools, and a shell into which the blocks are typed.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::PathBuf;
+use std::process::Command;
+
+use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
+use bindproxy_tests::kubernetes::cluster::{kubeconfig, program, repository};
+use bindproxy_tests::kubernetes::registry::Registry;
+use bindproxy_tests::kubernetes::released;
+use bindproxy_tests::process::{self, Process};
+use bindproxy_tests::proxy::binary;
+use bindproxy_tests::releases::Release;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::wait::Stopwatch;
+
+use super::page::{self, Page};
+
+pub(super) struct Desk {
+    pub(super) page: Page,
+    pub(super) home: Scratch,
+    earlier_clone: Scratch,
+}
+
+impl Desk {
+    pub(super) fn new(page: Page, registry: &Registry) -> Self {
+        let home = Scratch::new("desk");
+        for folder in ["bin", ".config/containers"] {
+            fs::create_dir_all(home.join(folder)).expect("make a folder");
+        }
+        for (name, tool) in [
+            ("kubectl", program("KUBECTL", "kubectl")),
+            ("helm", program("HELM", "helm")),
+            ("kubectl-bindproxy", binary().with_file_name("kubectl-bindproxy")),
+        ] {
+            symlink(tool, home.join("bin").join(name)).expect("link a tool");
+        }
+        let without_tls = format!("[[registry]]\nlocation = \"{}\"\ninsecure = true\n", registry.address());
+        home.write(".config/containers/registries.conf", without_tls);
+        Self { page, home, earlier_clone: Scratch::new("clone") }
+    }
+
+    /// Makes `~/bindproxy` what the guide needs of a clone of `release`, after `make images`.
+    pub(super) fn check_out(&self, release: Release) {
+        let clone = &self.earlier_clone;
+        released::chart(release, clone);
+        clone.write("Cargo.toml", release.file("Cargo.toml"));
+        fs::create_dir(clone.join("deploy")).expect("make a folder");
+        let script = clone.write("deploy/project.sh", release.file("deploy/project.sh"));
+        process::run(Command::new("chmod").arg("+x").arg(script));
+        std::thread::scope(|scope| {
+            for (name, program) in [("bindproxy", release.binary()), ("bindproxy-operator", release.operator())] {
+                let archive = clone.join(&format!("target/images/{name}.tar"));
+                scope.spawn(move || released::pack(release, name, &program, &archive));
+            }
+        });
+        symlink(clone.path(), self.clone_folder()).expect("link the clone");
+    }
+
+    /// Makes `~/bindproxy` this checkout.
+    pub(super) fn check_out_present(&self) {
+        fs::remove_file(self.clone_folder()).expect("unlink the clone");
+        symlink(repository(), self.clone_folder()).expect("link the clone");
+    }
+
+    fn clone_folder(&self) -> PathBuf {
+        self.home.join("bindproxy")
+    }
+
+    /// Types the block of commands that contains `part`, and returns its output.
+    pub(super) fn run(&self, part: &str) -> String {
+        self.shell(&self.page.take("sh", part))
+    }
+
+    /// Types the commands of the `console` block that contains `part`. Each must print what the page shows.
+    pub(super) fn compare(&self, part: &str) {
+        let block = format!("\n{}", self.page.take("console", part));
+        for step in block.split("\n$ ").skip(1) {
+            let (command, shown) = step.split_once('\n').expect("a command and its output");
+            let printed = self.shell(command);
+            assert!(page::matches(shown, &printed), "{command}\nthe page shows:\n{shown}\nit printed:\n{printed}");
+        }
+    }
+
+    /// Changes `corp.yaml` by the `diff` block that contains `part`, and applies it.
+    pub(super) fn edit(&self, part: &str) {
+        self.home.write("corp.yaml", page::patched(&self.read("corp.yaml"), &self.page.take("diff", part)));
+        self.apply();
+    }
+
+    pub(super) fn apply(&self) {
+        self.run("-f corp.yaml");
+    }
+
+    /// Runs the `kubectl port-forward` that contains `part` until the result is dropped.
+    pub(super) fn tunnel(&self, part: &str) -> Process {
+        let log = self.home.write("tunnel.log", "");
+        let mut tunnel = Process::start("port-forward", &mut self.bash(&self.page.take("sh", part)), &log);
+        tunnel.wait_until("open", PATIENCE, || self.read("tunnel.log").contains("Forwarding from 127.0.0.1"));
+        tunnel
+    }
+
+    pub(super) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.home.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+    }
+
+    pub(super) fn shell(&self, commands: &str) -> String {
+        let watch = Stopwatch::start();
+        let (status, output) = process::outcome(&mut self.bash(commands));
+        println!("$ {}\n{output}({:.1?})", commands.trim_end(), watch.elapsed());
+        assert!(status.success(), "{commands}\nended with {status}:\n{output}");
+        output
+    }
+
+    fn bash(&self, commands: &str) -> Command {
+        let mut bash = Command::new("bash");
+        bash.args(["-e", "-o", "pipefail", "-c", commands])
+            .current_dir(self.home.path())
+            .env_clear()
+            .env("HOME", self.home.path())
+            .env("PATH", format!("{}:/usr/bin:/bin", self.home.join("bin").display()))
+            .env("KUBECONFIG", kubeconfig().expect("a cluster"));
+        bash
+    }
+}

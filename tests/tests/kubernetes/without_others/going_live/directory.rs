@@ -1,0 +1,53 @@
+//! The directory's side, for which the guide links to that for OpenLDAP.
+
+use bindproxy_core::account::{Kind, grant};
+use bindproxy_tests::front;
+use bindproxy_tests::kubernetes::Upstream;
+use bindproxy_tests::slapd::{Settings, Slapd};
+
+pub(super) const HOST: &str = "ldap1.example.org";
+/// The password of all people, and of Apache's service account.
+pub(super) const PASSWORD: &str = "right";
+const READER: &str = "cn=bindproxy,ou=services,dc=example,dc=org";
+const NO_LOCKOUT: &str = "cn=no-lockout,ou=services,dc=example,dc=org";
+
+/// Starts a slapd with the guide's policy, which shows its entries only to Apache and the reader account.
+pub(super) fn start() -> Upstream {
+    let for_apache = format!("to * by dn.exact=\"{}\" read by self read by * auth", Slapd::dn("apache"));
+    let directory = Upstream::start(Settings {
+        shows_lockout: true,
+        names: vec![HOST.to_owned()],
+        access: vec![grant::rule(Kind::OpenLdap, READER), for_apache],
+        ..Settings::default()
+    });
+    let policy = [
+        ("pwdMaxFailure", "5"),
+        ("pwdFailureCountInterval", "600"),
+        ("pwdLockoutDuration", "1800"),
+        ("pwdMustChange", "FALSE"),
+    ];
+    front::replace(&mut directory.slapd.admin(), "cn=default,ou=policies,dc=example,dc=org", &policy);
+    for login in ["apache", "alice", "hanna"] {
+        directory.slapd.add_user(login, PASSWORD);
+    }
+    directory
+}
+
+pub(super) fn create_accounts(slapd: &Slapd, reader_password: &str, test_password: &str) {
+    let admin = &mut slapd.admin();
+    front::add(admin, "ou=services,dc=example,dc=org", &[("objectClass", "organizationalUnit")]);
+    let policy = [
+        ("objectClass", "device"),
+        ("objectClass", "pwdPolicy"),
+        ("pwdAttribute", "2.5.4.35"),
+        ("pwdLockout", "FALSE"),
+    ];
+    front::add(admin, NO_LOCKOUT, &policy);
+    front::add(admin, READER, &[("objectClass", "person"), ("sn", "bindproxy"), ("userPassword", reader_password)]);
+    exempt(slapd, READER);
+    slapd.add_user("lockout-test", test_password);
+}
+
+pub(super) fn exempt(slapd: &Slapd, dn: &str) {
+    front::replace(&mut slapd.admin(), dn, &[("pwdPolicySubentry", NO_LOCKOUT)]);
+}
