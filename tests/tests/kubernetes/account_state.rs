@@ -30,7 +30,7 @@ fn guesses_lock_nobody_and_a_wrong_secret_is_reported() {
         let proxies = namespace.bind_proxy(
             "corp",
             &format!(
-                "replicas: {PODS}\nupstreams: [{}]\ndirectory: {{credentialsSecretRef: {{name: reader}}}}\nlockoutPolicy: {{maxFailures: 3, windowSeconds: 0}}\nsoftLockout: {{reserve: 1, extraGuesses: {EXTRA_GUESSES}}}",
+                "replicas: {PODS}\nupstreams: [{}]\ndirectory: {{credentialsSecretRef: {{name: reader}}}}\nlockoutPolicy: {{maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0}}\nsoftLockout: {{reserve: 1, extraGuesses: {EXTRA_GUESSES}}}",
                 directory.clear("dc1")
             ),
         );

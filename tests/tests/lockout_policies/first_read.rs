@@ -15,7 +15,7 @@ fn a_server_that_has_not_answered_yet_is_pending_and_not_unprotected() {
     let reader = slapd.add_user("reader", PASSWORD);
     add_account(&slapd);
     slapd.process().freeze();
-    let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0");
+    let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
     let patient = ("upstreamPolicy", "requestTimeoutSeconds: 60, healthCheck: {failureThreshold: 20}");
     let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, policy, patient]);
     let upstream = || {
