@@ -1,8 +1,8 @@
 //! The directory's side, for which the guide links to that for OpenLDAP.
 
-use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::front;
 use bindproxy_tests::kubernetes::Upstream;
+use bindproxy_tests::kubernetes::cluster::repository;
 use bindproxy_tests::slapd::{Settings, Slapd};
 
 pub(super) const HOST: &str = "ldap1.example.org";
@@ -17,7 +17,7 @@ pub(super) fn start() -> Upstream {
     let directory = Upstream::start(Settings {
         shows_lockout: true,
         names: vec![HOST.to_owned()],
-        access: vec![grant::rule(Kind::OpenLdap, READER), for_apache],
+        access: vec![rule_for_the_reader(), for_apache],
         ..Settings::default()
     });
     let policy = [
@@ -31,6 +31,14 @@ pub(super) fn start() -> Upstream {
         directory.slapd.add_user(login, PASSWORD);
     }
     directory
+}
+
+/// Returns the access rule in step 3 of the guide for OpenLDAP, with its lines of LDIF unfolded.
+fn rule_for_the_reader() -> String {
+    let page = std::fs::read_to_string(repository().join("docs/going-live-openldap.md")).expect("read the page");
+    let (_, rest) = page.split_once("olcAccess: {0}").expect("an access rule");
+    let (rule, _) = rest.split_once("\nLDIF").expect("its end");
+    rule.replace("\n ", "")
 }
 
 pub(super) fn create_accounts(slapd: &Slapd, reader_password: &str, test_password: &str) {
