@@ -5,12 +5,17 @@
 use std::collections::BTreeSet;
 
 use bindproxy_status::{MemberState, PodStatus};
+use k8s_openapi::jiff::SignedDuration;
 
 use super::judgement::Judgement;
 use super::situation::{Situation, number, quoted};
 use crate::crd::PeerCount;
 use crate::names::named;
 use crate::reconcile::observation::PodObservation;
+use crate::reconcile::outcome::ConditionType;
+
+/// The time in which the first pods must find each other. The cluster's DNS may keep an incomplete answer for 30 s.
+const JOINING_TIME: SignedDuration = SignedDuration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
@@ -68,7 +73,7 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
         // A missing connection is expected while the pod at either end is still joining. Any other is a partition.
         let joining = |name: &str| views.iter().any(|view| view.pod == name && !view.joined);
         let is_joining = apart.iter().all(|view| !view.joined || view.missing.iter().all(|name| joining(name)));
-        let reason = if is_joining { Reason::Joining } else { Reason::Partitioned };
+        let reason = if is_joining || has_just_started(situation) { Reason::Joining } else { Reason::Partitioned };
         let lines: Vec<String> =
             apart.iter().map(|view| format!("{} is not connected to {}", view.pod, view.missing.join(", "))).collect();
         return Judgement::fails(reason, lines.join("; "));
@@ -77,6 +82,16 @@ fn with_views(situation: &Situation<'_>, ready: &BTreeSet<&str>, views: &[View<'
         return Judgement::fails(Reason::Joining, format!("only one of {wanted} pods is ready"));
     }
     Judgement::holds(Reason::Connected, "all ready pods are connected to each other")
+}
+
+/// Returns true if the first pods have only just begun to look for each other.
+///
+/// They start together, and DNS names them one by one. `corp-0` and `corp-1` may both have joined `corp-2` a moment
+/// before they find each other, and that is no partition.
+fn has_just_started(situation: &Situation<'_>) -> bool {
+    let Some(before) = situation.previous_condition(ConditionType::PeersConnected) else { return false };
+    let is_recent = situation.now.duration_since(before.last_transition_time.0) < JOINING_TIME;
+    before.reason == Reason::NoPods.as_str() || (before.reason == Reason::Joining.as_str() && is_recent)
 }
 
 fn without_views(situation: &Situation<'_>) -> Judgement<Reason> {

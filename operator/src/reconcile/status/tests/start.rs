@@ -56,6 +56,16 @@ fn a_healthy_start_has_no_warning() {
 }
 
 #[test]
+fn the_first_pods_have_a_minute_to_find_each_other() {
+    let started = Case::new().reconciled().with(|case| case.observation = Case::healthy().observation);
+    let apart = started.with_pod(0, |pod| edit_answer(pod, |it| it.cluster.as_mut().unwrap().members.truncate(1)));
+    check("at once", &apart, "PeersConnected=False/Joining Ready=False/PodsNotReady");
+    let later = apart.reconciled().after(59);
+    assert_eq!(warnings(&later), [""; 0]);
+    assert_eq!(warnings(&later.reconciled().after(1)), ["Partitioned"]);
+}
+
+#[test]
 fn pods_that_were_available_and_fail_are_warned_of() {
     let case = (0..3).fold(Case::settled(), |case, pod| case.with_pod(pod, just_created));
     assert_eq!(warnings(&case), ["PodsNotReady"]);
