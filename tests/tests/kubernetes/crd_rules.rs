@@ -212,7 +212,8 @@ fn get_shows_columns_and_scale_scales() {
         text.lines().next().unwrap().split_whitespace().map(str::to_owned).collect()
     };
     assert_eq!(columns(&[]), ["NAME", "READY", "REASON", "REPLICAS", "DESIRED", "UPSTREAMS", "AGE"]);
-    let wide = ["NAME", "READY", "REASON", "REPLICAS", "DESIRED", "UPSTREAMS", "MESSAGE", "CONFIG", "AGE"];
+    let wide =
+        ["NAME", "READY", "REASON", "REPLICAS", "DESIRED", "UPSTREAMS", "MESSAGE", "CONFIG", "AGE", "LOCKOUTSAFE"];
     assert_eq!(columns(&["-o", "wide"]), wide);
     assert!(
         must(&["get", "bindproxy", "--namespace", &namespace.0, "-o", "name"]).contains("bindproxy.bindproxy.io/corp")

@@ -161,7 +161,7 @@ impl Guide<'_> {
         self.desk.edit("+  softLockout:");
         self.desk.run("condition=LockoutSafe");
         self.desk.compare("old-password");
-        assert_eq!(self.failures(), 1);
+        self.expect_protected();
     }
 
     /// The phone has then come through six addresses.
@@ -169,7 +169,7 @@ impl Guide<'_> {
         self.send_old_password();
         self.namespace.must(&["rollout", "restart", "deployment/intranet"]);
         self.send_old_password();
-        assert_eq!(self.failures(), 1);
+        self.expect_protected();
         let plugin = format!("kubectl bindproxy -n {}", self.namespace.name());
         let explained = self.desk.shell(&format!("{plugin} explain lockout-test"));
         assert!(explained.contains("One device still sends an old password"), "{explained}");
@@ -233,6 +233,13 @@ impl Guide<'_> {
 
     fn send_old_password(&self) {
         assert_eq!(intranet::log_in(&intranet::pods(self.namespace), "lockout-test", "old-password"), ["401"; 3]);
+    }
+
+    /// It is one failure, unless a busy machine delays a read of the account or the gossip, as the page says.
+    fn expect_protected(&self) {
+        let failures = self.failures();
+        println!("slapd has counted {failures} of the old password's binds");
+        assert!((1..=2).contains(&failures), "{failures} failures");
     }
 
     /// Returns how many binds of the test account slapd has refused, by its log.

@@ -1,9 +1,12 @@
 //! Step 10 of the guide.
 
+use serde_json::{Value, json};
+
 use bindproxy_tests::kubernetes::Namespace;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
-use bindproxy_tests::kubernetes::cluster::{SYSTEM, kubeconfig};
+use bindproxy_tests::kubernetes::cluster::SYSTEM;
 use bindproxy_tests::kubernetes::kubectl::must;
+use bindproxy_tests::pod_targets;
 use bindproxy_tests::prometheus::Prometheus;
 use bindproxy_tests::scratch::Scratch;
 
@@ -21,15 +24,23 @@ pub(super) fn with_the_prometheus_operator(desk: &Desk, namespace: &Namespace) {
     assert_eq!(selected(namespace.name()), "PodMonitor");
 }
 
-/// Starts a Prometheus with the page's entries. It runs outside the cluster, so it also gets a kubeconfig.
+/// Starts a Prometheus with the page's entries. Debian builds it without `kubernetes_sd_configs`, so files list all pods
+/// of the namespaces that the page names there, with the same labels.
 pub(super) fn start_prometheus(desk: &Desk) -> Prometheus {
     desk.run(">bindproxy-alerts.yaml");
     let files = Scratch::new("prometheus");
     files.write("bindproxy-alerts.yaml", desk.read("bindproxy-alerts.yaml"));
-    let access = format!("role: pod, kubeconfig_file: {}", kubeconfig().expect("a cluster").display());
-    let entries = desk.page.take("yaml", "scrape_configs").replace("role: pod", &access);
-    let configuration = format!("global: {{scrape_interval: 2s, evaluation_interval: 2s}}\n{entries}");
-    Prometheus::configured(&configuration, files).expect("Prometheus is installed")
+    let mut configuration: Value = serde_saphyr::from_str(&desk.page.take("yaml", "scrape_configs")).expect("YAML");
+    configuration["global"] = json!({"scrape_interval": "2s", "evaluation_interval": "2s"});
+    let job = configuration["scrape_configs"][0].as_object_mut().expect("a job");
+    let discovery = job.remove("kubernetes_sd_configs").expect("its discovery");
+    assert_eq!(discovery[0]["role"], "pod");
+    for name in discovery[0]["namespaces"]["names"].as_array().expect("namespaces").iter().filter_map(Value::as_str) {
+        let pods = serde_json::from_str(&must(&["get", "pods", "-n", name, "-o", "json"])).expect("JSON");
+        files.write(&format!("{name}.json"), pod_targets::of(&pods).to_string());
+    }
+    job.insert("file_sd_configs".to_owned(), json!([{"files": ["*.json"]}]));
+    Prometheus::configured(&configuration.to_string(), files).expect("Prometheus is installed")
 }
 
 pub(super) fn expect_scraped(prometheus: &Prometheus, namespace: &Namespace) {
