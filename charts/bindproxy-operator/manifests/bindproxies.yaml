@@ -2560,9 +2560,9 @@ spec:
                 properties:
                   connectTimeoutSeconds:
                     default: 3
-                    description: >-
-                      Seconds within which a request has tried the best healthy servers, and for
-                      which it waits for a free connection.
+                    description: |-
+                      Seconds within which a request has tried the best healthy servers, and for which it waits for a free connection.
+                      Keep it below 5 if sssd is a client, or sssd goes offline before the proxy gives up on a frozen primary.
                     format: int32
                     maximum: 3600
                     minimum: 1
