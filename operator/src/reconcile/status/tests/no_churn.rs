@@ -137,16 +137,23 @@ proptest! {
             prop_assert_eq!(first.conditions.len(), ConditionType::ALL.len());
             let at_once = case.clone().reconciled();
             prop_assert_eq!(&at_once.status(), &first);
-            // Time alone causes a single change: a change that takes too long is stalled.
+            // Time alone causes two changes, each once: a change that takes too long is stalled, and pods that take too
+            // long to find each other are partitioned.
             let stalled = at_once.clone().after(later).reconciled();
             let second = &stalled.previous;
-            if second != &first {
+            let mut expected = first.clone();
+            if condition_of(second, ConditionType::PeersConnected).reason == "Partitioned"
+                && let Some(peers) = expected.conditions.iter_mut().find(|one| one.reason == "Joining")
+            {
+                peers.reason = "Partitioned".to_owned();
+            }
+            if second != &expected {
                 let of = condition_of(second, ConditionType::Progressing);
                 prop_assert_eq!(of.reason, progressing::Reason::Stalled.as_str());
                 let others = |status: &BindProxyStatus| {
                     status.conditions.iter().filter(|one| one.type_ != "Progressing").cloned().collect::<Vec<_>>()
                 };
-                prop_assert_eq!(others(second), others(&first));
+                prop_assert_eq!(others(second), others(&expected));
             }
             prop_assert_eq!(&stalled.clone().after(later).status(), second);
             previous = first;
