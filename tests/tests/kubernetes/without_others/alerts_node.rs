@@ -1,12 +1,16 @@
 //! The alert about pods that run with different configurations.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
+use bindproxy_tests::kubernetes::extent::full_or_skip;
 use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster, components};
 
 use crate::alerts::Watch;
 
 #[test]
 fn config_drift_fires_when_a_node_keeps_an_old_configuration() {
+    if !full_or_skip("the alert about a node that lags") {
+        return;
+    }
     if cluster().own_or_skip("the alert about a node that lags").is_none() {
         return;
     }

@@ -3,6 +3,9 @@
 use bindproxy_tests::kubernetes::{alone_with_namespace, installation};
 use bindproxy_tests::releases;
 use bindproxy_tests::scratch::Scratch;
+use serde_json::Value;
+
+const VALUES: &str = "charts/bindproxy-operator/values.yaml";
 
 /// The suite's own images take precedence over those in the file.
 #[test]
@@ -10,8 +13,11 @@ fn the_operator_works_with_the_values_of_each_release() {
     alone_with_namespace("released-values", |namespace| {
         let scratch = Scratch::new("values");
         let mut installations = Vec::new();
-        for release in releases::all() {
-            let values = scratch.write("values.yaml", release.file("charts/bindproxy-operator/values.yaml"));
+        // Most releases have changed at most the comments, and each installation takes seconds.
+        let mut different = releases::all();
+        different.dedup_by_key(|release| serde_saphyr::from_str::<Value>(&release.file(VALUES)).expect("YAML"));
+        for release in different {
+            let values = scratch.write("values.yaml", release.file(VALUES));
             installations
                 .push(installation::changed(namespace.cluster(), &["--values", values.to_str().expect("UTF-8")]));
             let spec = "replicas: 0\nupstreams: [{name: dc1, host: dc1.invalid}]";

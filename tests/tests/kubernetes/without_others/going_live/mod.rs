@@ -192,14 +192,15 @@ impl Guide<'_> {
         let log = tunnel.log();
         let local = log.split_whitespace().find(|word| word.starts_with("127.0.0.1:")).expect("the tunnel's address");
         let host = format!("corp-status.{}.svc", self.namespace.name());
-        let curl = "curl -sSfL --max-time 60 --cacert server.crt -b cookies -c cookies";
-        let form = self.desk.shell(&format!("{curl} --connect-to ::{local} https://{host}/"));
+        let curl = "curl -sSfL --max-time 60 --cacert server.crt -b cookies -c cookies -o page.html";
+        self.desk.shell(&format!("{curl} --connect-to ::{local} https://{host}/"));
+        let form = self.desk.read("page.html");
         let (_, token) = form.split_once("name=\"token\" value=\"").expect("a form to sign in");
         let (token, _) = token.split_once('"').expect("the end of the token");
 
         // The rest goes to the Service, as from an Ingress.
         let service = self.namespace.must(&["get", "service", "corp-status", "-o", "jsonpath={.spec.clusterIP}"]);
-        let curl = format!("{curl} --connect-to ::{service}:443 -o page.html");
+        let curl = format!("{curl} --connect-to ::{service}:443");
         let fields = format!("--data-urlencode 'token={token}' -d name=hanna -d password={PASSWORD}");
         self.desk.shell(&format!("{curl} {fields} https://{host}/status/login"));
         self.desk.shell(&format!("{curl} 'https://{host}/status?name=lockout-test'"));
