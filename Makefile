@@ -138,7 +138,7 @@ directories: ## Alice's story and 2,000 logins at real OpenDJ, ApacheDS and GLAu
 	  cargo test --locked --workspace --test other_directories -- --nocapture --test-threads 1 --ignored $(addsuffix ::,$(SERVERS))
 
 # With a test among the targets, the libraries have the features that they have in `make test`, and are not built again.
-guides: ## runs the commands of both going-live guides, at real Samba, slapd, Apache and Dovecot (GUIDES=openldap; needs root)
+guides: ## runs the commands of both going-live guides for hosts, at real Samba, slapd, Apache and Dovecot (GUIDES=openldap; needs root)
 	@$(if $(BINDPROXY_BIN),,.ci/need cargo cc)
 	@.ci/packages tests/guides/packages.txt
 	@$(if $(BINDPROXY_BIN),,cargo build --locked --workspace --bin bindproxy --test directory)

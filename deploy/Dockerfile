@@ -1,12 +1,12 @@
 # Builds the same images as `make images`, for machines with a container daemon:
 #
-#   docker build --file deploy/Dockerfile --target bindproxy --tag localhost/bindproxy:dev .
-#   docker build --file deploy/Dockerfile --target bindproxy-operator --tag localhost/bindproxy-operator:dev .
+#   docker build --file deploy/Dockerfile --target bindproxy --tag localhost/bindproxy:dev --tag "localhost/bindproxy:$(deploy/project.sh version)" .
+#   docker build --file deploy/Dockerfile --target bindproxy-operator --tag localhost/bindproxy-operator:dev --tag "localhost/bindproxy-operator:$(deploy/project.sh version)" .
 #
 # `make dockerfile` does both, with Docker or buildah, and runs the demo from the result.
 
 # The version is that of rust-toolchain.toml. Another image must be based on Debian too, for its licence files.
-ARG RUST_IMAGE=docker.io/library/rust:1.95.0-bookworm
+ARG RUST_IMAGE=rust:1.95.0-bookworm
 FROM ${RUST_IMAGE} AS build
 # For licenses.sh.
 RUN apt-get update && apt-get install -y --no-install-recommends git jq

@@ -132,7 +132,7 @@ jobs:
         with:
           go-version-file: tests/cluster/modules/kubernetes/go.mod
           cache: false
-      - run: make e2e IMAGE_LIMIT_MB=30
+      - run: make e2e-full IMAGE_LIMIT_MB=30
 
   guides:
     if: *nightly
