@@ -89,7 +89,7 @@ pub fn is_lightweight(root: &Entry) -> bool {
 
 /// Recognises the directory by its rootDSE. Returns `None` if it is none whose accounts can be read.
 #[must_use]
-pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> Option<Directory> {
+pub fn begin(root: &Entry, configured: &Configured, answered_at: DirectoryTime) -> Option<Directory> {
     let kind = kind(root)?;
     let mut directory = Directory {
         base_dns: if configured.base_dns.is_empty() { suffixes(root) } else { configured.base_dns.clone() },
@@ -107,7 +107,7 @@ pub fn begin(root: &Entry, configured: &Configured, asked_at: DirectoryTime) -> 
     if controller::is_read_only(root) {
         directory.set_read_only();
     }
-    set_clock(&mut directory, root.text("currentTime"), asked_at);
+    set_clock(&mut directory, root.text("currentTime"), answered_at);
     Some(directory)
 }
 
@@ -190,7 +190,7 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
 }
 
 /// Adds the answer to a question. An answer without entries changes nothing.
-pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries: &[Entry], asked_at: DirectoryTime) {
+pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries: &[Entry], answered_at: DirectoryTime) {
     let Some(first) = entries.first() else { return };
     let policies = &mut directory.policies;
     match question {
@@ -245,7 +245,7 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
         }
         PolicyDiscoveryQuery::Time => {
             let time = first.text("monitorTimestamp").or_else(|| first.text("currentTime"));
-            set_clock(directory, time, asked_at);
+            set_clock(directory, time, answered_at);
         }
     }
 }
@@ -361,9 +361,12 @@ pub fn suffixes(root: &Entry) -> Vec<String> {
 }
 
 /// The directory cuts its time down to whole seconds, so failures count up to a second longer.
-fn set_clock(directory: &mut Directory, reported: Option<&str>, asked_at: DirectoryTime) {
+///
+/// It is compared with the time of the answer. By that of the question, a busy server that takes five seconds would seem
+/// five seconds ahead. Its failures would look expired while it still counts them, and the next guess could lock.
+fn set_clock(directory: &mut Directory, reported: Option<&str>, answered_at: DirectoryTime) {
     if let Some(reported) = reported.and_then(DirectoryTime::from_generalized) {
-        directory.clock_lead = Some(ClockLead::between(reported, asked_at));
+        directory.clock_lead = Some(ClockLead::between(reported, answered_at));
     }
 }
 

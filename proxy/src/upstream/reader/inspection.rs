@@ -28,9 +28,9 @@ const TIME_FOR_A_SCAN: Duration = Duration::from_secs(2);
 impl Inquiry<'_> {
     pub(super) async fn inspect(&mut self, root: &Entry, depth: Depth) -> Result<(), ReadError> {
         for (question, search) in policy_discovery::questions(&self.directory, root) {
-            let asked_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
             let entries = self.entries(search).await?;
-            policy_discovery::learn(Arc::make_mut(&mut self.directory), question, &entries, asked_at);
+            let answered_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
+            policy_discovery::learn(Arc::make_mut(&mut self.directory), question, &entries, answered_at);
         }
         self.read_policies(root).await?;
         let sample = if depth == Depth::Full { policy_discovery::SAMPLE } else { 3 };

@@ -164,15 +164,15 @@ impl Reader {
             ReadError::Failed(_) | ReadError::Exchange(_) => ReadError::TakesNoBinds(Box::new(error)),
             other => other,
         })?;
-        let asked_at = DirectoryTime::of_unix(self.clock.since_1970());
         let answer = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
+        let answered_at = DirectoryTime::of_unix(self.clock.since_1970());
         let root = answer.entries.first().ok_or(match answer.code {
             code @ (code::BUSY | code::UNAVAILABLE | code::OTHER) => ReadError::Failed(code),
             _ => ReadError::UnknownDirectory,
         })?;
         let unknown =
             if policy_discovery::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
-        let directory = Arc::new(policy_discovery::begin(root, &self.configured, asked_at).ok_or(unknown)?);
+        let directory = Arc::new(policy_discovery::begin(root, &self.configured, answered_at).ok_or(unknown)?);
         let mut inquiry = Inquiry { reader: self, connection, deadline, directory };
         inquiry.inspect(root, depth).await?;
         Ok(Arc::unwrap_or_clone(inquiry.directory))

@@ -2,4 +2,5 @@
 
 mod differential;
 mod discovery;
+mod late_survey;
 mod names;
