@@ -156,6 +156,11 @@ fn the_model_knows_that_the_right_password_can_begin_a_prevented_lock() {
 }
 
 #[test]
+fn the_model_keeps_the_count_of_a_recent_read_when_a_new_window_begins() {
+    run(20_270_101_034_668, None).unwrap();
+}
+
+#[test]
 fn the_failure_of_an_old_phone_does_not_excuse_a_later_lock() {
     // Few seeds have a change during the guesses, and this is the first of them.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());

@@ -68,6 +68,7 @@ impl World {
         if knows_account && !is_in_flight {
             self.must_be_new(server, login);
         }
+        let earlier_count = self.count_of_oldest_read(server, name.account, now);
         let (check, has_locked) = {
             let directory = &mut self.servers.borrow_mut()[server];
             let locks = directory.locks;
@@ -77,6 +78,9 @@ impl World {
         let history = {
             let mut histories = self.histories.borrow_mut();
             let history = histories.entry((server, name.account)).or_default();
+            if check == Check::Wrong && self.servers.borrow()[server].read(name.account, now).failures == Some(1) {
+                history.count_before_new_window = earlier_count.map(|count| (now, count));
+            }
             if is_unforeseen {
                 history.failed_unforeseen = Some(now);
             }
@@ -99,6 +103,14 @@ impl World {
             self.violated(name.account, format!("{login} locks the account at server {server}: {history:?}"));
         }
         (check, has_locked)
+    }
+
+    /// Returns the counter of the oldest read that a member may still go by at this time. The directory cannot tell it once
+    /// a failure has begun a new window.
+    fn count_of_oldest_read(&self, server: usize, account: usize, at: Tick) -> Option<u32> {
+        let read_at = Tick(at.0 - CHECK.as_millis() as u64);
+        let lost = self.history(server, account).count_before_new_window.filter(|(began, _)| read_at < *began);
+        self.servers.borrow()[server].read(account, read_at).failures.max(lost.map(|(_, count)| count))
     }
 
     /// Returns true for a former password of which the member cannot know yet that it was changed: no read has shown the
@@ -235,15 +247,14 @@ impl World {
         let let_in = self.let_in.borrow().get(&account).copied().filter(|&(last, _)| last == login.password);
         let threshold = self.plan.settings.threshold as u32;
         let would_lock = |server: usize| servers[server].read(account, self.now()).failures >= Some(threshold - 1);
-        // A read may be `CHECK` old.
         let is_close_to_lock = |server: usize| {
-            let failures = servers[server].read(account, Tick(began.0 - CHECK.as_millis() as u64)).failures;
+            let failures = self.count_of_oldest_read(server, account, began);
             failures.is_some_and(|failures| failures > 0 && failures + failures.min(2) >= threshold)
         };
         // With the soft lockout, a stale password also leaves the last attempt of the budget.
         let budget = threshold - self.plan.reserve.unwrap_or(2).min(threshold - 2).max(1);
         let has_no_room_for_stale = |server: usize| {
-            let failures = servers[server].read(account, Tick(began.0 - CHECK.as_millis() as u64)).failures;
+            let failures = self.count_of_oldest_read(server, account, began);
             failures.is_some_and(|failures| failures > 0 && failures + u32::from(self.plan.reserve.is_some()) >= budget)
         };
         let has_failed = self.were_wrong.borrow().contains(&(account, login.password));

@@ -83,6 +83,8 @@ pub(super) struct History {
     pub(super) failed_elsewhere: Tick,
     /// The last failure that came from a member.
     pub(super) failed_here: Tick,
+    /// When a failure last began a new window, and the counter that a read `checkSeconds` before that has shown.
+    pub(super) count_before_new_window: Option<(Tick, u32)>,
     /// The last failure of a former password that its member had to take for the good one.
     pub(super) failed_unforeseen: Option<Tick>,
     /// Set if, since the last success, a member has reported that it sent a password although it could not read the
