@@ -138,6 +138,16 @@ fn facts_that_were_dropped_from_the_answer_to_a_comparison_are_repaired() {
 }
 
 #[test]
+fn of_two_simultaneous_failures_a_restart_may_keep_the_one_with_the_shorter_ttl() {
+    run_with_state_files(20_270_101_046_028, None).unwrap();
+}
+
+#[test]
+fn a_failure_may_outlast_its_ttl_at_the_last_member_if_that_was_frozen_while_it_joined() {
+    run_with_state_files(20_270_101_049_235, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -48,6 +48,8 @@ pub(super) struct Attempt {
 #[derive(Clone, Debug)]
 pub(super) struct RecordedFailure {
     pub(super) life: Duration,
+    /// By how much it may outlast its life, because the cluster's clock has fallen behind.
+    overrun: Micros,
     /// The runs that must know of it, and since when.
     pub(super) known: BTreeMap<Run, Micros>,
 }
@@ -247,8 +249,10 @@ impl Model {
     fn is_superseded(&self, attempt: &Attempt, now: Micros) -> bool {
         // The tick of a restored failure may be of another clock.
         let has_state_files = self.tolerance.unordered.is_some();
-        let is_later =
-            |other: &&Attempt| other.tick >= attempt.tick || (has_state_files && other.began > attempt.began);
+        // A restore can move a stamp back by a network delay. Of two members' attempts within that time, either is the later.
+        let may_be_later =
+            |other: &Attempt| other.began + if other.run == attempt.run { 0 } else { self.moved } > attempt.began;
+        let is_later = |other: &&Attempt| other.tick >= attempt.tick || (has_state_files && may_be_later(other));
         self.of(attempt.pair).filter(is_later).any(|other| match (&other.recorded, other.ended) {
             (Some(recorded), Some(ended)) => ended + micros(recorded.life) < now + self.grace(micros(recorded.life)),
             _ => false,
@@ -351,7 +355,7 @@ impl Model {
                     return Err(format!("{pair:?} is believed {life:?} at level {level} after {failures} failures"));
                 }
                 if let Some(attempt) = self.attempts.get_mut(&id) {
-                    attempt.recorded = Some(RecordedFailure { life, known: BTreeMap::from([(run, now)]) });
+                    attempt.recorded = Some(RecordedFailure { life, overrun: 0, known: BTreeMap::from([(run, now)]) });
                 }
                 Ok(Some(FactId::RecordedFailure(id)))
             }
@@ -407,7 +411,7 @@ impl Model {
         if attempt.check.is_none_or(|check| check == Check::Right) || attempt.code != code {
             return Err("the directory did not say that");
         }
-        if now > ended + life + self.grace(life) + self.uncounted {
+        if now > ended + life + self.grace(life) + self.uncounted + recorded.overrun {
             return Err("the life of its failure is over");
         }
         match self.forgiven_at(run, attempt, known_before) {
@@ -533,6 +537,13 @@ impl Model {
     pub(super) fn clock_was_set_back(&mut self, by: Micros) {
         self.uncounted += by;
         self.tolerance.unordered = self.tolerance.unordered.map(|unordered| unordered + by);
+    }
+
+    /// Notes that the only running member takes the cluster's time from a message that has waited up to `late`.
+    pub(super) fn clock_was_adopted_late(&mut self, late: Micros) {
+        for recorded in self.attempts.values_mut().filter_map(|attempt| attempt.recorded.as_mut()) {
+            recorded.overrun += late;
+        }
     }
 
     /// The process that made an attempt is gone, so the directory's answer is lost.

@@ -54,7 +54,7 @@ impl World {
                 process.hung = true;
                 let run = process.run;
                 self.hold_up_all(slot);
-                self.after(lasts, Event::Resume { slot, run });
+                self.after(lasts, Event::Resume { slot, run, hung_for: lasts });
             }
             Trouble::Rotate { pause } => {
                 self.stage = 1;
@@ -194,12 +194,16 @@ impl World {
         }
     }
 
-    pub(super) fn resume(&mut self, slot: usize, run: u32) -> Result<(), String> {
+    pub(super) fn resume(&mut self, slot: usize, run: u32, hung_for: Micros) -> Result<(), String> {
         let Some(process) = self.processes[slot].as_mut().filter(|process| process.run == run) else {
             return Ok(());
         };
         process.hung = false;
         let late = std::mem::take(&mut process.late);
+        let is_joining = !process.joined;
+        if is_joining && self.processes.iter().flatten().all(|other| !other.joined) {
+            self.model.clock_was_adopted_late(hung_for);
+        }
         self.note(|| format!("run {run} (node {slot}) goes on, with {} things to take in", late.len()));
         self.hold_up_all(slot);
         for input in late {

@@ -34,6 +34,7 @@ pub(super) enum Event {
     Resume {
         slot: usize,
         run: Run,
+        hung_for: Micros,
     },
     /// A client presents its password.
     Client {
@@ -305,7 +306,7 @@ impl World {
     fn step(&mut self, event: Event) -> Result<(), String> {
         match event {
             Event::Process { slot, run, input } => self.input(slot, run, input),
-            Event::Resume { slot, run } => self.resume(slot, run),
+            Event::Resume { slot, run, hung_for } => self.resume(slot, run, hung_for),
             Event::Client { client } => {
                 self.client(client);
                 Ok(())
