@@ -6,7 +6,10 @@ use serde::Deserialize;
 
 /// Only the parts of the report that this program shows.
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Report {
+    #[serde(default)]
+    at_least: bool,
     total: Total,
     devices: Devices,
 }
@@ -21,6 +24,8 @@ struct Total {
 #[derive(Deserialize)]
 struct Devices {
     offenders: Vec<Device>,
+    #[serde(default)]
+    truncated: bool,
 }
 
 #[derive(Deserialize)]
@@ -30,14 +35,17 @@ struct Device {
 
 /// Summarizes the JSON of a report, or returns `None` if it cannot be parsed.
 pub fn summary(report: &str) -> Option<String> {
-    let Report { total: Total { refused, lockouts_prevented }, devices } = serde_json::from_str(report).ok()?;
+    let Report { at_least, total: Total { refused, lockouts_prevented }, devices } =
+        serde_json::from_str(report).ok()?;
+    let bound = |is_lower: bool| if is_lower { "at least " } else { "" };
     let lockouts = match lockouts_prevented {
-        Some(1) => "1 lockout prevented, ".to_owned(),
-        Some(lockouts) => format!("{lockouts} lockouts prevented, "),
+        Some(1) => format!("{}1 lockout prevented, ", bound(at_least)),
+        Some(lockouts) => format!("{}{lockouts} lockouts prevented, ", bound(at_least)),
         None => String::new(),
     };
     let accounts = devices.offenders.iter().map(|device| &device.name).collect::<BTreeSet<_>>().len();
     let accounts = if accounts == 1 { "1 account".to_owned() } else { format!("{accounts} accounts") };
+    let accounts = format!("{}{accounts}", bound(devices.truncated));
     Some(format!("7 days: {lockouts}{refused} failed binds kept from the directory, wrong passwords for {accounts}"))
 }
 
@@ -57,6 +65,9 @@ mod tests {
         let rest = "12480 failed binds kept from the directory, wrong passwords for 2 accounts";
         assert_eq!(report(r#", "lockoutsPrevented": 38"#), Some(format!("7 days: 38 lockouts prevented, {rest}")));
         assert_eq!(report(""), Some(format!("7 days: {rest}")));
+        let full = r#"{"atLeast": true, "total": {"refused": 9, "lockoutsPrevented": 2},
+            "devices": {"offenders": [{"name": "a"}], "truncated": true}}"#;
+        assert_eq!(summary(full).map(|line| line.matches("at least").count()), Some(2));
         assert_eq!(summary("{}"), None);
     }
 }

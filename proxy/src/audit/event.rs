@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bindproxy_core::decision::judge::StoppedSources;
+use bindproxy_core::stats::Attempted;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_core::time::Tick;
 
-use super::attempts::Attempted;
 use crate::admin::answers::Flush;
 use crate::admin::api::{LockedAccount, Person};
 use crate::config::{Config, Source};

@@ -4,7 +4,6 @@
 //! Nothing here delays a login. The failures are read once a second from the table of devices that `offenders` shows,
 //! so the number of lines depends on the number of devices and not on that of binds.
 
-mod attempts;
 mod ecs;
 pub mod event;
 mod file;
@@ -23,10 +22,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy_core::stats::offenders;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent, Sprays};
 
-use self::attempts::Attempts;
 use self::event::{Event, Reporter};
 use self::locks::Locks;
 use self::output::COMPLAIN_EVERY;
@@ -44,7 +41,7 @@ use crate::worker::settings::Settings;
 const READ_EVERY: Duration = Duration::from_secs(1);
 /// Readings between searches for locked accounts.
 const LOCKS_EVERY: u32 = 60;
-/// The most devices of which one reading reports.
+/// The most devices of which one reading reports. The others wait for the next.
 const MAX_DEVICES: usize = 5_000;
 
 pub struct Auditor {
@@ -62,7 +59,7 @@ impl Auditor {
             Ok(writer) => writer,
             Err(error) => return tracing::error!(%error, "audit events are lost, because their thread cannot start"),
         };
-        let (mut attempts, mut locks) = (Attempts::default(), Locks::default());
+        let mut locks = Locks::default();
         for reading in 0_u32.. {
             let is_last = tokio::select! {
                 _ = &mut stopped => true,
@@ -72,7 +69,7 @@ impl Auditor {
             let stops = self.shared.gate.take_stops();
             let settings = self.settings.load_full();
             if let Some(audit) = &settings.config.audit {
-                let mut events = self.attempts(&mut attempts, audit, is_last);
+                let mut events = self.attempts(audit, is_last);
                 events.extend(self.spraying());
                 events.extend(stops.into_iter().map(|news| self.stopped(news)));
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
@@ -89,12 +86,13 @@ impl Auditor {
     }
 
     /// Returns the failed binds that are due for a report. All of them are at the end of the process.
-    fn attempts(&self, attempts: &mut Attempts, audit: &Audit, is_last: bool) -> Vec<Event> {
-        let ranking = offenders::merge(&self.shared.gate.offenders(), MAX_DEVICES);
-        let interval = if is_last { Duration::ZERO } else { audit.interval_seconds.duration() };
+    fn attempts(&self, audit: &Audit, is_last: bool) -> Vec<Event> {
+        let (interval, limit) =
+            if is_last { (Duration::ZERO, usize::MAX) } else { (audit.interval_seconds.duration(), MAX_DEVICES) };
+        let due = self.shared.gate.take_unreported(interval, limit);
         let (now, tick) = (self.now(), self.shared.gate.time().now());
         let of = |attempted| Event::Attempts { attempted, now, tick };
-        attempts.read(&ranking.pairs, tick, interval).into_iter().map(of).collect()
+        due.into_iter().map(of).collect()
     }
 
     fn spraying(&self) -> impl Iterator<Item = Event> {

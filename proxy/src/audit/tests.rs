@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use bindproxy_core::decision::judge::{Stop, StoppedSources};
+use bindproxy_core::stats::Attempted;
 use bindproxy_core::store::Source;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
 use bindproxy_core::time::{ProcessTick, Tick};
@@ -13,7 +14,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::attempts::Attempted;
 use super::event::{Event, Reporter};
 use super::{ecs, ocsf};
 use crate::admin::answers::Flush;

@@ -1,62 +1,37 @@
 //! What is counted for the reports: the devices that send wrong passwords, failed binds by day, and lockouts.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use bindproxy_core::account::{Lockout, LockoutPolicy};
 use bindproxy_core::stats::days::{Day, Days};
+use bindproxy_core::stats::events::{Event, Events, RecordedEvent};
 use bindproxy_core::stats::lockouts::Lockouts;
-use bindproxy_core::stats::{Device, Failed, Offenders};
+use bindproxy_core::stats::{Attempted, Device, Failed, Offender, Offenders, Ranking};
 use bindproxy_core::store::NameKey;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::time::{ProcessTick, Tick};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 
 use super::Gate;
 use crate::clock::Clock;
 
-/// Pairs of account name and client address that the offenders report keeps for each worker.
-const OFFENDERS_PER_WORKER: usize = 2_048;
-/// The most events that are kept. The oldest are dropped first.
-const MAX_EVENTS: usize = 4_096;
-
-/// An event that the report counts one by one, because several members may see the same.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Event {
-    /// The account would have been locked without the cache.
-    LockoutPrevented,
-    /// The directory locked the account in shadow mode. `Enforce` would have prevented it.
-    LockoutPreventable,
-    /// The directory locked the account in shadow mode, and would have with `Enforce`.
-    LockoutInevitable,
-    /// `Enforce` would have refused a right password.
-    RightPassword,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RecordedEvent {
-    pub event: Event,
-    pub name: NameKey,
-    /// Seconds since 1970.
-    pub at: u64,
-}
-
-struct WorkerCounts {
-    days: Days,
-    /// The devices that keep sending the same wrong password.
-    offenders: Offenders,
-}
+/// All devices of a name are in the same table, so that the room does not depend on the number of workers.
+const DEVICE_TABLES: usize = 16;
+/// Pairs of name and address. All tables together hold 10,000 phones that come through three addresses each.
+const PAIRS_PER_TABLE: usize = 2_048;
+/// The most events that are listed. They fit into one reply to another member.
+pub const MAX_EVENTS: usize = 16_384;
 
 pub(super) struct FailureStats {
     /// One for each worker, so that they do not wait for each other.
-    counted: Vec<Mutex<WorkerCounts>>,
+    days: Vec<Mutex<Days>>,
+    devices: [Mutex<Offenders>; DEVICE_TABLES],
     lockouts: Lockouts,
     /// How the directory locks accounts. `None` while that is not known.
     policy: ArcSwapOption<Lockout>,
-    events: Mutex<VecDeque<RecordedEvent>>,
+    events: Mutex<Events>,
     /// Tick 0 of this process's clock, in seconds since 1970.
     epoch: u64,
     /// The start of the counts, in seconds since 1970.
@@ -65,14 +40,13 @@ pub(super) struct FailureStats {
 
 impl FailureStats {
     pub(super) fn new(workers: usize, clock: Clock) -> Self {
-        let counted =
-            || Mutex::new(WorkerCounts { days: Days::default(), offenders: Offenders::new(OFFENDERS_PER_WORKER) });
         let began = clock.since_1970().as_secs();
         Self {
-            counted: (0..workers).map(|_| counted()).collect(),
+            days: (0..workers).map(|_| Mutex::default()).collect(),
+            devices: std::array::from_fn(|_| Mutex::new(Offenders::new(PAIRS_PER_TABLE))),
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
-            events: Mutex::default(),
+            events: Mutex::new(Events::new(MAX_EVENTS)),
             epoch: began.saturating_sub(clock.now().0 / 1000),
             began,
         }
@@ -87,11 +61,10 @@ impl FailureStats {
 impl Gate {
     /// Counts a failed bind.
     pub fn record_failure(&self, worker: usize, device: &Device<'_>, failed: Failed, now: ProcessTick) {
-        if let Some(counted) = self.failure_stats.counted.get(worker) {
-            let mut counted = counted.lock();
-            counted.days.record(Day::of_unix(self.failure_stats.unix(now)), failed);
-            counted.offenders.record(device, failed, self.time.of(now));
+        if let Some(days) = self.failure_stats.days.get(worker) {
+            days.lock().record(Day::of_unix(self.failure_stats.unix(now)), failed);
         }
+        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, self.time.of(now));
         let Some(usual) = self.lockout().and_then(Lockout::policy) else { return };
         let Some(max_failures) = self.accounts.threshold(&device.key, usual.max_failures) else { return };
         let policy = LockoutPolicy { max_failures, ..usual };
@@ -136,11 +109,8 @@ impl Gate {
     }
 
     pub(super) fn note(&self, event: Event, name: NameKey) {
-        let mut events = self.failure_stats.events.lock();
-        if events.len() == MAX_EVENTS {
-            events.pop_front();
-        }
-        events.push_back(RecordedEvent { event, name, at: self.failure_stats.unix(self.clock.now()) });
+        let recorded = RecordedEvent { event, name, at: self.failure_stats.unix(self.clock.now()) };
+        self.failure_stats.events.lock().record(recorded, self.lockout().and_then(Lockout::policy).as_ref());
     }
 
     /// Sets how the directory locks accounts, or `None` if that is not known.
@@ -154,22 +124,53 @@ impl Gate {
         self.failure_stats.policy.load().as_deref().copied()
     }
 
-    /// Copies the sketches one at a time, so that no bind waits for the report.
-    #[must_use]
-    pub fn offenders(&self) -> Vec<Offenders> {
-        self.failure_stats.counted.iter().map(|counted| counted.lock().offenders.clone()).collect()
+    /// Returns the first `limit` of the devices that are wanted. Each table is copied before `is_wanted` sees it, so that no
+    /// bind waits for a search.
+    pub fn devices(&self, is_wanted: impl Fn(&Offender) -> bool, limit: usize) -> Ranking {
+        let now = self.time.now();
+        self.failure_stats.devices.iter().fold(Ranking::default(), |best, table| {
+            let mut listed = table.lock().list(|_| true, now);
+            listed.pairs.retain(&is_wanted);
+            best.and(listed).top(limit, now)
+        })
+    }
+
+    /// Returns all devices of the names with these short hashes.
+    pub fn devices_of(&self, names: &[u32]) -> Ranking {
+        let now = self.time.now();
+        let lists = self.failure_stats.devices.iter().enumerate().filter_map(|(at, table)| {
+            let names: Vec<u32> = names.iter().copied().filter(|name| table_of(*name) == at).collect();
+            (!names.is_empty()).then(|| table.lock().list(|pair| names.contains(&pair.key.short()), now))
+        });
+        lists.fold(Ranking::default(), Ranking::and).top(usize::MAX, now)
+    }
+
+    /// Returns the failed binds that are due for an audit event, of about `limit` devices at most.
+    pub fn take_unreported(&self, interval: Duration, limit: usize) -> Vec<Attempted> {
+        let (limit, now) = (limit.div_ceil(DEVICE_TABLES), self.time.now());
+        let tables = self.failure_stats.devices.iter();
+        let mut due: Vec<_> = tables.flat_map(|table| table.lock().take_unreported(interval, limit, now)).collect();
+        due.sort_by_key(|attempted| attempted.last);
+        due
     }
 
     /// Returns the counts of each worker by day.
     #[must_use]
     pub fn days(&self) -> Vec<Days> {
-        self.failure_stats.counted.iter().map(|counted| counted.lock().days.clone()).collect()
+        self.failure_stats.days.iter().map(|days| days.lock().clone()).collect()
     }
 
-    /// Returns the events, the oldest first.
-    #[must_use]
-    pub fn events(&self) -> Vec<RecordedEvent> {
-        self.failure_stats.events.lock().iter().copied().collect()
+    /// Returns the counts of the events from the day `first` on, and the latest of these events.
+    pub fn events(&self, first: Day) -> (Vec<(Day, Event, u64)>, Vec<RecordedEvent>) {
+        let events = self.failure_stats.events.lock();
+        (events.counts(first), events.latest(first))
+    }
+
+    /// Returns true if so many names have failed since the day `first` that lockouts may have gone unnoticed.
+    pub fn may_have_missed_lockouts(&self, first: Day) -> bool {
+        let now = self.failure_stats.unix(self.clock.now());
+        let ago = self.failure_stats.lockouts.lost_until().map(|until| self.time.now().since(until));
+        ago.is_some_and(|ago| Day::of_unix(now.saturating_sub(ago.as_secs())) >= first)
     }
 
     /// Returns the start of the counts, in seconds since 1970.
@@ -177,4 +178,8 @@ impl Gate {
     pub fn counted_since(&self) -> u64 {
         self.failure_stats.began
     }
+}
+
+fn table_of(short_hash: u32) -> usize {
+    short_hash as usize % DEVICE_TABLES
 }

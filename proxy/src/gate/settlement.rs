@@ -4,9 +4,10 @@
 //! mode also counts where the cache is enforced.
 
 use bindproxy_core::decision::step::Settlement;
+use bindproxy_core::stats::events::Event;
 use bindproxy_core::store::{NameKey, ShortHash, VerdictClass};
 
-use super::{Event, Gate};
+use super::Gate;
 use crate::metrics::{BindResult, Would};
 
 impl Gate {

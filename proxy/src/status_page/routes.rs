@@ -27,8 +27,6 @@ use crate::refusal::Denial;
 /// Enough for the largest form, which has a name, a password and the path to return to.
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const ICON: &str = include_str!("../../../docs/icon.svg");
-/// The most devices on one page.
-const MAX_LISTED_DEVICES: usize = 1000;
 /// The days of the report, unless others are asked for.
 const DEFAULT_REPORT_DAYS: u32 = 7;
 
@@ -123,14 +121,10 @@ async fn overview(
 ) -> Response {
     let name = asked.name.trim();
     let explain = async { if name.is_empty() { None } else { Some(page.api.explain(name.to_owned()).await) } };
-    let (explained, locked, offenders, report, sprays) = tokio::join!(
-        explain,
-        page.api.locked(),
-        page.api.offenders(MAX_LISTED_DEVICES),
-        page.api.report(DEFAULT_REPORT_DAYS),
-        page.api.sprays()
-    );
+    let (explained, locked, mut report, sprays) =
+        tokio::join!(explain, page.api.locked(), page.api.report(DEFAULT_REPORT_DAYS), page.api.sprays());
     let (status, pod, spraying) = (page.api.status(), page.api.pod_status(), health::Spraying::of(&sprays));
+    let offenders = std::mem::take(&mut report.devices);
     let overview = Overview { name, explained, locked, offenders, status, pod, spraying, report, now: page.now() };
     let (title, contents) = overview.page(&visitor);
     page.shown(StatusCode::OK, &title, Some(&visitor), &contents)
@@ -138,7 +132,7 @@ async fn overview(
 
 async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
     const TITLE: &str = "Which accounts get old passwords or guesses?";
-    let offenders = page.api.offenders(MAX_LISTED_DEVICES).await;
+    let offenders = page.api.report(DEFAULT_REPORT_DAYS).await.devices;
     page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None))
 }
 

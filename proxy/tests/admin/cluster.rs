@@ -27,6 +27,8 @@ use serde_json::{Value, json};
 
 use super::{Server, Time, run};
 
+mod large_site;
+
 const ALICE: &str = "cn=Alice Secretname,dc=example";
 const CONFIGURATION: &str =
     "listeners: [{name: ldap, address: '127.0.0.1:0'}]\nupstreams: [{name: a, host: 127.0.0.1}]";
@@ -48,7 +50,7 @@ impl Member {
         let loaded = bindproxy::config::load_text(CONFIGURATION, Path::new(".")).expect("a configuration");
         let metrics = Metrics::new(&["ldap".to_owned()], &["a".to_owned()]);
         let settings = Arc::new(ArcSwap::from(Settings::build(&loaded, &metrics, None).expect("settings")));
-        let cache = BindCache::new(100, settings::policy(&loaded, &HashKey::from_bytes([hash_key; 32])));
+        let cache = BindCache::new(100_000, settings::policy(&loaded, &HashKey::from_bytes([hash_key; 32])));
         let clock = Clock::start();
         let shared = Shared::new(clock, cache, ClusterClock::alone(clock), metrics, 2);
         shared.status.set_mode(ModeReport::of(&loaded.config));

@@ -129,6 +129,8 @@ impl AdminApi for BindCache {
             remaining_seconds: 840,
             failures: 1,
             hits: 7,
+            last_try_seconds_ago: None,
+            password_bits: Default::default(),
             result_code: 49,
             diagnostic: String::new(),
             would_answer: true,

@@ -94,6 +94,8 @@ fn the_state_file_keeps_the_cause_of_a_lock() {
 }
 
 mod slow {
+    use bindproxy_tests::guessing::login_from;
+
     use super::*;
 
     #[test]
@@ -102,7 +104,6 @@ mod slow {
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
         let [guessed, slipped] = ["guessed", "slipped"].map(|user| slapd.add_user(user, "right"));
         lock_by_guesses(&slapd, &proxy, &guessed, &guessed);
-        // One connection, so that one worker's table gets them all.
         let mut crowd = proxy.endpoint().connect();
         let mut fail = |name: &str, times: usize| (0..times).for_each(|_| assert_eq!(crowd.bind(name, "wrong"), 49));
 
@@ -110,7 +111,17 @@ mod slow {
         assert!(about_refused(&slapd, &proxy, &guessed).ends_with(", by different passwords."));
         assert_eq!(ask(&proxy, "guessed").1["devices"][0]["forwarded"], 3);
 
-        (1_100..5_000).for_each(|number| fail(&Slapd::dn(&format!("busy-{number}")), 1));
+        // The last digit of its short hash chooses the table of a name, and 2,048 addresses of another name fill that.
+        let table = |of: &serde_json::Value| of["shortHash"].as_str().unwrap().chars().last();
+        let listed: serde_json::Value =
+            serde_json::from_str(&run(&proxy, &["offenders", "--limit", "1000", "-o", "json"])).unwrap();
+        for wanted in ["guessed", "slipped"].map(|user| table(&ask(&proxy, user).1)) {
+            let is_neighbour = |row: &&serde_json::Value| table(row) == wanted && row["name"] != guessed;
+            let name = listed["offenders"].as_array().unwrap().iter().find(is_neighbour).unwrap()["name"].as_str();
+            for [high, low] in (1..=2_100_u16).map(u16::to_be_bytes) {
+                assert_eq!(login_from([127, 9, high, low].into(), &proxy.endpoint(), name.unwrap(), "wrong"), 49);
+            }
+        }
         fail(&slipped, 1);
         let (_, explained) = ask(&proxy, "slipped");
         assert!(explained["devices"][0]["overcount"].as_u64().unwrap() > 0, "the premise: {explained}");

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use super::offenders::Failed;
+use super::failed::Failed;
 
 /// The most days that are kept.
 pub const MAX_DAYS: usize = 31;

@@ -11,16 +11,19 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::offenders::Failed;
+use super::failed::Failed;
 use super::password_counter::PasswordCounter;
+use super::ranking::ACTIVE_FOR;
 use crate::account::{LockoutPolicy, TIMESTAMP_ROUNDING};
 use crate::store::NameKey;
 use crate::time::Tick;
 
-/// `SETS * NAMES_PER_SET` names are counted at the same time. Of the names in a full set, the one with the fewest
-/// failures makes room, so that a flood of names does not displace one that repeats.
+/// Up to `SETS * NAMES_PER_SET` names are counted at the same time. Of the names in a full set, a silent one or the one with
+/// the fewest failures makes room, so that a flood of names does not displace one that repeats.
 const SETS: usize = 1024;
-const NAMES_PER_SET: usize = 4;
+const NAMES_PER_SET: usize = 32;
+/// The time of each failure is kept, so a very high threshold leaves room for fewer names.
+const FAILURES_PER_SET: usize = 4 * MAX_FAILURES as usize;
 /// The most failures that are counted for a name. Active Directory's threshold is at most 999.
 const MAX_FAILURES: u32 = 1000;
 /// If a lock does not end by itself, an administrator is assumed to end it within this time.
@@ -31,7 +34,12 @@ const SAME_LOCKOUT_WITHIN: Duration = Duration::from_secs(10);
 /// The failures of the names that failed lately.
 pub struct Lockouts(LazyLock<Box<[Mutex<Set>]>>);
 
-type Set = [Option<FailureStreak>; NAMES_PER_SET];
+#[derive(Default)]
+struct Set {
+    streaks: Vec<FailureStreak>,
+    /// The latest failure of a name that was displaced while the directory still counted it.
+    lost_until: Option<Tick>,
+}
 
 /// The failures of one name since its last success, without a pause after which the directory forgets them.
 #[derive(Debug)]
@@ -111,10 +119,14 @@ impl Lockouts {
     pub fn succeeded(&self, name: &NameKey, now: Tick) {
         let mut set = self.set(name).lock();
         // Without the cache, the account would be locked, and the bind would have failed.
-        let is_over = |streak: &mut FailureStreak| streak.name == *name && now >= streak.locked_until;
-        for place in set.iter_mut() {
-            place.take_if(is_over);
+        if let Some(at) = set.streaks.iter().position(|streak| streak.name == *name && now >= streak.locked_until) {
+            set.streaks.swap_remove(at);
         }
+    }
+
+    /// Returns the time of the latest failure for which there was no room. Lockouts up to then may have gone unnoticed.
+    pub fn lost_until(&self) -> Option<Tick> {
+        self.0.iter().filter_map(|set| set.lock().lost_until).max()
     }
 
     fn set(&self, name: &NameKey) -> &Mutex<Set> {
@@ -129,17 +141,11 @@ impl FailureStreak {
             now >= streak.locked_until
                 && policy.window.is_some_and(|window| now > streak.last.after(window + TIMESTAMP_ROUNDING))
         };
-        let weight = |place: &Option<Self>| match place {
-            None => (1, 0),
-            Some(streak) if is_forgotten(streak) => (1, 1),
-            Some(streak) if now < streak.locked_until => (3, 0),
-            Some(streak) => (2, streak.sent.len()),
+        let weight = |streak: &Self| {
+            let is_active = now <= streak.last.after(ACTIVE_FOR);
+            (now < streak.locked_until, is_active, streak.sent.len())
         };
-        let own = set.iter().position(|place| place.as_ref().is_some_and(|streak| streak.name == *name));
-        let at = own.or_else(|| (0..NAMES_PER_SET).min_by_key(|&at| weight(&set[at]))).unwrap_or_default();
-        let place = &mut set[at];
-        place.take_if(|streak| streak.name != *name || is_forgotten(streak));
-        place.get_or_insert_with(|| Self {
+        let new = || Self {
             name: *name,
             sent: VecDeque::new(),
             held_back: PasswordCounter::NONE,
@@ -147,7 +153,21 @@ impl FailureStreak {
             unavoidable: 0,
             last: now,
             locked_until: Tick(0),
-        })
+        };
+        let Set { streaks, lost_until } = set;
+        let own = streaks.iter().position(|streak| streak.name == *name);
+        if let Some(at) = own.or_else(|| streaks.iter().position(is_forgotten)) {
+            if is_forgotten(&streaks[at]) {
+                streaks[at] = new();
+            }
+            return &mut streaks[at];
+        }
+        let is_full =
+            streaks.len() >= NAMES_PER_SET || streaks.len() * policy.max_failures as usize >= FAILURES_PER_SET;
+        if is_full && let Some(at) = (0..streaks.len()).min_by_key(|&at| weight(&streaks[at])) {
+            *lost_until = Some(streaks.swap_remove(at).last).max(*lost_until);
+        }
+        streaks.push_mut(new())
     }
 
     /// Returns the number of failed binds that prove a lockout.
@@ -306,5 +326,6 @@ mod tests {
             }
         }
         assert!(fail(ALICE, 3));
+        assert_eq!(lockouts.lost_until(), Some(Tick(2 * MINUTE)));
     }
 }

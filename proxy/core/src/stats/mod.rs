@@ -2,9 +2,14 @@
 //! about a bind uses any of it.
 
 pub mod days;
+pub mod events;
+mod failed;
 pub mod lockouts;
 pub mod offenders;
 mod password_counter;
+mod ranking;
 
-pub use offenders::{Device, Failed, Offender, Offenders, Tally};
+pub use failed::{Failed, Tally};
+pub use offenders::{Attempted, Device, Offenders};
 pub use password_counter::PasswordCounter;
+pub use ranking::{ACTIVE_FOR, Offender, Ranking};

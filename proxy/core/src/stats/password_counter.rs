@@ -26,8 +26,13 @@ impl PasswordCounter {
     }
 
     /// Returns true if all passwords of `others` are in the set, or look so.
-    pub(super) fn includes(self, others: Self) -> bool {
+    pub fn includes(self, others: Self) -> bool {
         self.and(others) == self
+    }
+
+    /// Returns true if both sets have a password in common, or look so.
+    pub fn overlaps(self, Self(others): Self) -> bool {
+        self.0.into_iter().zip(others).all(|(own, other)| own & other != 0)
     }
 
     /// Estimates the number of passwords that so many `binds` have brought (linear counting). It is never too high for up

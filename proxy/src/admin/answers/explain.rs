@@ -10,7 +10,7 @@ use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
 
 use super::accounts::{self, Locked, LockedEntry};
-use super::next_bind::{Basis, describe_stop};
+use super::next_bind::{Basis, describe_stop, shadow_listeners};
 use super::pasted::Pasted;
 use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
@@ -61,7 +61,8 @@ impl Api {
             self.records(&sought),
             self.spray_refusal(keys)
         );
-        let Recorded { mut devices, record } = records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
+        let Recorded { mut devices, record, has_overflowed } =
+            records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
         self.describe(&mut devices).await;
         for device in &mut devices {
             device.person = device.person.take().or_else(|| person.clone());
@@ -101,6 +102,10 @@ impl Api {
         let mut diagnosis = Diagnosis::of(&account, &failures);
         if let Some(protection) = self.protection_of_name(&bases, last_login) {
             diagnosis = diagnosis.without_account(protection);
+        }
+        // Shadow mode answers nothing from the cache, so only the table of devices knows that a password has come again.
+        if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
+            diagnosis = diagnosis.with_lost_repeats();
         }
         if spray_refusal.is_some_and(is_latest) {
             diagnosis = diagnosis.after_spray_refusal();
@@ -174,7 +179,7 @@ impl Api {
         let mut accounts = Vec::with_capacity(found.len());
         for ((LockedEntry { person, names: _, state }, sought), recorded) in found.into_iter().zip(sought).zip(records)
         {
-            let Recorded { mut devices, record } = recorded;
+            let Recorded { mut devices, record, has_overflowed: _ } = recorded;
             self.describe(&mut devices).await;
             // Every member has all wrong passwords, so the others are not asked for them.
             let cached = self.cached(NameQuery::Keys(&sought.keys));

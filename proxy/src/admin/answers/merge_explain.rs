@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use bindproxy_core::account::PasswordVersion;
 use bindproxy_core::decision::judge::{CachedAttempt, NextTry};
+use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::ShortHash;
 use bindproxy_core::time::Tick;
@@ -53,6 +54,9 @@ struct ViewEntry {
     password_version: Option<u64>,
     level: u8,
     hits: u64,
+    /// Releases up to 0.4.0 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_hit_milliseconds_ago: Option<u64>,
     code: u32,
     diagnostic: String,
 }
@@ -104,6 +108,7 @@ impl ViewEntry {
             password_version: entry.password_version.map(PasswordVersion::bits),
             level: entry.level,
             hits: u64::from(entry.hits),
+            last_hit_milliseconds_ago: entry.last_hit.map(query::milliseconds),
             code: entry.code,
             diagnostic: entry.diagnostic.clone(),
         }
@@ -116,6 +121,11 @@ impl ViewEntry {
             is_live: self.remaining_milliseconds > 0,
             hits: u32::try_from(self.hits).unwrap_or(u32::MAX),
         }
+    }
+
+    fn last_try_seconds_ago(&self) -> Option<u64> {
+        let last_hit = if self.hits == 0 { u64::MAX } else { self.last_hit_milliseconds_ago? };
+        Some(last_hit.min(self.age_milliseconds) / 1000)
     }
 
     fn failures(&self) -> u32 {
@@ -207,6 +217,8 @@ fn explained_entry(entry: &ViewEntry) -> ExplainedEntry {
         remaining_seconds: entry.remaining_milliseconds / 1000,
         failures: entry.failures(),
         hits: entry.hits,
+        last_try_seconds_ago: entry.last_try_seconds_ago(),
+        password_bits: PasswordCounter::one(&bind::Digest(entry.digest.0)),
         result_code: entry.code,
         diagnostic: entry.diagnostic.clone(),
         would_answer: false,
@@ -221,6 +233,8 @@ fn merge_entry(known: &mut ExplainedEntry, entry: &ViewEntry) {
     known.remaining_seconds = known.remaining_seconds.max(entry.remaining_milliseconds / 1000);
     known.failures = known.failures.max(entry.failures());
     known.hits = known.hits.saturating_add(entry.hits);
+    known.last_try_seconds_ago =
+        known.last_try_seconds_ago.zip(entry.last_try_seconds_ago()).map(|(one, other)| one.min(other));
 }
 
 #[cfg(test)]
@@ -237,6 +251,7 @@ mod tests {
             password_version: None,
             level,
             hits,
+            last_hit_milliseconds_ago: None,
             code: 49,
             diagnostic: String::new(),
         }

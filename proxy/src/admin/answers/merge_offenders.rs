@@ -1,16 +1,17 @@
 //! Merges the members' rankings of devices that keep sending wrong passwords.
 //!
-//! A member that does not list a pair may have suppressed up to `unlisted` of its binds, as with the sketches of
-//! workers. So the total keeps the guarantee of [`bindproxy_core::stats::offenders`].
+//! A member that does not list a pair may have suppressed up to `unlisted` of its binds. So the total
+//! keeps the guarantee of [`bindproxy_core::stats::offenders`].
 //!
 //! The members count by address, because audit events need that, and the addresses of one application are joined here.
 //! Its total can be too low: nothing tells how many of its pods a full table has lost.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use bindproxy_core::cluster::wire::MAX_QUERY_BYTES;
-use bindproxy_core::stats::offenders::{MAX_NAME, Ranking};
-use bindproxy_core::stats::{PasswordCounter, Tally};
+use bindproxy_core::stats::offenders::MAX_NAME;
+use bindproxy_core::stats::{ACTIVE_FOR, PasswordCounter, Ranking, Tally};
 use bindproxy_core::store::{ApplicationId, NameKey, ShortHash};
 use bindproxy_core::time::Tick;
 use bindproxy_terminal::Escaped;
@@ -81,7 +82,7 @@ struct Pair {
 
 impl View {
     pub(super) fn of(ranking: &Ranking, now: Tick) -> Self {
-        let Ranking { pairs, unlisted, truncated } = ranking;
+        let Ranking { pairs, unlisted, truncated, forgotten_until: _ } = ranking;
         let pairs = pairs.iter().map(|offender| Pair {
             key: Hex(offender.key.0),
             name: Some(String::from_utf8_lossy(&offender.name).into_owned()),
@@ -101,15 +102,20 @@ impl View {
         Self { pairs: pairs.collect(), unlisted: *unlisted, truncated: *truncated, ..Self::default() }
     }
 
+    pub(super) fn lacks_active_pairs(&self) -> bool {
+        self.unlisted > 0
+    }
+
     /// Shortens the ranking to fit into a reply to another member.
     pub(super) fn bounded(mut self) -> Self {
         let fitting = query::fitting(&self.pairs);
-        if let Some(cut) = self.pairs.get(fitting) {
-            self.unlisted = self.unlisted.max(cut.suppressed);
+        for cut in self.pairs.drain(fitting..) {
+            if cut.last_seen_milliseconds_ago <= milliseconds(ACTIVE_FOR) {
+                self.unlisted = self.unlisted.max(cut.suppressed);
+            }
             self.truncated = true;
             self.complete = None;
         }
-        self.pairs.truncate(fitting);
         // These lists share the room that the pairs leave.
         if query::encoded(&self).len() > MAX_QUERY_BYTES {
             (self.complete, self.aliases) = (None, Vec::new());
@@ -136,6 +142,34 @@ impl Pair {
     }
 }
 
+/// Drops what a source has sent before it was silent for a day and came back with other passwords.
+///
+/// Each table does that for its own pairs. But Alice's typing error reaches only one member, through one pod, and the others
+/// would add her mended phone to it.
+pub(super) fn drop_outdated(views: &mut [(String, View)]) {
+    let row = |pair: &Pair| (pair.key, pair.application, pair.application.is_none().then(|| pair.source.clone()));
+    let mut pairs: Vec<&Pair> = views.iter().flat_map(|(_, view)| &view.pairs).collect();
+    pairs.sort_by_key(|pair| pair.last_seen_milliseconds_ago);
+    // For each row, the age of the first bind that still counts, and the passwords since then.
+    let mut present = HashMap::new();
+    for pair in pairs {
+        let first = pair.first_seen_milliseconds_ago.max(pair.last_seen_milliseconds_ago);
+        let (since, passwords) = present.entry(row(pair)).or_insert((first, pair.passwords));
+        let pause = pair.last_seen_milliseconds_ago.saturating_sub(*since);
+        if pause <= milliseconds(ACTIVE_FOR) || passwords.overlaps(pair.passwords) {
+            (*since, *passwords) = (first.max(*since), passwords.and(pair.passwords));
+        }
+    }
+    let is_outdated =
+        |pair: &mut Pair| present.get(&row(pair)).is_some_and(|(since, _)| pair.last_seen_milliseconds_ago > *since);
+    for (_, view) in views {
+        let dropped = view.pairs.extract_if(.., is_outdated).map(|pair| pair.last_seen_milliseconds_ago).min();
+        if let Some((complete, dropped)) = view.complete.as_mut().zip(dropped) {
+            complete.for_milliseconds = complete.for_milliseconds.min(dropped);
+        }
+    }
+}
+
 /// Merges the rankings of the members that answered, given by node name. `key_of` hashes a name with this member's key,
 /// so that rankings under different keys match. The pairs of a name that is no longer in `applications` go by address.
 pub(super) fn merged(
@@ -143,7 +177,6 @@ pub(super) fn merged(
     missing: Vec<String>,
     key_of: impl Fn(&[u8]) -> NameKey,
     applications: &Applications,
-    limit: usize,
 ) -> Offenders {
     let mut sums: HashMap<(NameKey, SourceKey<'_>), Sum<'_>> = HashMap::new();
     let mut unlisted = 0_u64;
@@ -159,18 +192,21 @@ pub(super) fn merged(
     }
     let mut offenders: Vec<Offender> =
         sums.into_iter().map(|((key, source), sum)| sum.offender(key, source, unlisted, views)).collect();
-    // Name and source only give equal entries a stable order.
-    offenders.sort_by(|a, b| {
-        let failures = |offender: &Offender| offender.suppressed.saturating_add(offender.forwarded);
-        let order = failures(b).cmp(&failures(a)).then(a.last_seen_seconds_ago.cmp(&b.last_seen_seconds_ago));
-        order
-            .then_with(|| a.name.cmp(&b.name))
-            .then_with(|| (&a.source, &a.source_name).cmp(&(&b.source, &b.source_name)))
-    });
-    truncated |= offenders.len() > limit;
-    offenders.truncate(limit);
+    rank(&mut offenders);
     let answered = views.iter().map(|(node, _)| node.clone()).collect();
     Offenders { offenders, truncated, answered, missing }
+}
+
+/// Sorts devices as [`Ranking::top`] does.
+pub(super) fn rank(devices: &mut [Offender]) {
+    let rank = |device: &Offender| {
+        let silent_for = device.last_seen_seconds_ago;
+        (silent_for > ACTIVE_FOR.as_secs(), Reverse(device.certain_failures()), silent_for)
+    };
+    // Name and source only give equal entries a stable order.
+    devices.sort_by(|a, b| {
+        (rank(a), &a.name, &a.source, &a.source_name).cmp(&(rank(b), &b.name, &b.source, &b.source_name))
+    });
 }
 
 /// The sums of one pair over all members.
@@ -246,6 +282,8 @@ impl<'a> Sum<'a> {
             barred,
             passwords,
             unchecked_passwords: passwords.saturating_sub(wrong_passwords.number(binds)),
+            password_bits: self.tally.passwords,
+            wrong_password_bits: wrong_passwords,
             is_in_shadow: false,
             only_held_back: false,
             caused_lock: false,
@@ -265,7 +303,7 @@ mod tests {
     use std::sync::Arc;
 
     use bindproxy_core::stats;
-    use bindproxy_core::stats::offenders::{Device, Failed, merge};
+    use bindproxy_core::stats::{Device, Failed};
     use bindproxy_core::store::{HashKey, Keys, Source};
     use proptest::collection::vec;
     use proptest::prelude::*;
@@ -295,7 +333,7 @@ mod tests {
     }
 
     fn view(sketch: &stats::Offenders) -> View {
-        View::of(&merge([sketch], MAX_PAIRS), Tick(60_000))
+        View::of(&sketch.list(|_| true, Tick(0)).top(MAX_PAIRS, Tick(0)), Tick(60_000))
     }
 
     /// Returns the ranking as another member receives it.
@@ -305,7 +343,7 @@ mod tests {
 
     fn whole(views: &[(&str, View)], keys: &Keys) -> Offenders {
         let views: Vec<_> = views.iter().map(|(node, view)| ((*node).to_owned(), view.clone())).collect();
-        merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default(), 20)
+        merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default())
     }
 
     #[test]
@@ -402,7 +440,7 @@ mod tests {
     }
 
     proptest! {
-        /// The guarantee of [`bindproxy_core::stats::offenders`] for the workers of one member also holds for all members, even
+        /// The guarantee of [`bindproxy_core::stats::offenders`] for one table also holds for all members, even
         /// if each of them shortened its ranking.
         #[test]
         fn counts_are_right_to_within_the_stated_error(
@@ -418,10 +456,10 @@ mod tests {
                     record(&mut sketch, &keys, &name, *host, 0);
                     *truth.entry((name, source(*host).to_string())).or_default() += 1;
                 }
-                let told = View::of(&merge([&sketch], *told), Tick(0));
+                let told = View::of(&sketch.list(|_| true, Tick(0)).top(*told, Tick(0)), Tick(0));
                 views.push((views.len().to_string(), travelled(told)));
             }
-            let whole = merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default(), usize::MAX);
+            let whole = merged(&views, Vec::new(), |name| keys.name_keys(name).current, &Applications::default());
             let unlisted: u64 = views.iter().map(|(_, view)| view.unlisted).sum();
             for ((name, source), &times) in &truth {
                 match whole.offenders.iter().find(|seen| (&seen.name, &seen.source) == (name, source)) {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use bindproxy_core::stats::offenders;
 use bindproxy_core::store::{FlushScope, Flushed, NameKey, NameQuery, ShortHash};
 use bindproxy_status::{MemberState, PodCertificate, PodCluster, PodMember, PodStatus};
 use parking_lot::Mutex;
@@ -33,7 +32,9 @@ mod merge_offenders;
 mod merge_report;
 mod modes;
 mod next_bind;
+mod offenders;
 mod owners;
+mod packed_events;
 pub mod pasted;
 mod query;
 mod records;
@@ -117,14 +118,6 @@ impl Api {
         }
     }
 
-    async fn offenders_of_all(&self, limit: usize) -> Offenders {
-        let own = offenders_view(&self.shared, merge_offenders::MAX_PAIRS);
-        let query = Query::Offenders { limit: merge_offenders::MAX_PAIRS, wanted: None };
-        let Answers { views, missing } = self.ask_all(&query, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
-        merge_offenders::merged(&views, missing, key_of, &self.settings.load().applications, limit)
-    }
-
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
         let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
@@ -193,13 +186,16 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             explained(NameQuery::Keys(&keys))
         }
         Query::ExplainShort { short: text } => explained(NameQuery::Short(short(text)?.0)),
-        Query::Offenders { limit: _, wanted: Some(wanted) } => {
+        Query::Offenders { limit: _, wanted: Some(wanted), within_seconds: _ } => {
             query::encoded(&records::view(shared, &wanted).bounded())
         }
-        Query::Offenders { limit, wanted: None } => {
-            query::encoded(&offenders_view(shared, limit.min(merge_offenders::MAX_PAIRS)).bounded())
+        Query::Offenders { limit, wanted: None, within_seconds } => {
+            query::encoded(&offenders::view(shared, limit, within_seconds).bounded())
         }
-        Query::Report { first } => query::encoded(&merge_report::View::of(&shared.gate, first).bounded()),
+        Query::Report { first, packed } => {
+            let view = merge_report::View::of(&shared.gate, first);
+            query::encoded(&if packed { view.packed() } else { view.bounded() })
+        }
         Query::Sprays => sprays::reply(sprays::view(shared)),
         Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {
@@ -209,10 +205,6 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
         Query::Mode => query::encoded(&shared.status.mode()),
         Query::Unknown => return Err(QueryError::Unknown),
     })
-}
-
-fn offenders_view(shared: &Shared, limit: usize) -> merge_offenders::View {
-    merge_offenders::View::of(&offenders::merge(&shared.gate.offenders(), limit), shared.gate.time().now())
 }
 
 /// An account of Active Directory has several names, and each name has two keys while the hashing key is rotated.
@@ -298,7 +290,7 @@ impl AdminApi for Api {
 
     fn offenders(&self, limit: usize) -> Awaited<'_, Offenders> {
         Box::pin(async move {
-            let mut offenders = self.offenders_of_all(limit).await;
+            let mut offenders = self.offenders_of_all(limit, None).await;
             self.describe(&mut offenders.offenders).await;
             offenders
         })

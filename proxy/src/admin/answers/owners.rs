@@ -1,6 +1,6 @@
 //! Finds and caches the people who own bind names, for the list of devices.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use bindproxy_core::store::NameKey;
@@ -62,7 +62,8 @@ impl Owners {
         if known.len() > MAX_CACHED_OWNERS {
             known.clear();
         }
-        let names = devices.iter().map(|device| &device.name);
+        let mut listed = HashSet::new();
+        let names = devices.iter().map(|device| &device.name).filter(|name| listed.insert(*name));
         names
             .filter(|name| !known.contains_key(&key_of(name.as_bytes())))
             .take(MAX_LOOKUPS_PER_REQUEST)

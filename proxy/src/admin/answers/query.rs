@@ -31,9 +31,17 @@ pub(super) enum Query {
         limit: usize,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         wanted: Option<Wanted>,
+        /// Leaves out the devices that were silent for longer. Releases up to 0.4.0 ignore it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        within_seconds: Option<u64>,
     },
     /// Return the counts from this day on.
-    Report { first: Day },
+    Report {
+        first: Day,
+        /// Asks for the events in a shorter form, which releases up to 0.4.0 do not know.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        packed: bool,
+    },
     /// List the sprayed passwords and their hits.
     Sprays,
     /// Tell how many seconds ago a sprayed password was refused for a name with one of these short hashes.
@@ -165,8 +173,11 @@ mod tests {
             ),
             (Query::ExplainShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"explainShort","short":"~1a2b3c4d"}"#),
             (Query::Mode, r#"{"kind":"mode"}"#),
-            (Query::Report { first: Day(20_809) }, r#"{"kind":"report","first":20809}"#),
-            (Query::Offenders { limit: 1000, wanted: None }, r#"{"kind":"offenders","limit":1000}"#),
+            (Query::Report { first: Day(20_809), packed: false }, r#"{"kind":"report","first":20809}"#),
+            (
+                Query::Offenders { limit: 1000, wanted: None, within_seconds: None },
+                r#"{"kind":"offenders","limit":1000}"#,
+            ),
             (Query::FlushShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"flushShort","short":"~1a2b3c4d"}"#),
         ];
         for (query, text) in known {
@@ -178,7 +189,7 @@ mod tests {
     #[test]
     fn unknown_fields_are_ignored_and_an_unknown_kind_is_reported() {
         let more = br#"{"kind":"offenders","limit":5,"since":{"hours":[1,2]}}"#;
-        assert_eq!(Query::parse(more), Ok(Query::Offenders { limit: 5, wanted: None }));
+        assert_eq!(Query::parse(more), Ok(Query::Offenders { limit: 5, wanted: None, within_seconds: None }));
         let other = br#"{"kind":"audit","limit":"all"}"#;
         assert_eq!(Query::parse(other), Err(QueryError::Unknown));
     }

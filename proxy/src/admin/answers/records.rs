@@ -6,11 +6,11 @@
 use std::time::Duration;
 
 use bindproxy_core::account::AccountId;
-use bindproxy_core::stats::offenders;
+use bindproxy_core::stats;
 use bindproxy_core::store::{NameKey, ShortHash};
 use futures_util::future::join_all;
 
-use super::merge_offenders::{self, Complete, MAX_PAIRS, View};
+use super::merge_offenders::{Complete, MAX_PAIRS, View};
 use super::pasted::folded;
 use super::query::{Hex, Query, Wanted, milliseconds};
 use super::{Answers, Api};
@@ -33,6 +33,8 @@ pub(super) struct Sought {
 pub(super) struct Recorded {
     pub(super) devices: Vec<Offender>,
     pub(super) record: Record,
+    /// True if a full table has lost devices of the last day.
+    pub(super) has_overflowed: bool,
 }
 
 impl Api {
@@ -52,11 +54,9 @@ impl Api {
 
     pub(super) async fn look_up(&self, wanted: Wanted) -> Found {
         let own = view(&self.shared, &wanted);
-        let Answers { views, missing } =
-            self.ask_all(&Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted) }, own).await;
-        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
-        let applications = &self.settings.load().applications;
-        let devices = merge_offenders::merged(&views, Vec::new(), key_of, applications, usize::MAX).offenders;
+        let query = Query::Offenders { limit: MAX_PAIRS, wanted: Some(wanted), within_seconds: None };
+        let Answers { mut views, missing } = self.ask_all(&query, own).await;
+        let devices = self.merge_devices(&mut views, Vec::new()).offenders;
         Found { devices, record: record(&views, missing), views: views.into_iter().map(|(_, view)| view).collect() }
     }
 }
@@ -77,7 +77,11 @@ impl Found {
         let names: Vec<u32> = account.keys.iter().map(NameKey::short).chain(aliases).collect();
         let is_own =
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
-        Recorded { devices: self.devices.iter().filter(is_own).cloned().collect(), record: self.record.clone() }
+        Recorded {
+            devices: self.devices.iter().filter(is_own).cloned().collect(),
+            record: self.record.clone(),
+            has_overflowed: self.views.iter().any(View::lacks_active_pairs),
+        }
     }
 }
 
@@ -86,14 +90,18 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     let Wanted { names, accounts, containing } = wanted;
     let (gate, now) = (&shared.gate, shared.gate.time().now());
     let aliases = gate.names_of(&accounts.iter().map(|id| AccountId(id.0)).collect::<Vec<_>>());
-    let sketches = gate.offenders();
-    let mut ranking = offenders::merge(&sketches, usize::MAX);
-    ranking.pairs.retain(|pair| {
-        names.contains(&pair.key.short())
-            || aliases.iter().any(|(_, key)| *key == pair.key)
-            || containing.as_ref().is_some_and(|part| folded(&String::from_utf8_lossy(&pair.name)).contains(part))
-    });
-    let forgotten = sketches.iter().filter_map(|sketch| sketch.forgotten_until()).map(|until| now.since(until));
+    let names: Vec<u32> = names.iter().copied().chain(aliases.iter().map(|(_, key)| key.short())).collect();
+    let ranking = match containing {
+        None => gate.devices_of(&names),
+        Some(part) => {
+            let is_wanted = |pair: &stats::Offender| {
+                names.contains(&pair.key.short()) || folded(&String::from_utf8_lossy(&pair.name)).contains(part)
+            };
+            gate.devices(is_wanted, usize::MAX)
+        }
+    };
+    let forgotten = ranking.pairs.iter().filter_map(|pair| pair.forgotten_until).chain(ranking.forgotten_until);
+    let forgotten = forgotten.map(|until| now.since(until));
     let complete = Complete {
         for_milliseconds: milliseconds(forgotten.fold(shared.status.uptime(shared.clock.now()), Duration::min)),
         has_nameless: shared.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0,

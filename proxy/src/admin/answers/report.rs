@@ -2,12 +2,12 @@
 
 use bindproxy_core::account::Lockout;
 use bindproxy_core::stats::days::Day;
+use bindproxy_core::stats::events::Event;
 
 use super::merge_report::{Sums, View};
 use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query, merge_offenders};
 use crate::admin::api::{Report, ShadowReport};
-use crate::gate::Event;
 use crate::status::rfc3339;
 
 impl Api {
@@ -16,13 +16,13 @@ impl Api {
         let now = self.shared.clock.since_1970().as_secs();
         let first = Day::of_unix(now).first_of(days);
         let begin = u64::from(first.0) * 86_400;
-        let Answers { views, missing } = self.ask_all(&Query::Report { first }, View::of(gate, first)).await;
+        let Answers { views, missing } =
+            self.ask_all(&Query::Report { first, packed: true }, View::of(gate, first)).await;
         let lockout = gate.lockout();
         let policy = lockout.and_then(Lockout::policy);
         let sums = Sums::of(views.into_iter().map(|(_, view)| view), policy.as_ref());
 
-        let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS).await;
-        devices.offenders.retain(|device| now.saturating_sub(device.last_seen_seconds_ago) >= begin);
+        let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.saturating_sub(begin))).await;
         devices.missing.extend(missing);
         devices.missing.sort_unstable();
         devices.missing.dedup();
@@ -30,7 +30,15 @@ impl Api {
 
         let (total, by_day) = sums.report(lockout.is_some());
         let counted_since = (sums.since > begin).then(|| rfc3339(i64::try_from(sums.since).unwrap_or(i64::MAX)));
-        Report { days, counted_since, total, by_day, shadow: self.compared_with_directory(&sums), devices }
+        Report {
+            days,
+            counted_since,
+            at_least: sums.at_least,
+            total,
+            by_day,
+            shadow: self.compared_with_directory(&sums),
+            devices,
+        }
     }
 
     /// Returns the comparison of shadow mode, or `None` if no listener is in it.

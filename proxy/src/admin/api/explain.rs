@@ -1,11 +1,13 @@
 //! The answers to `/api/v1/explain` and `/api/v1/locked`.
 
 use bindproxy_core::account::people::Person;
+use bindproxy_core::stats::PasswordCounter;
 use serde::{Deserialize, Serialize};
 
 use super::account::{AccountReport, DirectoryReport};
 use super::elsewhere::Elsewhere;
 use super::offenders::Offender;
+use super::origin::Origin;
 use super::stop::StopReport;
 
 /// The people who match a part of a name, or are in a list. Empty for a list in which nobody was found.
@@ -66,7 +68,7 @@ pub struct Explanation {
     pub entries: Vec<ExplainedEntry>,
     /// A sentence that says what would happen to a bind now.
     pub next: String,
-    /// The devices that send wrong passwords for this name, those with the most failed binds first.
+    /// The devices that send wrong passwords for this name, in the order of `offenders`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
     /// What each directory server says about the account. Empty if `directory` is not configured.
@@ -89,12 +91,12 @@ pub struct Explanation {
 impl Explanation {
     /// Returns the sources to show with the sentence, and those to show apart because they would be taken for the cause of a
     /// lock. Alice's phone, whose right password only meets the lock, is in neither list.
-    pub(crate) fn sources(&self) -> (Vec<Offender>, Vec<Offender>) {
-        let sources = Offender::by_account(&self.devices);
+    pub(crate) fn sources(&self) -> (Vec<Origin<'_>>, Vec<Origin<'_>>) {
         if !matches!(self.finding, Finding::LockedByOldPassword | Finding::LockedByGuesses | Finding::LockedElsewhere) {
-            return (sources, Vec::new());
+            return (Origin::by_source(&self.devices), Vec::new());
         }
-        let (causes, mut others): (Vec<_>, Vec<_>) = sources.into_iter().partition(|source| source.caused_lock);
+        let (causes, others): (Vec<_>, Vec<_>) = self.devices.iter().partition(|device| device.caused_lock);
+        let [causes, mut others] = [causes, others].map(Origin::by_source);
         others.retain(|source| source.repeats() || source.guesses());
         (causes, others)
     }
@@ -124,15 +126,15 @@ pub struct LockedAccount {
     /// The part of the sentence that tells the cause of the lock. Missing if the account is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// The devices whose binds have failed, also because of the lock, those with the most failed binds first.
+    /// The devices whose binds have failed, also because of the lock, in the order of `offenders`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
 }
 
 impl LockedAccount {
     /// Returns one entry for each source whose failures have caused the lock.
-    pub(crate) fn causes(&self) -> Vec<Offender> {
-        Offender::by_account(self.devices.iter().filter(|device| device.caused_lock))
+    pub(crate) fn causes(&self) -> Vec<Origin<'_>> {
+        Origin::by_source(self.devices.iter().filter(|device| device.caused_lock))
     }
 }
 
@@ -225,6 +227,12 @@ pub struct ExplainedEntry {
     pub failures: u32,
     /// Times that the entry was used for an answer, summed over all members.
     pub hits: u64,
+    /// Time since the password last came to any member. Missing if one of 0.4.0 or earlier has answered from the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_try_seconds_ago: Option<u64>,
+    /// Finds the devices that send this password. It never leaves the cluster.
+    #[serde(skip)]
+    pub password_bits: PasswordCounter,
     /// The result code of the answer.
     pub result_code: u32,
     /// The diagnostic message of the answer.

@@ -5,6 +5,7 @@ mod elsewhere;
 mod explain;
 mod flush;
 mod offenders;
+mod origin;
 mod report;
 mod sprays;
 mod status;
@@ -20,6 +21,8 @@ pub use explain::{
 pub use flush::{FlushReport, FlushRequest};
 pub(super) use offenders::FEW_PASSWORDS;
 pub use offenders::{Offender, Offenders, SourceKey};
+pub use origin::Origin;
+pub(super) use origin::STORED_PASSWORD_TRIES;
 pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
 use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};
@@ -41,7 +44,7 @@ pub trait AdminApi: Send + Sync {
     }
     /// Returns the part of the status that needs no token.
     fn pod_status(&self) -> PodStatus;
-    /// Returns the devices that keep sending wrong passwords, at most `limit`, those with the most failed binds first.
+    /// Returns the devices that keep sending wrong passwords, at most `limit`.
     fn offenders(&self, limit: usize) -> Awaited<'_, Offenders>;
     /// Explains why somebody cannot log in. `who` is a login, a mail address, a part of a name, a bind name, or a short
     /// hash from the log (`~1a2b3c4d`).

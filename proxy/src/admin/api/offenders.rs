@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use bindproxy_core::account::people::Person;
+use bindproxy_core::stats::PasswordCounter;
 use serde::{Deserialize, Serialize};
 
 /// A device or program that keeps presenting a wrong password.
@@ -50,6 +51,11 @@ pub struct Offender {
     /// The part of `passwords` that the directory has not found wrong.
     #[serde(default)]
     pub unchecked_passwords: u32,
+    /// Tells whether two addresses send the same passwords. It never leaves the cluster.
+    #[serde(skip)]
+    pub password_bits: PasswordCounter,
+    #[serde(skip)]
+    pub wrong_password_bits: PasswordCounter,
     /// True if the listener is in shadow mode. Only the sentences tell that.
     #[serde(skip)]
     pub is_in_shadow: bool,
@@ -114,7 +120,18 @@ impl Offender {
         self.person.as_ref().map_or((&self.name, &self.short_hash), |person| (&person.dn, ""))
     }
 
-    fn add_other_name(&mut self, other: &Self) {
+    /// Adds the binds of the same name from another address.
+    pub(super) fn add_other_address(&mut self, other: &Self) {
+        self.add_other_name(other);
+        self.password_bits = self.password_bits.and(other.password_bits);
+        self.wrong_password_bits = self.wrong_password_bits.and(other.wrong_password_bits);
+        let binds = self.certain_failures();
+        let wrong_passwords = self.wrong_passwords().max(self.wrong_password_bits.number(binds));
+        self.passwords = self.passwords.max(self.password_bits.number(binds));
+        self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
+    }
+
+    pub(super) fn add_other_name(&mut self, other: &Self) {
         if other.last_seen_seconds_ago < self.last_seen_seconds_ago {
             self.source.clone_from(&other.source);
         }
@@ -128,6 +145,7 @@ impl Offender {
         self.passwords = self.passwords.max(other.passwords);
         self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
         self.only_held_back &= other.only_held_back;
+        self.is_in_shadow |= other.is_in_shadow;
         self.caused_lock |= other.caused_lock;
         self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
         self.last_seen_seconds_ago = self.last_seen_seconds_ago.min(other.last_seen_seconds_ago);
@@ -168,10 +186,14 @@ impl Offender {
     /// Returns true if a password that the directory has found wrong has come again. A typing error comes once.
     #[must_use]
     pub fn repeats(&self) -> bool {
+        self.repetitions() > 0
+    }
+
+    pub(super) fn repetitions(&self) -> u64 {
         let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(self.barred);
         // Members of the first releases tell no passwords at all.
         let has_wrong_password = self.wrong_passwords() > 0 || self.passwords == 0;
-        has_wrong_password && wrong_binds > u64::from(self.wrong_passwords().max(1))
+        if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }
     }
 
     /// Returns true if it has sent more passwords than an owner does. Through one mail server, Alice may mistype twice and be
@@ -195,7 +217,7 @@ pub(in crate::admin) const FEW_PASSWORDS: u32 = 2;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Offenders {
-    /// Those with the most failed binds first.
+    /// Those of the last day first, then by their failed binds.
     pub offenders: Vec<Offender>,
     /// True if there are more offenders than listed.
     #[serde(default)]

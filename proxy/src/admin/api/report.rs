@@ -14,6 +14,9 @@ pub struct Report {
     /// which all members that answered have counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted_since: Option<String>,
+    /// True if a table was full, so that there may have been more lockouts, and more right passwords in shadow mode.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub at_least: bool,
     pub total: DayReport,
     /// One entry for each day on which something was counted, the oldest first.
     pub by_day: Vec<DayReport>,

@@ -2,20 +2,18 @@
 
 use std::cmp::Reverse;
 
+use bindproxy_core::stats::ACTIVE_FOR;
+
 use super::failures::{Failures, Record, failures_needed};
-use super::repeats::{OldPassword, Recent};
+use super::repeats::{OldPasswords, Recent};
 use super::surplus::{self, Period};
 use crate::admin::api::{AccountReport, Offender, SourceKey};
-
-/// A device that was silent for longer no longer sends an old password.
-const STILL_SECONDS: u64 = 24 * 3600;
 
 /// What has happened lately to an account that is not known to be locked.
 #[derive(Clone, Debug)]
 pub(super) enum Seen<'a> {
     Guesses,
-    /// One entry for each source; never empty.
-    OldPassword(Vec<OldPassword<'a>>),
+    OldPassword(OldPasswords<'a>),
     /// Too few to tell more than the time since the last one, in seconds.
     Few(u64),
     Nothing(&'a Record),
@@ -25,8 +23,7 @@ pub(super) enum Seen<'a> {
 #[derive(Clone, Debug)]
 pub(super) enum Cause<'a> {
     Guesses,
-    /// Empty if only the cache knows of it.
-    OldPassword(Vec<OldPassword<'a>>),
+    OldPassword(OldPasswords<'a>),
     /// Enough logins were refused around the moment of the lock, and the lock hides whether their passwords were wrong.
     RefusedAtLock,
     /// Failures passed here, but fewer than the lock took.
@@ -47,12 +44,12 @@ impl Cause<'_> {
 
 impl Failures {
     pub(super) fn seen(&self) -> Seen<'_> {
-        let recent = Recent::within(self, STILL_SECONDS);
+        let recent = Recent::within(self, ACTIVE_FOR.as_secs());
         if recent.are_guesses() {
             return Seen::Guesses;
         }
-        let old = recent.with_old_password();
-        if !old.is_empty() {
+        let old = recent.old_passwords();
+        if old.devices > 0 {
             return Seen::OldPassword(old);
         }
         let failed = recent.devices.iter().filter(|device| device.forwarded > 0 || !device.only_held_back);
@@ -78,8 +75,8 @@ impl Failures {
         let passed = passed.min(forwarded);
         let needed = u64::from(failures_needed(lock));
 
-        let old = recent.with_old_password();
-        let is_repeated = !old.is_empty() || remembered.iter().any(|password| password.failures > 1);
+        let old = recent.old_passwords();
+        let is_repeated = old.devices > 0 || remembered.iter().any(|password| password.failures > 1);
         if passed >= needed {
             if is_repeated && recent.are_all_from_devices() { Cause::OldPassword(old) } else { Cause::Guesses }
         } else if forwarded >= needed && self.history.refused_at_lock.is_some_and(|age| age < period.reach) {
@@ -102,7 +99,10 @@ impl Failures {
     ) -> Vec<SourceKey<'_>> {
         let fits_cause = |device: &Offender| match cause {
             Cause::Guesses => true,
-            Cause::OldPassword(old) => old.iter().any(|old| old.source.source_key() == device.source_key()),
+            Cause::OldPassword(old) => {
+                let mut senders = old.places.iter().flat_map(|place| place.origin.entries());
+                senders.any(|sender| sender.source_key() == device.source_key())
+            }
             Cause::RefusedAtLock | Cause::TooFew | Cause::Elsewhere { .. } | Cause::Unknown(_) => false,
         };
         let period = Period::of(lock, self, has_one_server);

@@ -18,6 +18,7 @@ pub struct Diagnosis<'a> {
     pub refusals: Refusals,
     /// Set if failures seem to have come another way.
     pub(super) surplus: Option<Surplus<'a>>,
+    pub(super) may_lack_repeats: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -105,7 +106,7 @@ impl<'a> Diagnosis<'a> {
         let case = Case::of(account, failed);
         let is_explained = matches!(&case, Case::Locked(_, cause) if cause.is_known());
         let surplus = Surplus::of(account, failed).filter(|_| !is_explained);
-        Self { account, failed, case, refusals: account.refusals(), surplus }
+        Self { account, failed, case, refusals: account.refusals(), surplus, may_lack_repeats: false }
     }
 
     /// Adds what the soft lockout does with a name whose account is missing or hidden. It counts those failures itself.
@@ -116,6 +117,12 @@ impl<'a> Diagnosis<'a> {
         }
         let held_back = |passwords| Case::HeldBack { passwords, seen: self.failed.seen() };
         Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
+    }
+
+    /// Adds that a password may have been repeated without a trace.
+    #[must_use]
+    pub fn with_lost_repeats(self) -> Self {
+        Self { may_lack_repeats: true, ..self }
     }
 
     /// Returns all devices, with a mark on those that have caused the lock.

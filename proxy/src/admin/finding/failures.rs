@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::{EntryExplanation, ShortHash};
 
 use super::history::History;
@@ -29,6 +30,9 @@ pub struct WrongPassword {
     pub name: Option<ShortHash>,
     /// The time since the directory last refused it.
     pub age_seconds: u64,
+    /// The time since it last came, if every member tells that.
+    pub last_try_seconds_ago: Option<u64>,
+    pub bits: PasswordCounter,
     /// Times that the directory refused it.
     pub failures: u32,
     /// Times that the cache refused it.
@@ -43,6 +47,8 @@ impl From<&EntryExplanation> for WrongPassword {
         Self {
             name,
             age_seconds: entry.age.as_secs(),
+            last_try_seconds_ago: Some(entry.last_hit.unwrap_or(Duration::MAX).min(entry.age).as_secs()),
+            bits: PasswordCounter::one(&entry.digest),
             failures: u32::from(entry.level).max(1),
             hits: entry.hits.into(),
             is_still_refused: !entry.remaining.is_zero(),
@@ -56,6 +62,8 @@ impl From<&ExplainedEntry> for WrongPassword {
         Self {
             name,
             age_seconds: entry.age_seconds,
+            last_try_seconds_ago: entry.last_try_seconds_ago,
+            bits: entry.password_bits,
             failures: entry.failures,
             hits: entry.hits,
             is_still_refused: entry.would_answer || entry.uncertain,

@@ -4,7 +4,7 @@ use super::account::Account;
 use super::cause::{Cause, Seen};
 use super::diagnosis::{Bar, Case, Diagnosis, Unknown};
 use super::failures::Record;
-use super::repeats::OldPassword;
+use super::repeats::{OldPassword, OldPasswords};
 use super::surplus::Surplus;
 use crate::admin::api::{AccountReport, HeldBack, Offender, Place, Product, Remedy};
 use crate::admin::words::{capitalised, counted, length, shortened};
@@ -44,6 +44,9 @@ impl Diagnosis<'_> {
 
     pub(super) fn sentence_of_case(&self, who: &str) -> String {
         match &self.case {
+            Case::Open(Seen::Few(_) | Seen::Nothing(_)) if self.may_lack_repeats => {
+                format!("{who} can log in. No old password is known, but {}.", self.failed.record.gap())
+            }
             Case::Open(seen) => open_account(who, seen) + &self.shadow_warning(seen),
             Case::Unknown(unknown, seen) => unknown_account(*unknown, who, seen) + &self.shadow_warning(seen),
             Case::HeldBack { passwords, seen: _ } => {
@@ -98,7 +101,7 @@ impl Diagnosis<'_> {
 
     /// Nothing keeps a phone's old password from the directory if its listener is in shadow mode.
     fn shadow_warning(&self, seen: &Seen<'_>) -> String {
-        if !matches!(seen, Seen::OldPassword(old) if old.iter().any(|old| old.source.is_in_shadow)) {
+        if !matches!(seen, Seen::OldPassword(old) if old.places.iter().any(|place| place.origin.total().is_in_shadow)) {
             return String::new();
         }
         let counters = self.account.reports().iter().filter(|report| !report.failures_hidden);
@@ -200,10 +203,9 @@ impl Diagnosis<'_> {
                 "If {who} cannot log in, set another password. Or make bindproxy forget the failed logins (flush): it \
                  then tries the next password. Have that one changed, because strangers guess it."
             )],
-            Case::Locked(_, Cause::OldPassword(devices)) => {
-                let enter =
-                    format!("Enter the new password {}. Then unlock the account in the directory.", on(devices));
-                [find(devices), vec![enter]].concat()
+            Case::Locked(_, Cause::OldPassword(old)) => {
+                let enter = format!("Enter the new password {}. Then unlock the account in the directory.", on(old));
+                [find(old), vec![enter]].concat()
             }
             Case::Locked(_, Cause::Guesses) => vec![
                 format!("Ask {who}. If it was somebody else, tell security before you unlock."),
@@ -249,7 +251,7 @@ impl Diagnosis<'_> {
 fn open_account(who: &str, seen: &Seen<'_>) -> String {
     match seen {
         Seen::Guesses => format!("Somebody tries different passwords for {who}. The account is not locked."),
-        Seen::OldPassword(devices) => format!("{who} can log in. {}.", still_sending(devices)),
+        Seen::OldPassword(old) => format!("{who} can log in. {}.", still_sending(old)),
         Seen::Few(_) | Seen::Nothing(_) => format!("{who} can log in. Nothing is wrong here."),
     }
 }
@@ -274,24 +276,20 @@ fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
     };
     match seen {
         Seen::Guesses => format!("Somebody tries different passwords for {who}. {}", unknown("the owner")),
-        Seen::OldPassword(devices) if lacks_account => {
-            let sending = match number_of(devices) {
+        Seen::OldPassword(old) if lacks_account => {
+            let sending = match old.devices {
                 1 => "One device keeps".to_owned(),
                 several => format!("{several} devices keep"),
             };
             format!("{sending} sending a password for {who} that the directory has refused. {}", unknown("the owner"))
         }
-        Seen::OldPassword(devices) => format!("{} for {who}. {}", still_sending(devices), unknown("the owner")),
+        Seen::OldPassword(old) => format!("{} for {who}. {}", still_sending(old), unknown("the owner")),
         Seen::Few(_) | Seen::Nothing(_) => unknown(who),
     }
 }
 
-fn number_of(devices: &[OldPassword<'_>]) -> usize {
-    devices.iter().map(|old| old.devices as usize).fold(devices.len(), usize::max)
-}
-
-fn still_sending(devices: &[OldPassword<'_>]) -> String {
-    match number_of(devices) {
+fn still_sending(old: &OldPasswords<'_>) -> String {
+    match old.devices {
         1 => "One device still sends an old password".to_owned(),
         several => format!("{several} devices still send an old password"),
     }
@@ -312,8 +310,8 @@ fn locked(who: &str, lock: &AccountReport) -> String {
 
 fn in_words(cause: &Cause<'_>) -> String {
     match cause {
-        Cause::OldPassword(devices) if number_of(devices) > 1 => {
-            format!("{} devices with an old password", number_of(devices))
+        Cause::OldPassword(old) if old.devices > 1 => {
+            format!("{} devices with an old password", old.devices)
         }
         Cause::OldPassword(_) => "a device with an old password".to_owned(),
         Cause::Guesses => "different passwords".to_owned(),
@@ -329,9 +327,9 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
     let look = |what: String| vec![format!("Look at the application's log: {what}.")];
     match seen {
         Seen::Guesses => vec![format!("Ask {who}. If it was somebody else, tell security.")],
-        Seen::OldPassword(devices) => {
-            let enter = format!("Enter the new password {}, or remove the account from it.", on(devices));
-            [find(devices), vec![enter]].concat()
+        Seen::OldPassword(old) => {
+            let enter = format!("Enter the new password {}, or remove the account from it.", on(old));
+            [find(old), vec![enter]].concat()
         }
         Seen::Few(seconds) => vec![format!("A login failed {} ago. Ask {who} to try again.", length(*seconds))],
         Seen::Nothing(Record::Exact(time)) => {
@@ -341,31 +339,39 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
     }
 }
 
-fn on(devices: &[OldPassword<'_>]) -> &'static str {
-    if number_of(devices) > 1 { "on each device" } else { "there" }
+fn on(old: &OldPasswords<'_>) -> &'static str {
+    if old.devices > 1 { "on each device" } else { "there" }
 }
 
-fn find(devices: &[OldPassword<'_>]) -> Vec<String> {
-    let step = |(number, old): (usize, &OldPassword<'_>)| {
-        let (find, it) = match (old.devices, devices.len()) {
+fn find(old: &OldPasswords<'_>) -> Vec<String> {
+    const UNKNOWN_PLACE: &str = "bindproxy shows its address when it tries again.";
+    let step = |(number, OldPassword { origin, devices }): (usize, &OldPassword<'_>)| {
+        let (find, it) = match (devices, old.devices) {
             (several @ 2.., _) => (format!("Find {several} devices. They come"), "them"),
             (_, 1) => ("Find the device. It comes".to_owned(), "it"),
             (_, _) => (format!("Find device {number}. It comes"), "it"),
         };
-        match old.source {
-            Offender { source_name: Some(place), hint: Some(hint), .. } => {
+        let addresses = origin.addresses_in_words();
+        match (origin.total(), origin.addresses().len()) {
+            (Offender { source_name: Some(place), hint: Some(hint), .. }, 1) => {
                 format!("{find} through {place}, which knows {it}: {hint}")
             }
-            Offender { source_name: Some(place), is_application: true, .. } => format!("{find} through {place}."),
-            Offender { source_name: Some(place), source, .. } => format!("{find} through {place} ({source})."),
-            Offender { source, .. } => format!("{find} from {source}."),
+            (Offender { source_name: Some(place), hint: Some(hint), .. }, several) => {
+                format!("{find} from {several} addresses of {place}, which knows {it}: {hint}")
+            }
+            (Offender { source_name: Some(place), is_application: true, .. }, _) => format!("{find} through {place}."),
+            (Offender { source_name: Some(place), .. }, 1) => format!("{find} through {place} ({addresses})."),
+            (Offender { source_name: Some(place), .. }, _) => format!("{find} through {place}, from {addresses}."),
+            (Offender { source_name: None, .. }, _) => format!("{find} from {addresses}."),
         }
     };
-    let mut steps: Vec<String> = (1..).zip(devices).take(MAX_STEPS).map(step).collect();
-    if devices.is_empty() {
-        steps.push("Find the device. bindproxy shows its address when it tries again.".to_owned());
-    } else if devices.len() > MAX_STEPS {
+    let mut steps: Vec<String> = (1..).zip(&old.places).take(MAX_STEPS).map(step).collect();
+    if old.places.is_empty() {
+        steps.push(format!("Find {} device. {UNKNOWN_PLACE}", if old.devices > 1 { "each" } else { "the" }));
+    } else if old.places.len() > MAX_STEPS {
         steps.push("Find the other devices in the list.".to_owned());
+    } else if old.has_unknown_place {
+        steps.push(format!("Find each other device. {UNKNOWN_PLACE}"));
     }
     steps
 }

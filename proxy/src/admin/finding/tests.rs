@@ -1,5 +1,8 @@
 use std::time::Duration;
 
+use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::store::Digest;
+
 use super::*;
 use crate::admin::api::{AccountReport, Finding, HeldBack, Offender, Place, Product, StopReport, StoppedSource};
 
@@ -33,7 +36,15 @@ fn failed(devices: &[Offender], remembered: &[u32]) -> Failures {
         devices: devices.to_vec(),
         remembered: remembered
             .iter()
-            .map(|&failures| WrongPassword { name: None, age_seconds: 200, failures, hits: 0, is_still_refused: true })
+            .map(|&failures| WrongPassword {
+                name: None,
+                age_seconds: 200,
+                last_try_seconds_ago: Some(60),
+                bits: PasswordCounter::NONE,
+                failures,
+                hits: 0,
+                is_still_refused: true,
+            })
             .collect(),
         last_login: None,
         record: Record::Exact(Duration::from_secs(2 * HOUR)),
@@ -93,6 +104,57 @@ fn each_device_has_its_step() {
     let steps = Diagnosis::of(&open, &failed).next_steps("Alice", &[]);
     assert_eq!(steps[2], "Find device 3. It comes from c.");
     assert!(steps[3].starts_with("Enter the new password on each device"), "{steps:?}");
+}
+
+/// An address that has sent one password so many times.
+fn sending(password: u8, tries: u64, source: &str, place: Option<&str>) -> Offender {
+    let (bits, source_name) = (PasswordCounter::one(&Digest([password; 16])), place.map(str::to_owned));
+    Offender { password_bits: bits, wrong_password_bits: bits, source_name, ..from(source, device(tries, 0, 1)) }
+}
+
+#[test]
+fn devices_are_counted_by_password_and_by_named_place() {
+    let (mail, vpn) = (Some("Mail"), Some("VPN"));
+    for (devices, expected) in [
+        ([(1, None), (1, None)], "Find the device. It comes from 2 addresses: a, b."),
+        ([(1, mail), (1, mail)], "Find the device. It comes through Mail, from 2 addresses: a, b."),
+        ([(1, mail), (2, mail)], "Find 2 devices. They come through Mail, from 2 addresses: a, b."),
+        ([(1, mail), (1, vpn)], "Find device 1. It comes through Mail (a)."),
+        ([(1, None), (2, None)], "Find device 1. It comes from a."),
+    ] {
+        let devices = [(0, "a"), (1, "b")].map(|(at, source)| sending(devices[at].0, 3, source, devices[at].1));
+        assert_eq!(Diagnosis::of(&account(|_| {}), &failed(&devices, &[])).next_steps("Alice", &[])[0], expected);
+    }
+}
+
+#[test]
+fn many_pods_make_an_old_password_from_five_tries_on_and_hide_no_guesses() {
+    let finding = |pods: u8, tries, remembered: &[u32]| {
+        let devices: Vec<_> = (0..pods).map(|pod| sending(1, tries, &pod.to_string(), None)).collect();
+        Diagnosis::of(&account(|_| {}), &failed(&devices, remembered)).finding()
+    };
+    assert_eq!([finding(4, 1, &[1]), finding(5, 1, &[1])], [Finding::NothingWrong, Finding::OldPassword]);
+    assert_eq!(finding(12, 2, &[1; 6]), Finding::Guesses);
+}
+
+#[test]
+fn a_cached_password_is_old_while_it_keeps_coming() {
+    let finding = |last_try_seconds_ago| {
+        let mut failed = failed(&[], &[1]);
+        failed.remembered[0] =
+            WrongPassword { age_seconds: 900 * HOUR, last_try_seconds_ago, hits: 4, ..failed.remembered[0] };
+        Diagnosis::of(&account(|_| {}), &failed).finding()
+    };
+    assert_eq!([Some(HOUR), None].map(finding), [Finding::OldPassword; 2]);
+    assert_eq!(finding(Some(25 * HOUR)), Finding::NothingWrong);
+}
+
+#[test]
+fn a_table_that_has_lost_repeats_does_not_prove_that_nothing_is_wrong() {
+    assert_eq!(
+        Diagnosis::of(&account(|_| {}), &failed(&[], &[1])).with_lost_repeats().sentence("Alice"),
+        "Alice can log in. No old password is known, but bindproxy has a full record of only the last 2 hours."
+    );
 }
 
 #[test]

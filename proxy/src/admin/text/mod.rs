@@ -174,6 +174,8 @@ mod tests {
             remaining_seconds: 2,
             failures: 3,
             hits: 4,
+            last_try_seconds_ago: None,
+            password_bits: Default::default(),
             result_code: 49,
             diagnostic: evil.to_owned(),
             would_answer: true,

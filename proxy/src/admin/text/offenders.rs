@@ -4,7 +4,7 @@ use bindproxy_terminal::safe;
 
 use super::layout::{age, list, table, without};
 use super::people::{person, place};
-use crate::admin::api::{Offender, Offenders};
+use crate::admin::api::{Offender, Offenders, Origin};
 use crate::admin::words::number;
 
 const COLUMNS: [&str; 8] =
@@ -13,7 +13,7 @@ const COLUMNS: [&str; 8] =
 pub(in crate::admin) fn offenders(report: &Offenders) -> String {
     let Offenders { offenders, truncated, answered, missing } = report;
     let offenders = &Offender::by_account(offenders);
-    let mut text = if offenders.is_empty() {
+    let mut text = if offenders.is_empty() && !truncated {
         "No device keeps sending a wrong password.\n".to_owned()
     } else if answered.len() + missing.len() > 1 {
         offenders_of_members(offenders)
@@ -52,7 +52,7 @@ fn forwarded(offender: &Offender) -> String {
 fn offender_cells(offender: &Offender) -> [String; 8] {
     [
         offender.person.as_ref().map_or_else(|| safe(&offender.name), person),
-        place(offender),
+        place(offender, &offender.source),
         safe(&offender.listener),
         suppressed(offender),
         forwarded(offender),
@@ -72,11 +72,12 @@ fn passwords(offender: &Offender) -> String {
 }
 
 /// Describes the sources of one account, a line for each.
-pub(super) fn devices(sources: &[Offender]) -> String {
+pub(super) fn devices(sources: &[Origin<'_>]) -> String {
     let rows: Vec<_> = sources
         .iter()
-        .map(|offender| {
-            let [_, source, listener, suppressed, forwarded, passwords, first, last] = offender_cells(offender);
+        .map(|origin| {
+            let [_, _, listener, suppressed, forwarded, passwords, first, last] = offender_cells(origin.total());
+            let source = place(origin.total(), &origin.addresses_in_words());
             [source, listener, suppressed, forwarded, passwords, first, last]
         })
         .collect();

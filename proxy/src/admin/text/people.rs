@@ -44,7 +44,7 @@ pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
     for account in accounts {
         let _ = writeln!(text, "{}", whole(&account.sentence));
         for device in &account.causes() {
-            let _ = writeln!(text, "  from {}", place(device));
+            let _ = writeln!(text, "  from {}", place(device.total(), &device.addresses_in_words()));
         }
     }
     if *truncated {
@@ -59,10 +59,10 @@ pub(super) fn person(person: &Person) -> String {
 }
 
 /// Formats the place that a device's binds come from, as in `Mail server (10.20.4.17)`.
-pub(super) fn place(device: &Offender) -> String {
+pub(super) fn place(device: &Offender, addresses: &str) -> String {
     match &device.source_name {
         Some(name) if device.is_application => safe(name),
-        Some(name) => format!("{} ({})", safe(name), safe(&device.source)),
-        None => safe(&device.source),
+        Some(name) => format!("{} ({})", safe(name), whole(addresses)),
+        None => whole(addresses),
     }
 }

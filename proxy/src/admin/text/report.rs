@@ -10,14 +10,16 @@ use crate::admin::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::admin::words::{counted, number};
 
 pub(in crate::admin) fn report(report: &Report) -> String {
-    let Report { days, counted_since, total, by_day, shadow, devices } = report;
+    let Report { days, counted_since, at_least, total, by_day, shadow, devices } = report;
     let period = counted((*days).into(), "day");
     let mut text = String::new();
     if let Some(shadow) = shadow {
         let _ = writeln!(text, "Shadow report, {period}, {}", shadow_summary(shadow));
     }
+    let bound = if *at_least { "at least " } else { "" };
     let cells = |DayReport { day, refused, held_back, forwarded, lockouts_prevented }: &DayReport| {
-        let lockouts = lockouts_prevented.map_or_else(|| "unknown".to_owned(), number);
+        let lockouts =
+            lockouts_prevented.map_or_else(|| "unknown".to_owned(), |count| format!("{bound}{}", number(count)));
         let refused = with_held_back(number(*refused), *held_back);
         [if day.is_empty() { period.clone() } else { safe(day) }, refused, number(*forwarded), lockouts]
     };
@@ -26,6 +28,9 @@ pub(in crate::admin) fn report(report: &Report) -> String {
     if total.lockouts_prevented.is_none() {
         text += "Lockouts are unknown without the directory's lockout policy: write lockoutPolicy, or directory so that \
                  bindproxy reads it.\n";
+    }
+    if *at_least && shadow.is_some() {
+        text += "A table was full, so the lockouts and right passwords of shadow mode may be more, too.\n";
     }
     if let Some(since) = counted_since {
         let _ = writeln!(text, "Counted since {}; earlier days are missing or incomplete.", safe(since));
@@ -84,8 +89,10 @@ pub(crate) fn csv(report: &Report) -> String {
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
     let Offenders { offenders, truncated, answered: _, missing } = &report.devices;
-    let more =
-        format!("There are more devices: these are the {} with the most failed binds.", number(offenders.len() as u64));
+    let more = format!(
+        "There are more devices: these are the {} with the most failed binds, those of the last day first.",
+        number(offenders.len() as u64)
+    );
     let silent = format!("Did not answer: {}.", missing.join(", "));
     for note in truncated.then_some(more).into_iter().chain((!missing.is_empty()).then_some(silent)) {
         let _ = write!(text, "{},,,,,,,,,,,,\r\n", csv_cell(&note));
@@ -126,6 +133,11 @@ mod tests {
             by_day: vec![day("2026-12-21", 1_234_000), day("2026-12-22", 567)],
             ..Report::default()
         }
+    }
+
+    #[test]
+    fn beyond_the_size_of_a_table_the_lockouts_are_a_lower_bound() {
+        assert_eq!(report(&Report { at_least: true, ..sample_report() }).matches(" at least 3\n").count(), 3);
     }
 
     #[test]

@@ -1,27 +1,36 @@
 //! Devices that send wrong passwords: a card for each device of one person, and the table of all people.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
 
 use super::forms::{query, with_login};
-use crate::admin::api::{Offender, Offenders};
+use crate::admin::api::{Offenders, Origin};
 use crate::status_page::words::{ago, counted, length, number, shortened};
 
-/// Returns the name of the place that the device's binds come from, or its address.
-pub(super) fn place(device: &Offender) -> &str {
-    device.source_name.as_deref().unwrap_or(&device.source)
+/// The most places in one person's row.
+const MAX_PLACES_PER_ROW: usize = 3;
+
+/// Returns the name of the place that the binds come from, or else their addresses.
+pub(super) fn place(origin: &Origin<'_>) -> String {
+    origin.total().source_name.clone().unwrap_or_else(|| addresses(origin))
+}
+
+fn addresses(origin: &Origin<'_>) -> String {
+    match origin.addresses()[..] {
+        [one] => one.to_owned(),
+        ref several => format!("{} addresses", number(several.len() as u64)),
+    }
 }
 
 /// Describes how the device tries: again and again with an old password, or with many different ones.
-fn habit(device: &Offender) -> Option<String> {
-    if device.guesses() {
+fn habit(origin: &Origin<'_>) -> Option<String> {
+    let device = origin.total();
+    if origin.guesses() {
         return Some(format!("{} different passwords", device.passwords));
     }
     if device.only_held_back {
         return Some("held back, and may be right".to_owned());
     }
-    if !device.repeats() {
+    if !origin.repeats() {
         return None;
     }
     let pauses = device.certain_failures().checked_sub(1).filter(|pauses| *pauses > 1)?;
@@ -29,18 +38,19 @@ fn habit(device: &Offender) -> Option<String> {
     Some(if between < 1 { "several times a second".to_owned() } else { format!("every {}", length(between)) })
 }
 
-pub(super) fn card(device: &Offender) -> Markup {
+pub(super) fn card(origin: &Origin<'_>) -> Markup {
+    let device = origin.total();
     html! {
         div.device {
             h3 {
-                @if device.repeats() || device.guesses() { "It comes " } @else { "A login came " }
-                @if device.source_name.is_some() { "through " } @else { "from " } (place(device)) " "
-                @if let Some(habit) = habit(device) { span.tag.warn { (habit) } }
+                @if origin.repeats() || origin.guesses() { "It comes " } @else { "A login came " }
+                @if device.source_name.is_some() { "through " } @else { "from " } (place(origin)) " "
+                @if let Some(habit) = habit(origin) { span.tag.warn { (habit) } }
             }
             dl {
                 div {
                     dt { @if device.is_application { "Last address" } @else { "Address" } }
-                    dd { (device.source) }
+                    dd { (origin.addresses_in_words()) }
                 }
                 div { dt { "First try" } dd { (ago(device.first_seen_seconds_ago)) } }
                 div { dt { "Last try" } dd { (ago(device.last_seen_seconds_ago)) } }
@@ -59,39 +69,43 @@ pub(super) fn card(device: &Offender) -> Markup {
 
 /// Lists the accounts that get old passwords or guesses. Above `most` rows, a link leads to the others.
 pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>) -> Markup {
-    let devices = Offender::by_account(offenders.offenders.iter().filter(|it| it.has_old_password() || it.guesses()));
+    let mut senders = Origin::by_password(&offenders.offenders);
+    senders.retain(|sender| sender.repeats() || sender.guesses());
+    let accounts = Origin::by_account(senders.iter().flat_map(Origin::entries).copied());
     let shown = most.unwrap_or(usize::MAX);
     html! {
         section.card aria-labelledby="o" {
             div.head {
                 h2 id="o" { (title) }
-                @if !devices.is_empty() {
-                    span { (headcount(&devices)) @if offenders.truncated { " or more" } }
+                @if !accounts.is_empty() {
+                    span { (headcount(&accounts)) @if offenders.truncated { " or more" } }
                     a href="/status/report.csv" { "Download the list (CSV)" }
                 }
             }
-            @if devices.is_empty() {
+            @if accounts.is_empty() && offenders.truncated {
+                p { "Too many names have failed to list them all. Ask for a person by name." }
+            } @else if accounts.is_empty() {
                 p { "No device is known that keeps sending a wrong password." }
             } @else {
                 table {
                     thead {
                         tr { th { "Person" } th { "Comes from" } th { "Since" } th { "Last try" } th.n { "Refused here" } }
                     }
-                    tbody { @for device in devices.iter().take(shown) { (row(device)) } }
+                    tbody { @for account in accounts.iter().take(shown) { (row(account)) } }
                 }
             }
-            @if devices.len() > shown { p { a href="/status/people" { "All of them" } } }
+            @if accounts.len() > shown {
+                p { a href="/status/people" { @if offenders.truncated { "More of them" } @else { "All of them" } } }
+            }
             (missing(&offenders.missing))
         }
     }
 }
 
 /// A name counts as a person only if a directory knows its account.
-fn headcount(devices: &[Offender]) -> String {
-    let count = |is_known| {
-        let of_kind = devices.iter().filter(|device| device.person.is_some() == is_known);
-        of_kind.map(Offender::account).collect::<BTreeSet<_>>().len() as u64
-    };
+fn headcount(accounts: &[Origin<'_>]) -> String {
+    let count =
+        |is_known| accounts.iter().filter(|account| account.total().person.is_some() == is_known).count() as u64;
     match (count(true), count(false)) {
         (people, 0) => counted(people, "person"),
         (0, names) => counted(names, "name"),
@@ -99,7 +113,8 @@ fn headcount(devices: &[Offender]) -> String {
     }
 }
 
-fn row(device: &Offender) -> Markup {
+fn row(account: &Origin<'_>) -> Markup {
+    let (device, places) = (account.total(), Origin::by_place(account.entries().iter().copied()));
     html! {
         tr {
             td {
@@ -109,9 +124,15 @@ fn row(device: &Offender) -> Markup {
                 }
             }
             td {
-                (place(device))
-                @if device.source_name.is_some() && !device.is_application { small { (device.source) } }
-                @if device.guesses() { " " span.tag.warn { (device.passwords) " different passwords" } }
+                @for origin in places.iter().take(MAX_PLACES_PER_ROW) {
+                    @let total = origin.total();
+                    div {
+                        (place(origin))
+                        @if total.source_name.is_some() && !total.is_application { small { (addresses(origin)) } }
+                    }
+                }
+                @if places.len() > MAX_PLACES_PER_ROW { small { "and " (places.len() - MAX_PLACES_PER_ROW) " more" } }
+                @if account.guesses() { span.tag.warn { (device.passwords) " different passwords" } }
             }
             td data-l="Since" { (ago(device.first_seen_seconds_ago)) }
             td data-l="Last try" { (ago(device.last_seen_seconds_ago)) }

@@ -109,6 +109,7 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
 fn headline_count(count: u64, [noun, outcome]: [&str; 2], report: &Report, now: Duration) -> Markup {
     html! {
         div.big {
+            @if report.at_least && report.total.lockouts_prevented.is_some() { small { "at least" } " " }
             (words::number(count)) " "
             small { (noun) @if count != 1 { "s" } " " (outcome) " in " (words::counted(report.days.into(), "day")) }
         }

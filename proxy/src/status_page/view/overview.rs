@@ -10,8 +10,8 @@ use crate::admin::api::{Explanation, LockedAccounts, Offender, Offenders, Report
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::shortened;
 
-/// Devices on this page. Another page has all of them.
-const MAX_OVERVIEW_DEVICES: usize = 5;
+/// People on this page. Another page has all of them.
+const MAX_OVERVIEW_PEOPLE: usize = 5;
 
 pub(in crate::status_page) struct Overview<'a> {
     /// The name to look up; empty on the first visit.
@@ -53,7 +53,7 @@ impl Overview<'_> {
             (forms::search((!name.is_empty()).then_some(name)))
             (found)
             (locked::table(&locked, who_is_locked))
-            (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_DEVICES)))
+            (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_PEOPLE)))
             div.two { (health::logins(&status, spraying)) (health::protection(&report, &pod, now)) }
         };
         (title, contents)

@@ -77,6 +77,8 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
         remaining_seconds: DAY,
         failures: 1,
         hits: 921,
+        last_try_seconds_ago: None,
+        password_bits: Default::default(),
         result_code: 49,
         diagnostic: String::new(),
         would_answer: true,

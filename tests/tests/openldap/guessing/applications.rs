@@ -119,6 +119,32 @@ fn one_phone_through_16_pods_and_two_members_is_one_row() {
 }
 
 #[test]
+fn without_a_name_one_phone_through_12_pods_is_one_device_and_one_row() {
+    let Some(site) = Site::start(&Settings::default()) else { return };
+    let address = ports::free_address();
+    let configuration = site
+        .soft_lockout("")
+        .section("sources", "[{cidr: 127.0.2.0/24, name: Pods, hint: 'grep {login} log'}]")
+        .section("statusPage", &format!("address: '{address}'"));
+    let proxy = start(&configuration);
+    let page = |query: &str| {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--show-error", "--fail", "--cacert"]).arg(&proxy.authority().ca_file);
+        process::run(curl.arg(format!("https://{address}/status{query}")))
+    };
+    for (user, tries) in [("alice", 36), ("cron", 12)] {
+        let dn = site.add_account(user);
+        (0..tries).for_each(|turn| assert_eq!(login_from(pod(turn % 12), &proxy.endpoint(), &dn, "old"), 49));
+        assert_eq!(sentence(&proxy, &dn), format!("{user} can log in. One device still sends an old password."));
+        let said = run(&proxy, &["explain", user]);
+        assert!(said.matches("grep ").count() == 1 && said.contains("from 12 addresses"), "{said}");
+        assert_eq!(page(&format!("?name={user}")).matches("<h3>It comes").count(), 1);
+    }
+    let list = page("");
+    assert_eq!([">alice<", ">cron<"].map(|login| list.matches(login).count()), [1, 1], "{list}");
+}
+
+#[test]
 fn the_page_and_the_sprays_name_the_application_and_audit_events_keep_each_address() {
     let Some(site) = Site::start(&Settings::default()) else { return };
     let files = Scratch::new("audit");

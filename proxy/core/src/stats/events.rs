@@ -1,0 +1,113 @@
+//! Counts lockouts and refused right passwords by day, and lists the latest ones.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::days::{Day, MAX_DAYS};
+use super::lockouts;
+use crate::account::LockoutPolicy;
+use crate::store::NameKey;
+
+const SAME_EVENT_WITHIN: Duration = Duration::from_secs(10);
+
+/// An event that the report counts one by one, because several members may see the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Event {
+    /// The account would have been locked without the cache.
+    LockoutPrevented,
+    /// The directory locked the account in shadow mode. `Enforce` would have prevented it.
+    LockoutPreventable,
+    /// The directory locked the account in shadow mode, and would have with `Enforce`.
+    LockoutInevitable,
+    /// `Enforce` would have refused a right password.
+    RightPassword,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordedEvent {
+    pub event: Event,
+    pub name: NameKey,
+    /// Seconds since 1970.
+    pub at: u64,
+}
+
+impl Event {
+    /// Returns the seconds within which two such events of one account are the same. Alice's phone may be seen at two members
+    /// or under two names, but her account could have been locked only once within the lockout time.
+    pub fn same_within(self, policy: Option<&LockoutPolicy>) -> u64 {
+        let time = match self {
+            Self::LockoutPrevented => policy.map_or(SAME_EVENT_WITHIN, lockouts::duration),
+            Self::LockoutPreventable | Self::LockoutInevitable | Self::RightPassword => SAME_EVENT_WITHIN,
+        };
+        time.as_secs()
+    }
+}
+
+/// The events of one member.
+#[derive(Debug)]
+pub struct Events {
+    /// Includes the events that are no longer in `latest`.
+    counts: BTreeMap<(Day, Event), u64>,
+    latest: VecDeque<RecordedEvent>,
+    /// The last time of each event and name in `latest`.
+    last_times: HashMap<(Event, NameKey), u64>,
+    capacity: usize,
+}
+
+impl Events {
+    /// The list grows to `capacity` events.
+    pub fn new(capacity: usize) -> Self {
+        Self { counts: BTreeMap::new(), latest: VecDeque::new(), last_times: HashMap::new(), capacity }
+    }
+
+    pub fn record(&mut self, recorded: RecordedEvent, policy: Option<&LockoutPolicy>) {
+        let RecordedEvent { event, name, at } = recorded;
+        let last_time = self.last_times.get(&(event, name));
+        if last_time.is_some_and(|last| at < last.saturating_add(event.same_within(policy))) {
+            return;
+        }
+        if self.latest.len() >= self.capacity
+            && let Some(oldest) = self.latest.pop_front()
+            && self.last_times.get(&(oldest.event, oldest.name)) == Some(&oldest.at)
+        {
+            self.last_times.remove(&(oldest.event, oldest.name));
+        }
+        self.latest.push_back(recorded);
+        self.last_times.insert((event, name), at);
+        let today = Day::of_unix(at);
+        *self.counts.entry((today, event)).or_default() += 1;
+        self.counts.retain(|(day, _), _| *day >= today.first_of(MAX_DAYS as u32));
+    }
+
+    /// Returns the number of each event on each day from `first` on.
+    pub fn counts(&self, first: Day) -> Vec<(Day, Event, u64)> {
+        let all = self.counts.iter().map(|(&(day, event), &count)| (day, event, count));
+        all.filter(|(day, ..)| *day >= first).collect()
+    }
+
+    /// Returns the listed events from the day `first` on, the oldest first.
+    pub fn latest(&self, first: Day) -> Vec<RecordedEvent> {
+        self.latest.iter().filter(|recorded| Day::of_unix(recorded.at) >= first).copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_event_counts_once_for_31_days_although_the_list_is_short() {
+        let mut events = Events::new(3);
+        for day in 0..40 {
+            for name in [1, 1, 2, 3, 4, 5, 4] {
+                let name = NameKey([name; 16]);
+                events.record(RecordedEvent { event: Event::RightPassword, name, at: day * 86_400 }, None);
+            }
+        }
+        assert_eq!(events.counts(Day(0)), (9..40).map(|day| (Day(day), Event::RightPassword, 5)).collect::<Vec<_>>());
+        assert_eq!((events.latest(Day(0)).len(), events.last_times.len()), (3, 3));
+    }
+}

@@ -1,0 +1,77 @@
+//! A list of devices, and what is known about those that it lacks.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::failed::Tally;
+use crate::store::{NameKey, Source};
+use crate::time::Tick;
+
+/// A device that was silent for longer no longer sends an old password.
+pub const ACTIVE_FOR: Duration = Duration::from_secs(86_400);
+
+/// A name and a source that sends wrong passwords.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Offender {
+    pub key: NameKey,
+    /// The name as it was first sent, cut to [`super::offenders::MAX_NAME`] bytes.
+    pub name: Arc<[u8]>,
+    pub source: Source,
+    /// The listener that received the latest bind.
+    pub listener: Arc<str>,
+    /// Number of failed binds.
+    pub failures: u64,
+    /// Maximum by which `failures` may be too high.
+    pub overcount: u64,
+    pub tally: Tally,
+    /// Time of the first bind since the pair was added to the table.
+    pub first_seen: Tick,
+    pub last_seen: Tick,
+    /// The last bind before the counts of this pair began anew, if they did.
+    pub forgotten_until: Option<Tick>,
+}
+
+/// Some pairs of name and source, from one table or from several that share no name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Ranking {
+    pub pairs: Vec<Offender>,
+    /// The most failures of a pair that is active and not listed.
+    pub unlisted: u64,
+    /// Whether there are more pairs than were requested.
+    pub truncated: bool,
+    /// The latest bind that the tables have lost. They have every bind after it.
+    pub forgotten_until: Option<Tick>,
+}
+
+impl Ranking {
+    /// Adds the pairs of other names.
+    #[must_use]
+    pub fn and(mut self, other: Self) -> Self {
+        let Self { pairs, unlisted, truncated, forgotten_until } = other;
+        self.pairs.extend(pairs);
+        self.unlisted = self.unlisted.max(unlisted);
+        self.truncated |= truncated;
+        self.forgotten_until = self.forgotten_until.max(forgotten_until);
+        self
+    }
+
+    /// Sorts the pairs by their failures, and keeps the first ones. Active ones come first, or the phones that were mended
+    /// last month would hide today's.
+    #[must_use]
+    pub fn top(mut self, limit: usize, now: Tick) -> Self {
+        let is_active = |pair: &Offender| now <= pair.last_seen.after(ACTIVE_FOR);
+        // The last two keys only make the order of equal pairs deterministic.
+        let rank = |pair: &Offender| {
+            (Reverse((is_active(pair), pair.failures - pair.overcount, pair.last_seen)), pair.key, pair.source)
+        };
+        if self.pairs.len() > limit {
+            self.pairs.select_nth_unstable_by_key(limit, rank);
+            let cut = self.pairs.drain(limit..).filter(is_active);
+            self.unlisted = cut.map(|pair| pair.failures).fold(self.unlisted, u64::max);
+            self.truncated = true;
+        }
+        self.pairs.sort_unstable_by_key(rank);
+        self
+    }
+}

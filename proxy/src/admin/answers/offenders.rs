@@ -1,0 +1,70 @@
+//! Answers `offenders`, for the whole cluster.
+
+use std::collections::{BTreeSet, HashMap};
+
+use bindproxy_core::stats;
+use bindproxy_core::store::ShortHash;
+use futures_util::future::join_all;
+
+use super::merge_offenders::{self, MAX_PAIRS, View};
+use super::query::{Query, Wanted};
+use super::{Answers, Api};
+use crate::admin::api::{Offender, Offenders};
+use crate::worker::Shared;
+
+/// The devices of so many names fit into one reply, if each comes through a few addresses.
+const NAMES_PER_QUERY: usize = 100;
+
+impl Api {
+    /// Lists the first `limit` devices, if need be only of those whose last try is at most `within_seconds` ago.
+    pub(super) async fn offenders_of_all(&self, limit: usize, within_seconds: Option<u64>) -> Offenders {
+        let query = Query::Offenders { limit: MAX_PAIRS, wanted: None, within_seconds };
+        let Answers { mut views, missing } = self.ask_all(&query, view(&self.shared, MAX_PAIRS, within_seconds)).await;
+        let mut list = self.merge_devices(&mut views, missing);
+        let are_counts_partial = views.len() > 1 && (list.truncated || within_seconds.is_some());
+        list.offenders.retain(|device| within_seconds.is_none_or(|within| device.last_seen_seconds_ago <= within));
+        list.truncated |= list.offenders.len() > limit;
+        list.offenders.truncate(limit);
+        // A member that is silent would be waited for twice.
+        if are_counts_partial && list.missing.is_empty() {
+            self.complete_counts(&mut list.offenders).await;
+        }
+        list
+    }
+
+    pub(super) fn merge_devices(&self, views: &mut [(String, View)], missing: Vec<String>) -> Offenders {
+        let key_of = |name: &[u8]| self.shared.gate.cache().name_key(name);
+        merge_offenders::drop_outdated(views);
+        merge_offenders::merged(views, missing, key_of, &self.settings.load().applications)
+    }
+
+    /// Asks all members for these very devices. Among 10,000 phones, each member has listed other ones, so that a phone's
+    /// row would have only the tries that one of them has seen.
+    async fn complete_counts(&self, devices: &mut [Offender]) {
+        let names = devices.iter().filter_map(|device| device.short_hash.parse().ok()).map(|ShortHash(short)| short);
+        let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
+        let ask = |names: &[u32]| self.look_up(Wanted { names: names.to_vec(), ..Wanted::default() });
+        let answers = join_all(names.chunks(NAMES_PER_QUERY).map(ask)).await;
+        let mut found = HashMap::<&str, Vec<&Offender>>::new();
+        for device in answers.iter().flat_map(|answer| &answer.devices) {
+            found.entry(&device.short_hash).or_default().push(device);
+        }
+        for device in &mut *devices {
+            for &other in found.get(device.short_hash.as_str()).into_iter().flatten() {
+                if other.source_key() == device.source_key() && other.certain_failures() >= device.certain_failures() {
+                    device.clone_from(other);
+                }
+            }
+        }
+        merge_offenders::rank(devices);
+    }
+}
+
+/// Returns this member's part of the answer.
+pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -> View {
+    let now = shared.gate.time().now();
+    let is_recent = |last| within_seconds.is_none_or(|within| now.since(last).as_secs() <= within);
+    let mut ranking = shared.gate.devices(|pair: &stats::Offender| is_recent(pair.last_seen), limit.min(MAX_PAIRS));
+    ranking.truncated |= ranking.forgotten_until.is_some_and(is_recent);
+    View::of(&ranking, now)
+}
