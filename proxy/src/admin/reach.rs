@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, policy_discovery};
+use bindproxy_core::account::{Directory, DirectoryTime, policy_discovery};
 use bindproxy_terminal::explanation;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinError;
@@ -21,8 +21,9 @@ use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::implicit_login::{WHO_AM_I_UNANSWERED, WHO_AM_I_UNANSWERED_REMEDY};
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::pdc_emulator;
+use crate::upstream::reader::{ReadError, Reader};
 use crate::upstream::server::Target;
-use crate::upstream::server::permits::Permits;
+use crate::upstream::server::permits::{Permit, Permits};
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
@@ -250,6 +251,9 @@ async fn check_server(
                     about,
                     message: access.message.or_else(|| Some("their state can be read".to_owned())),
                 });
+                if let Some(permit) = permits.try_take() {
+                    findings.extend(failing_searches(dialer, target, permit, reader, limit).await);
+                }
                 directory = Some(surveyed);
                 if let Some(permit) = permits.try_take().filter(|_| !named.is_empty()) {
                     let missing = async {
@@ -283,6 +287,33 @@ async fn check_server(
         findings.extend(soft_lockout_findings(settings, &directory, &target.name, targets.in_shadow));
     }
     findings
+}
+
+/// Runs the searches for locks and for a person. Logins need neither, so a failure is only a warning.
+async fn failing_searches(
+    dialer: &Dialer,
+    target: &Arc<Target>,
+    permit: Permit,
+    reader: &Reader,
+    limit: Duration,
+) -> Option<Finding> {
+    let now = DirectoryTime::of_unix(dialer.clock.since_1970());
+    let any_name = ["bindproxy-check".to_owned()];
+    let searches = |directory: &Directory| {
+        [reader.people.locked(directory, now), reader.people.called(&any_name, directory)].concat()
+    };
+    let problem = match unpooled_reads::ask(dialer, target, permit, reader, searches, limit).await {
+        Ok(found) => found.cut_by?.to_string(),
+        // The finding about the accounts already names the missing right.
+        Err(InquiryError::Read(ReadError::Failed(_))) if reader.directory(&target.name)?.readable.is_err() => {
+            return None;
+        }
+        Err(error) => error.to_string(),
+    };
+    let message = format!(
+        "`explain`, `offenders --locked`, the status page and audit events can miss people or locks: {problem}"
+    );
+    Some(Finding::warning(format!("searches at {}", target.name), &message))
 }
 
 /// Says what the soft lockout sends under the strictest policy, and how many guesses that allows.

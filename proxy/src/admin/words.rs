@@ -12,11 +12,15 @@ const DAY: u64 = 24 * HOUR;
 /// Enough for the DN of an ordinary account.
 const MAX_NAME_CHARACTERS: usize = 72;
 
-pub(crate) const LOCKS_MAY_BE_MISSING: &str = "Locks may be missing here: the directory has too many present and past ones for one answer. Ask for a person by name.";
 pub(crate) const NOT_THE_CAUSE: &str =
     "Wrong passwords also come from here, but are not known to have caused the lock:";
-pub(crate) const NOBODY_IN_LIST: &str =
-    "These are several names, and no account was found for them. Ask for one name at a time.";
+pub(crate) const NOBODY_IN_LIST: &str = "These are several names, and no account was found for them, or the directory could not be searched. Ask for one name at a time.";
+
+/// Says why a list of locks is incomplete. `limit` is the one at which the directory gave up the search.
+pub(crate) fn locks_may_be_missing(limit: Option<&str>) -> String {
+    let too_many = "the directory has too many present and past ones for one answer. Ask for a person by name";
+    format!("Locks may be missing here: {}.", limit.unwrap_or(too_many))
+}
 
 /// Writes a number as in `12,480`.
 pub(crate) fn number(number: u64) -> String {

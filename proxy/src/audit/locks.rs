@@ -13,7 +13,7 @@ pub(super) struct Locks(BTreeMap<String, LockedAccount>);
 
 impl Locks {
     pub(super) fn read(&mut self, report: LockedAccounts, at: Duration) -> Vec<Event> {
-        let LockedAccounts { accounts, truncated, error } = report;
+        let LockedAccounts { accounts, truncated, truncated_by: _, error } = report;
         if error.is_some() {
             return Vec::new();
         }
@@ -45,7 +45,7 @@ mod tests {
                 ..LockedAccount::default()
             };
             let accounts = logins.iter().map(account).collect();
-            let report = LockedAccounts { accounts, truncated: false, error: error.map(str::to_owned) };
+            let report = LockedAccounts { accounts, error: error.map(str::to_owned), ..LockedAccounts::default() };
             let shown = |event| match event {
                 Event::Locked { account, .. } => format!("+{}", account.person.login),
                 Event::Unlocked { person, .. } => format!("-{}", person.login),

@@ -16,7 +16,7 @@ pub(crate) fn let_read(reader: &str) {
 }
 
 /// Adds the advised rule above the accounts, and the right to their names.
-fn add_rule(directory: &DirectoryServer389, reader: &str) {
+pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
     let rule = grant::rule(Kind::DirectoryServer389, reader);
     let names = format!(
         "(targetattr=\"mail || displayName\")(version 3.0; acl \"names\"; allow (read,search) userdn=\"ldap:///{reader}\";)"

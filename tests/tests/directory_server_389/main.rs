@@ -6,6 +6,7 @@ mod accounts;
 mod elsewhere;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
+mod look_through_limit;
 mod not_poisoned;
 mod own_identity;
 mod sharing;

@@ -1,4 +1,4 @@
-//! The help desk asks about somebody while the directory is slow to search for people.
+//! The help desk asks about somebody while the directory is slow to search for people, or gives up.
 
 use std::io;
 use std::sync::Arc;
@@ -8,8 +8,9 @@ use std::time::Duration;
 use bindproxy::codec::op;
 use bindproxy_tests::front::{Front, Request, Script, Server};
 use bindproxy_tests::proxy::{Configuration, Proxy};
-use bindproxy_tests::reading::ask;
+use bindproxy_tests::reading::{ask, check};
 use bindproxy_tests::request;
+use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::every_directory::pasted_names::run;
@@ -59,4 +60,22 @@ fn a_search_that_runs_out_of_time_does_not_prove_that_nobody_has_the_name() {
     assert!(status == 200 && explained["finding"] == "unknown", "{status}: {explained}");
     let said = run(&proxy, &["flush", "Alice Moreau"]);
     assert!(!said.contains("No account has the name"), "{said}");
+}
+
+/// Only `objectClass` and whole values of `uid` are indexed, so slapd finds a login, but no part of one and no lock.
+#[test]
+fn a_limit_on_unindexed_searches_is_reported_with_the_remedy_for_openldap() {
+    let global = "sizelimit size.unchecked=10";
+    let Some(slapd) = Slapd::start(&Settings { global, ..Settings::default() }) else { return };
+    slapd.add_user("amoreau", "right");
+    let people = "people: {nameAttributes: [uid], displayNameAttribute: uid}";
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", people).start();
+    wait::until_true("the survey", PATIENCE, || proxy.log().contains("the state of accounts can be read"));
+    for number in 0..10 {
+        slapd.add_user(&format!("colleague-{number}"), "right");
+    }
+    assert_eq!(ask(&proxy, "amoreau").1["person"]["login"], "amoreau");
+    for said in [run(&proxy, &["offenders", "--locked"]), run(&proxy, &["explain", "moreau"]), check(&proxy).1] {
+        assert!(said.contains("size.unchecked") && !said.contains("nsLookThroughLimit"), "{said}");
+    }
 }

@@ -7,10 +7,11 @@ use bindproxy_core::account::people::{Person, bind_names};
 use bindproxy_core::account::{AccountId, AccountState, DirectoryTime, read};
 
 use super::directory_lookup::DirectoryLookup;
+use super::name_search::NameSearch;
 use crate::admin::api::{AccountReport, DirectoryReport};
 use crate::admin::finding::Account;
-use crate::upstream::reader::ReadError;
 use crate::upstream::reader::search::Found;
+use crate::upstream::reader::{ReadError, SearchLimit};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
 use crate::upstream::unpooled_reads::{self, InquiryError};
@@ -59,20 +60,26 @@ pub(super) fn id(asked: &[Asked]) -> Option<AccountId> {
     asked.iter().find_map(|asked| Some(asked.state.as_ref().ok()?.account))
 }
 
-/// Returns the evidence about the account, and each server's part of it. `was_searched`: "not found" means that there
-/// is no such account, and not that it was asked for by a name that only a search could have resolved.
+/// Returns the evidence about the account, and each server's part of it. "Not found" means that there is no such
+/// account only after a complete `search`, because a login or a mail address is found in no other way.
 pub(super) fn evidence(
     lookup: &DirectoryLookup,
     asked: &[Asked],
     report_of: impl Fn(&AccountState, &str) -> AccountReport,
-    was_searched: bool,
+    search: &NameSearch,
 ) -> (Account, Vec<DirectoryReport>) {
+    let in_words = |error: &InquiryError| match (error, search) {
+        (InquiryError::Read(ReadError::NotFound), NameSearch::Failed(_)) => {
+            "the search for this name has failed".to_owned()
+        }
+        _ => error.to_string(),
+    };
     let report = |Asked { upstream, state, is_next }: &Asked| {
         let account = state.as_ref().ok().map(|state| report_of(state, upstream));
         DirectoryReport {
             upstream: upstream.clone(),
             account: if *is_next { account } else { account.map(AccountReport::of_spare) },
-            error: state.as_ref().err().map(InquiryError::to_string),
+            error: state.as_ref().err().map(in_words),
         }
     };
     let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
@@ -83,7 +90,7 @@ pub(super) fn evidence(
         Account::Read { reports, unread: unread.iter().map(|asked| asked.upstream.clone()).collect() }
     } else if !asked.is_empty() && unread.is_empty() {
         Account::Down
-    } else if was_searched && !unread.is_empty() && unread.iter().all(is_missing) {
+    } else if *search == NameSearch::Complete && !unread.is_empty() && unread.iter().all(is_missing) {
         Account::Missing
     } else {
         without_state(lookup, Account::Hidden { stop: None })
@@ -108,6 +115,7 @@ pub(super) struct Locked {
     pub(super) accounts: Vec<LockedEntry>,
     pub(super) upstream: Arc<str>,
     pub(super) truncated: bool,
+    pub(super) cut_by: Option<SearchLimit>,
 }
 
 pub(super) struct LockedEntry {
@@ -120,7 +128,7 @@ pub(super) struct LockedEntry {
 pub(super) async fn locked(lookup: &DirectoryLookup) -> Result<Locked, String> {
     let own_time = DirectoryTime::of_unix(lookup.dialer.clock.since_1970());
     let asked = lookup.ask(|people, directory| people.locked(directory, own_time)).await?;
-    let (upstream, Found { directory, now, mut entries, counts: _, truncated }) = asked;
+    let (upstream, Found { directory, now, mut entries, counts: _, truncated, cut_by }) = asked;
     let mut seen = HashSet::new();
     entries.retain(|entry| seen.insert(entry.dn.clone()));
     if let Err(cause) = directory.readable
@@ -132,5 +140,5 @@ pub(super) async fn locked(lookup: &DirectoryLookup) -> Result<Locked, String> {
         let state = read::state(&entry, &directory, now).ok().filter(|state| state.lock.is_in_force())?;
         Some(LockedEntry { person, names: bind_names(&entry, &directory), state })
     });
-    Ok(Locked { accounts: accounts.collect(), upstream, truncated })
+    Ok(Locked { accounts: accounts.collect(), upstream, truncated, cut_by })
 }

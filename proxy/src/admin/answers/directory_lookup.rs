@@ -7,11 +7,15 @@ use bindproxy_core::account::Directory;
 use bindproxy_core::account::people::{People, Person, bind_names, is_computer};
 
 use crate::codec::search::{Entry, Search};
+use crate::log_throttle::LogThrottle;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::reader::search::Found;
+use crate::upstream::reader::{ReadError, SearchLimit};
 use crate::upstream::server::permits::Permits;
 use crate::upstream::targets::Targets;
-use crate::upstream::unpooled_reads;
+use crate::upstream::unpooled_reads::{self, InquiryError};
+
+const LOG_LIMIT_EVERY: Duration = Duration::from_secs(600);
 
 pub(crate) struct DirectoryLookup {
     pub(crate) dialer: Arc<Dialer>,
@@ -24,6 +28,7 @@ pub(crate) struct Matches {
     pub(crate) people: Vec<(Entry, Person)>,
     pub(crate) directory: Arc<Directory>,
     pub(crate) truncated: bool,
+    pub(crate) cut_by: Option<SearchLimit>,
 }
 
 impl DirectoryLookup {
@@ -47,12 +52,24 @@ impl DirectoryLookup {
         for target in servers {
             let Some(permit) = permits.try_take() else { continue };
             let searches = |directory: &Directory| searches(&reader.people, directory);
-            match unpooled_reads::ask(&self.dialer, target, permit, reader, searches, self.limit).await {
+            let answer = unpooled_reads::ask(&self.dialer, target, permit, reader, searches, self.limit).await;
+            if let Ok(Found { cut_by: Some(limit), .. }) | Err(InquiryError::Read(ReadError::Limit(limit))) = &answer {
+                self.log_limit(&target.name, *limit);
+            }
+            match answer {
                 Ok(found) => return Ok((target.name.clone(), found)),
                 Err(error) => problem = error.to_string(),
             }
         }
         Err(problem)
+    }
+
+    /// The auditor has no other way to say that it misses locks.
+    fn log_limit(&self, upstream: &str, limit: SearchLimit) {
+        static LOG: LogThrottle = LogThrottle::every(LOG_LIMIT_EVERY);
+        if LOG.is_due(self.dialer.clock.now()) {
+            tracing::warn!(upstream, "a search for people or locks is incomplete: {limit}");
+        }
     }
 
     /// Finds the owner of a bind name or, if there is none, the people with exactly this login, mail address or name.
@@ -91,8 +108,8 @@ impl DirectoryLookup {
     }
 
     fn matches(&self, found: Found) -> Matches {
-        let Found { directory, now: _, entries, counts: _, truncated } = found;
-        Matches { people: self.with_persons(entries), directory, truncated }
+        let Found { directory, now: _, entries, counts: _, truncated, cut_by } = found;
+        Matches { people: self.with_persons(entries), directory, truncated, cut_by }
     }
 
     /// Returns the owner of each bind name that has one. With each owner come the usual bind names of the account, such

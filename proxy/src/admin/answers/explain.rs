@@ -10,6 +10,7 @@ use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
 
 use super::accounts::{self, Locked, LockedEntry};
+use super::name_search::NameSearch;
 use super::next_bind::{Basis, describe_stop};
 use super::pasted::Pasted;
 use super::query::{Hex, Query, Wanted};
@@ -45,7 +46,7 @@ impl Api {
     }
 
     async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
-        let Subject { names, person, fit, was_searched } = subject;
+        let Subject { names, person, fit, search } = subject;
         let first = names.first().map_or("", String::as_str);
         let lookup = self.directory_lookup();
         let asked = accounts::ask(&lookup, first).await;
@@ -76,7 +77,7 @@ impl Api {
             let report = self.account_report(state, server, last_login);
             AccountReport { stop: report.stop.map(described), ..report }
         };
-        let (mut account, directories) = accounts::evidence(&lookup, &asked, report_of, was_searched);
+        let (mut account, directories) = accounts::evidence(&lookup, &asked, report_of, &search);
         let is_known = merge_explain::is_known(&answers.views);
         if account == Account::Missing && devices.is_empty() && answers.missing.is_empty() && !is_known {
             let similar = if let Fit::Literal { similar } = fit { similar } else { Vec::new() };
@@ -114,7 +115,7 @@ impl Api {
             next.insert_str(0, "nothing is known about this name: ");
         }
         let explanation = concluded(Explanation { next, ..merged }, name, &diagnosis, &failures, &places);
-        Ok(Explanation { person, bind_names: names, directories, ..explanation })
+        Ok(Explanation { person, bind_names: names, directories, ..search.added_to(explanation) })
     }
 
     async fn explain_short(&self, short: ShortHash) -> Result<Explanation, Unresolved> {
@@ -125,13 +126,13 @@ impl Api {
         let is_whole = |name: &&String| self.shared.gate.cache().name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
-                Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, was_searched }) => {
+                Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, search }) => {
                     names.extend((!names.contains(name)).then(|| name.clone()));
-                    Subject { names, person, fit: Fit::Exact, was_searched }
+                    Subject { names, person, fit: Fit::Exact, search }
                 }
                 other => {
-                    let was_searched = other.is_ok_and(|subject| subject.was_searched);
-                    Subject { names: vec![name.clone()], person: None, fit: Fit::Exact, was_searched }
+                    let search = other.map_or(NameSearch::Impossible, |subject| subject.search);
+                    Subject { names: vec![name.clone()], person: None, fit: Fit::Exact, search }
                 }
             };
             return self.explain_subject(subject).await;
@@ -162,7 +163,8 @@ impl Api {
     }
 
     pub(super) async fn locked_now(&self) -> LockedAccounts {
-        let Locked { accounts: found, upstream, truncated } = match accounts::locked(&self.directory_lookup()).await {
+        let lookup = self.directory_lookup();
+        let Locked { accounts: found, upstream, truncated, cut_by } = match accounts::locked(&lookup).await {
             Ok(found) => found,
             Err(problem) => return LockedAccounts { error: Some(problem), ..LockedAccounts::default() },
         };
@@ -191,7 +193,7 @@ impl Api {
                 (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
             accounts.push(LockedAccount { person, account, finding, sentence, cause, devices: diagnosis.devices() });
         }
-        LockedAccounts { accounts, truncated, error: None }
+        LockedAccounts { accounts, truncated, truncated_by: cut_by.map(|limit| limit.to_string()), error: None }
     }
 
     fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {

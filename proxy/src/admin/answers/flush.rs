@@ -7,6 +7,7 @@ use std::time::Duration;
 use bindproxy_core::store::sprays::Sprays;
 use bindproxy_core::store::{FlushScope, Flushed};
 
+use super::name_search::NameSearch;
 use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
 use super::subject::{Fit, Subject};
@@ -113,16 +114,19 @@ impl Api {
 /// Returns what to say if nothing has exactly the name that was asked for.
 fn no_match_message(who: &Pasted, subject: &Subject) -> Option<String> {
     let name = shortened(&who.name);
-    let said = match subject.was_searched {
-        true => format!("No account has the name {name}, and no failure of it is remembered."),
-        false => format!("No failure of the name {name} is remembered."),
+    let said = match subject.search {
+        NameSearch::Complete => format!("No account has the name {name}, and no failure of it is remembered."),
+        NameSearch::Impossible | NameSearch::Failed(_) => format!("No failure of the name {name} is remembered."),
     };
     match &subject.fit {
         Fit::Exact => None,
         Fit::Literal { similar } => Some(match did_you_mean(similar) {
             Some(question) => format!("{said} {question}"),
-            None if subject.was_searched => said,
-            None => format!("{said} No directory could say whose name it is: write the login that the client sends."),
+            None if subject.search == NameSearch::Complete => said,
+            None => {
+                let why = subject.search.failure().map(|failure| format!(" {failure}")).unwrap_or_default();
+                format!("{said} No directory could say whose name it is: write the login that the client sends.{why}")
+            }
         }),
         Fit::Partial => {
             let other = subject.person.as_ref().map(|person| &person.login).or(subject.names.first())?;

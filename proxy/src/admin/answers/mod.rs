@@ -32,6 +32,7 @@ mod merge_explain;
 mod merge_offenders;
 mod merge_report;
 mod modes;
+mod name_search;
 mod next_bind;
 mod owners;
 pub mod pasted;

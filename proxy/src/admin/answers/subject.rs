@@ -7,6 +7,7 @@ use bindproxy_core::store::NameQuery;
 
 use super::Api;
 use super::directory_lookup::{DirectoryLookup, Matches};
+use super::name_search::NameSearch;
 use super::pasted::{Pasted, folded};
 use super::several::{Listed, each_once, in_directory, several};
 use crate::admin::api::{Person, Unresolved};
@@ -23,8 +24,7 @@ pub(super) struct Subject {
     /// `None` if no directory knows one.
     pub(super) person: Option<Person>,
     pub(super) fit: Fit,
-    /// True if a directory was searched, and it lets the proxy read accounts.
-    pub(super) was_searched: bool,
+    pub(super) search: NameSearch,
 }
 
 /// How well the account matches the name that was asked for.
@@ -88,12 +88,12 @@ impl Api {
         let exact = exactly(lookup, who).await.inspect_err(|problem| {
             tracing::debug!(%problem, "cannot ask a directory for people");
         });
-        let was_searched = exact.as_ref().is_ok_and(|found| found.directory.readable.is_ok());
+        let search = NameSearch::of(lookup, &exact);
         let has_answered = exact.is_ok();
         if let Some(found) = exact.ok().filter(|found| !found.people.is_empty()) {
             return self.single_match(found, who, Fit::Exact);
         }
-        let named = |names, fit| Ok(Subject { names, person: None, fit, was_searched });
+        let named = |names, fit| Ok(Subject { names, person: None, fit, search: search.clone() });
         let literal = self.literal_names(who);
         let is_cached = literal.iter().any(|name| self.is_cached(name));
         // A DN or an address must match exactly. `alice@corp.example` is part of `malice@corp.example`, but that is
@@ -109,9 +109,16 @@ impl Api {
         let failed = self.failed_names(&part).await;
         let with_login: Vec<&String> = failed.iter().filter(|name| folded(&login_of(name)) == part).collect();
         let may_suggest = has_answered && !is_cached && with_login.is_empty() && !words.is_empty();
-        let partial = if may_suggest { lookup.with_parts(&words).await.ok() } else { None };
-        if let Some(found) = partial.filter(|found| !found.people.is_empty()) {
-            return self.single_match(found, who, Fit::Partial);
+        if may_suggest {
+            match lookup.with_parts(&words).await {
+                Ok(found) if !found.people.is_empty() => return self.single_match(found, who, Fit::Partial),
+                // Whole names may be indexed and their parts not. `Moreau` then finds nobody, although Alice exists.
+                Err(problem) if failed.is_empty() => {
+                    let fit = Fit::Literal { similar: Vec::new() };
+                    return Ok(Subject { names: literal, person: None, fit, search: NameSearch::Failed(problem) });
+                }
+                Ok(_) | Err(_) => {}
+            }
         }
         match (&with_login[..], &failed[..]) {
             _ if is_cached || failed.iter().any(|name| folded(name) == part) => named(literal, Fit::Exact),
@@ -147,7 +154,7 @@ impl Api {
         let people = each_once(names.iter().map(|name| self.owner_of_failed(name)));
         let [person] = &people[..] else { return Err(several(people, false)) };
         let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
-        Ok(Subject { names, person: Some(person.clone()), fit, was_searched: false })
+        Ok(Subject { names, person: Some(person.clone()), fit, search: NameSearch::Impossible })
     }
 
     /// Returns the pasted name as a bind name, with its other spellings if clients have sent them.
@@ -157,7 +164,7 @@ impl Api {
     }
 
     fn single_match(&self, found: Matches, who: &Pasted, fit: Fit) -> Result<Subject, Unresolved> {
-        let Matches { mut people, directory, truncated } = found;
+        let Matches { mut people, directory, truncated, cut_by } = found;
         // A login wins over a full name. People may be able to edit their own full name, and somebody who sets it to
         // `alice` must not make Alice's login ambiguous.
         let has_login = |person: &Person| folded(&person.login) == folded(&who.name);
@@ -173,7 +180,12 @@ impl Api {
         if fit == Fit::Exact {
             names.extend(self.literal_names(who).into_iter().filter(|name| who.is_bind_name() || self.is_cached(name)));
         }
-        Ok(Subject { names: self.distinct_by_name_key(names), person: Some(person.clone()), fit, was_searched: true })
+        // A second Alice Moreau may be among the entries that the directory has not looked at. A login has one owner.
+        let search = match cut_by {
+            Some(limit) if !has_login(person) => NameSearch::Failed(limit.to_string()),
+            Some(_) | None => NameSearch::Complete,
+        };
+        Ok(Subject { names: self.distinct_by_name_key(names), person: Some(person.clone()), fit, search })
     }
 
     fn is_cached(&self, name: &str) -> bool {

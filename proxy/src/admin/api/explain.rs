@@ -107,6 +107,9 @@ pub struct LockedAccounts {
     pub accounts: Vec<LockedAccount>,
     /// True if there may be more, even if `accounts` is empty.
     pub truncated: bool,
+    /// The limit at which the directory gave up the search, with the remedy. Missing if there are just too many locks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub truncated_by: Option<String>,
     /// The reason why locked accounts are not known. Missing if a directory told them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,

@@ -6,7 +6,7 @@ use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
 use crate::admin::api::{LockedAccounts, Offender, People, Person};
-use crate::admin::words::{LOCKS_MAY_BE_MISSING, NOBODY_IN_LIST};
+use crate::admin::words::{NOBODY_IN_LIST, locks_may_be_missing};
 
 /// Formats the people who match a part of a name, or are in a pasted list.
 pub(in crate::admin) fn people(found: &People) -> String {
@@ -33,7 +33,7 @@ pub(in crate::admin) fn people(found: &People) -> String {
 }
 
 pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
-    let LockedAccounts { accounts, truncated, error } = report;
+    let LockedAccounts { accounts, truncated, truncated_by, error } = report;
     if let Some(error) = error {
         return format!("Not known: {}.\n", safe(error));
     }
@@ -48,7 +48,7 @@ pub(in crate::admin) fn locked(report: &LockedAccounts) -> String {
         }
     }
     if *truncated {
-        let _ = writeln!(text, "{LOCKS_MAY_BE_MISSING}");
+        let _ = writeln!(text, "{}", whole(&locks_may_be_missing(truncated_by.as_deref())));
     }
     text
 }

@@ -5,14 +5,14 @@ use maud::{Markup, html};
 use super::devices::place;
 use super::forms::with_login;
 use crate::admin::api::{LockedAccount, LockedAccounts};
-use crate::admin::words::LOCKS_MAY_BE_MISSING;
+use crate::admin::words::locks_may_be_missing;
 use crate::status_page::words;
 
 /// The most sources in a row. The answer about the person has all of them.
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
-    let LockedAccounts { accounts, truncated, error } = locked;
+    let LockedAccounts { accounts, truncated, truncated_by, error } = locked;
     html! {
         section.card aria-labelledby="l" {
             div.head {
@@ -31,7 +31,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
                     tbody { @for account in accounts { (row(account)) } }
                 }
             }
-            @if *truncated { p.soft { (LOCKS_MAY_BE_MISSING) } }
+            @if *truncated { p.soft { (locks_may_be_missing(truncated_by.as_deref())) } }
         }
     }
 }

@@ -5,6 +5,7 @@ use bindproxy_status::{Access, AccessReason};
 use thiserror::Error;
 
 use super::refusal::Refusal;
+use super::search_limit::SearchLimit;
 use crate::upstream::connection::ExchangeError;
 
 /// Why the state of an account is not known. Binds go on without it.
@@ -34,6 +35,9 @@ pub enum ReadError {
     AnonymousRefused,
     #[error("the directory answered with result {0}")]
     Failed(u32),
+    /// A search for people or locks was given up before it had found anything.
+    #[error(transparent)]
+    Limit(SearchLimit),
     #[error("reading the directory's kind and lockout policy failed a moment ago")]
     NotSurveyed,
     #[error("the read timed out while it waited for other reads")]
@@ -54,6 +58,7 @@ impl ReadError {
         match self {
             Self::Failed(_) | Self::NotSurveyed | Self::Busy | Self::Exchange(_) | Self::TakesNoBinds(_) => true,
             Self::NotFound
+            | Self::Limit(_)
             | Self::OtherServer
             | Self::CredentialsRefused(_)
             | Self::MustChange
@@ -71,7 +76,7 @@ impl ReadError {
             Self::CredentialsRefused(_) | Self::MustChange => (AccessReason::CredentialsRefused, self.to_string()),
             Self::NoRights { cause, advice: _ } => (AccessReason::NoRights, cause.to_string()),
             Self::AnonymousRefused => (AccessReason::NoRights, self.to_string()),
-            Self::NotFound | Self::UnknownDirectory | Self::Lightweight | Self::Failed(_) => {
+            Self::NotFound | Self::UnknownDirectory | Self::Lightweight | Self::Failed(_) | Self::Limit(_) => {
                 (AccessReason::Failed, self.to_string())
             }
             Self::NotSurveyed | Self::Busy | Self::OtherServer | Self::Exchange(_) => {

@@ -15,6 +15,7 @@ mod inspection;
 mod login;
 mod refusal;
 pub(crate) mod search;
+mod search_limit;
 mod surveys;
 mod to_recheck;
 
@@ -36,6 +37,7 @@ pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 pub use self::login::CheckLogin;
 use self::login::Login;
+pub use self::search_limit::SearchLimit;
 use self::surveys::Survey;
 use self::to_recheck::{AccountsToRecheck, Finding};
 use super::connection::UpstreamConnection;

@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime};
 
-use super::{ReadError, Reader};
+use super::{ReadError, Reader, SearchLimit};
 use crate::codec::code;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;
 
-const TIME_LIMIT_EXCEEDED: u32 = 3;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
-const ADMIN_LIMIT_EXCEEDED: u32 = 11;
 const INVALID_DN: u32 = 34;
 /// A server that has answered the login is alive, and may take longer for the searches: parts of names are rarely indexed.
 const SEARCH_TIME_FACTOR: u32 = 3;
@@ -25,8 +23,10 @@ pub struct Found {
     pub entries: Vec<Entry>,
     /// How many of them each search has returned.
     pub counts: Vec<usize>,
-    /// True if the directory has more entries than it returned.
+    /// True if the directory may have more entries than it returned.
     pub truncated: bool,
+    /// Set if that is because it has not looked at all entries, and not because too many match.
+    pub cut_by: Option<SearchLimit>,
 }
 
 impl Reader {
@@ -42,14 +42,20 @@ impl Reader {
         limit: Duration,
     ) -> Result<Found, ReadError> {
         let directory = self.begin(connection, limit).await?;
-        let (deadline, mut cut_by) = (self.deadline(limit * SEARCH_TIME_FACTOR), None);
+        let deadline = self.deadline(limit * SEARCH_TIME_FACTOR);
         let now = self.time_of(&connection.target.name, &directory);
-        let mut found = Found { now, entries: Vec::new(), counts: Vec::new(), truncated: false, directory };
+        let mut found =
+            Found { now, entries: Vec::new(), counts: Vec::new(), truncated: false, cut_by: None, directory };
         for search in searches(&found.directory) {
             let answer = self.search(connection, search, deadline).await?;
+            let cut_by = SearchLimit::of(answer.code, found.directory.kind);
             match answer.code {
                 code::SUCCESS | code::NO_SUCH_OBJECT | INVALID_DN => {}
-                SIZE_LIMIT_EXCEEDED | TIME_LIMIT_EXCEEDED | ADMIN_LIMIT_EXCEEDED => cut_by = Some(answer.code),
+                SIZE_LIMIT_EXCEEDED => found.truncated = true,
+                _ if cut_by.is_some() => {
+                    found.truncated = true;
+                    found.cut_by = cut_by;
+                }
                 // A referral to another part of the directory.
                 _ if !answer.entries.is_empty() => {}
                 code => return Err(ReadError::Failed(code)),
@@ -57,9 +63,9 @@ impl Reader {
             found.counts.push(answer.entries.len());
             found.entries.extend(answer.entries);
         }
-        match cut_by {
-            Some(code) if found.entries.is_empty() => Err(ReadError::Failed(code)),
-            _ => Ok(Found { truncated: cut_by.is_some(), ..found }),
+        if found.truncated && found.entries.is_empty() {
+            return Err(found.cut_by.map_or(ReadError::Failed(SIZE_LIMIT_EXCEEDED), ReadError::Limit));
         }
+        Ok(found)
     }
 }

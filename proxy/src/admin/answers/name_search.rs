@@ -1,0 +1,41 @@
+//! The outcome of a search for a name, so that a search that has failed never reads as "no such person".
+
+use super::directory_lookup::{DirectoryLookup, Matches};
+use crate::admin::api::{Explanation, Finding};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum NameSearch {
+    /// A directory has looked at all accounts, and lets the proxy read them.
+    Complete,
+    /// `directory` is not set, or the accounts are hidden.
+    Impossible,
+    /// The search has failed or was cut short, for this reason.
+    Failed(String),
+}
+
+impl NameSearch {
+    pub(super) fn of(lookup: &DirectoryLookup, answer: &Result<Matches, String>) -> Self {
+        match answer {
+            Ok(Matches { cut_by: Some(limit), .. }) => Self::Failed(limit.to_string()),
+            Ok(found) if found.directory.readable.is_ok() => Self::Complete,
+            Err(problem) if lookup.targets.reader.is_some() => Self::Failed(problem.clone()),
+            Ok(_) | Err(_) => Self::Impossible,
+        }
+    }
+
+    /// Returns the sentence about a failed search.
+    pub(super) fn failure(&self) -> Option<String> {
+        let Self::Failed(problem) = self else { return None };
+        Some(format!("The search for this name may have missed its owner: {problem}."))
+    }
+
+    /// Puts a failed search before the other steps, because those may be about somebody else.
+    pub(super) fn added_to(&self, mut explanation: Explanation) -> Explanation {
+        if let Some(failure) = self.failure()
+            && explanation.finding != Finding::DirectoryDown
+        {
+            explanation.next_steps.insert(0, format!("Tell the administrators of the directory. {failure}"));
+        }
+        explanation
+    }
+}

@@ -1,0 +1,41 @@
+//! The limits at which a directory gives up a search before it has looked at all entries, each with its remedy.
+
+use bindproxy_core::account::Kind;
+use thiserror::Error;
+
+const TIME_LIMIT_EXCEEDED: u32 = 3;
+const ADMIN_LIMIT_EXCEEDED: u32 = 11;
+
+const MAKE_INDEXES: &str = "index the attributes that bindproxy searches (docs/account-state.md)";
+
+#[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
+pub enum SearchLimit {
+    /// Without an index, 389 DS looks only at its 5,000 oldest entries by default, so new colleagues are never found.
+    #[error(
+        "the directory ended the search at its look-through limit (result 11); add `nsLookThroughLimit: -1` to the \
+         entry of the reader account (directory.bindDN)"
+    )]
+    LookThrough,
+    #[error(
+        "the directory refused the search at an administrative limit (result 11); lift size.unchecked for the reader \
+         account in olcLimits, or {MAKE_INDEXES}"
+    )]
+    Unchecked,
+    #[error("the directory ended the search at an administrative limit (result 11); its log may say which")]
+    Administrative,
+    #[error("the directory ended the search at its time limit (result 3); {MAKE_INDEXES}")]
+    Time,
+}
+
+impl SearchLimit {
+    /// Returns the limit that a result code stands for at this kind of directory.
+    pub(super) fn of(code: u32, kind: Kind) -> Option<Self> {
+        match (code, kind) {
+            (TIME_LIMIT_EXCEEDED, _) => Some(Self::Time),
+            (ADMIN_LIMIT_EXCEEDED, Kind::DirectoryServer389 | Kind::FreeIpa) => Some(Self::LookThrough),
+            (ADMIN_LIMIT_EXCEEDED, Kind::OpenLdap) => Some(Self::Unchecked),
+            (ADMIN_LIMIT_EXCEEDED, Kind::ActiveDirectory) => Some(Self::Administrative),
+            _ => None,
+        }
+    }
+}
