@@ -65,7 +65,11 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
     for release in releases::since("a7f345f") {
         let manual = release.files_in("docs").into_iter().filter(|page| page.ends_with(".md"));
         let manual: String = manual.map(|page| release.file(&page)).collect();
-        let attributes = manual.lines().find(|line| line.starts_with("to attrs=entry,")).expect("the rule");
+        // After 0.4.0 the rule stands only in the guide, as LDIF with folded lines.
+        let unfolded = manual.replace(",\n ", ",");
+        let in_guide = unfolded.lines().filter_map(|line| line.strip_prefix("olcAccess: {0}"));
+        let mut lines = manual.lines().chain(in_guide);
+        let attributes = lines.find(|line| line.starts_with("to attrs=entry,")).expect("the rule");
         let rule = format!("{attributes} by dn.exact={} read by * break", Slapd::dn("reader"));
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
         let global = "access to dn.base=\"\" by * read";
