@@ -425,6 +425,18 @@ groups:
         somebody is guessing passwords (BindProxyInvalidBindsForwarded). If not, raise spec.cache.maxEntries.
       runbook_url: $runbookBaseURL/BindProxyCacheFull.md
 
+  - alert: BindProxyNameTableFull
+    expr: max by (namespace, bindproxy, pod) (bindproxy_cache_names_fill_ratio{$selector}) > 0.9
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: The table of names of {{ $labels.namespace }}/{{ $labels.pod }} is nearly full
+      description: >-
+        A full table forgets good passwords, which the soft lockout may then hold back during an attack. First: raise spec.cache.maxEntries to twice the
+        number of names that log in.
+      runbook_url: $runbookBaseURL/BindProxyNameTableFull.md
+
 - name: bindproxy-configuration
   rules:
   - alert: BindProxyConfigRejected

@@ -323,9 +323,9 @@ spec:
                     type: object
                   maxEntries:
                     default: 100000
-                    description: >-
-                      The most wrong passwords that one pod remembers. Each takes about 100 bytes of
-                      memory.
+                    description: |-
+                      The most wrong passwords that one pod remembers, and also the most names with a good password. Allow twice the
+                      number of names that log in. Only those in use take memory, about 100 bytes each.
                     format: int32
                     maximum: 100000000
                     minimum: 1000

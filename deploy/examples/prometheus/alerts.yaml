@@ -30,6 +30,9 @@ groups:
     expr: increase(bindproxy_unprotected_attempts_total{reason!="unresolved_name"}[1h]) > 0
   - alert: BindproxySourceStopped         # too many guesses for an account: the log names it, for `bindproxy explain`
     expr: increase(bindproxy_binds_total{decision="source_stopped"}[1h]) > 0
+  - alert: BindproxyNameTableFull         # good passwords will be forgotten: raise cache.maxEntries
+    expr: bindproxy_cache_names_fill_ratio > 0.9
+    for: 15m
   - alert: BindproxyAuditEventsLost       # `bindproxy status` says why
     expr: increase(bindproxy_audit_events_total{result="dropped"}[10m]) > 0
   - alert: BindproxyStateFileNotWritten   # a restart would lose what was learned: `bindproxy status` says why

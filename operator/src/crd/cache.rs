@@ -33,7 +33,8 @@ pub struct Cache {
     #[serde(default = "first_ttl_seconds", rename = "firstTTLSeconds")]
     #[schemars(range(min = 1, max = 31_622_400))]
     pub first_ttl_seconds: i32,
-    /// The most wrong passwords that one pod remembers. Each takes about 100 bytes of memory.
+    /// The most wrong passwords that one pod remembers, and also the most names with a good password. Allow twice the
+    /// number of names that log in. Only those in use take memory, about 100 bytes each.
     #[serde(default = "max_entries")]
     #[schemars(range(min = 1000, max = 100_000_000))]
     pub max_entries: i32,

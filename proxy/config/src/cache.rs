@@ -27,7 +27,8 @@ pub struct Cache {
     #[serde(rename = "firstTTLSeconds")]
     #[schemars(range(min = 1, max = YEAR))]
     pub first_ttl_seconds: Seconds,
-    /// The most wrong passwords that are remembered. Each takes about 100 bytes of memory.
+    /// The most wrong passwords that are remembered, and also the most names with a good password.
+    /// Allow twice the number of names that log in. Only those in use take memory, about 100 bytes each.
     #[schemars(range(min = 1, max = 1_000_000_000))]
     pub max_entries: u32,
     /// File with the key for hashing passwords: 32 bytes, raw or in base64. Default: a random key for each process.

@@ -32,7 +32,7 @@ use listener::ListenerFamilies;
 pub use listener::ListenerMetrics;
 use parking_lot::Mutex;
 use process::ProcessMetrics;
-use prometheus::{Encoder, IntCounter, IntGauge, IntGaugeVec, Registry, TextEncoder};
+use prometheus::{Encoder, Gauge, IntCounter, IntGauge, IntGaugeVec, Registry, TextEncoder};
 use register::Registrar;
 use relay::RelayFamilies;
 pub use relay::{RelayMetrics, RelayTargetMetrics};
@@ -56,6 +56,8 @@ pub struct CacheMetrics {
     pub entries: IntGauge,
     /// `cache.maxEntries`.
     pub capacity: IntGauge,
+    pub name_fill: Gauge,
+    pub record_fill: Gauge,
     /// Failed binds that this process learned.
     pub inserted: IntCounter,
     /// Failed binds that another member reported.
@@ -163,6 +165,7 @@ impl Metrics {
         let durations = registrar.histograms(&table::REQUEST_DURATION);
         let forwarded = |op: &&str| durations.with_label_values(&[op, AnswerPath::Upstream.label()]);
 
+        let ratio = |family| registrar.float_gauges(family).with_label_values::<&str>(&[]);
         let insertions = registrar.counters(&table::CACHE_INSERTIONS);
 
         let metrics = Self {
@@ -183,6 +186,8 @@ impl Metrics {
             cache: CacheMetrics {
                 entries: gauge(&table::CACHE_ENTRIES),
                 capacity: gauge(&table::CACHE_CAPACITY),
+                name_fill: ratio(&table::NAMES_FILL),
+                record_fill: ratio(&table::ACCOUNT_RECORDS_FILL),
                 inserted: insertions.with_label_values(&[Origin::Local.label()]),
                 inserted_by_cluster: insertions.with_label_values(&[Origin::Cluster.label()]),
                 removals: each(&table::CACHE_REMOVALS, Removal::LABELS),

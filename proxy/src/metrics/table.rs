@@ -125,6 +125,10 @@ families! {
         "Failed binds in the cache.";
     CACHE_CAPACITY = Kind::Gauge, "bindproxy_cache_capacity_entries", [],
         "The most failed binds that the cache can hold (`cache.maxEntries`).";
+    NAMES_FILL = Kind::Gauge, "bindproxy_cache_names_fill_ratio", [],
+        "How full the table of names with good passwords is (`cache.maxEntries`), in its fullest shard. At 1 it forgets some.";
+    ACCOUNT_RECORDS_FILL = Kind::Gauge, "bindproxy_account_records_fill_ratio", [],
+        "How full the table of account records is, whose size is fixed. At 1 it forgets some.";
     CACHE_INSERTIONS = Kind::Counter, "bindproxy_cache_insertions_total", [closed("origin", Origin::LABELS)],
         "Failed binds that were added to the cache, by origin.";
     CACHE_REMOVALS = Kind::Counter, "bindproxy_cache_removals_total", [closed("reason", Removal::LABELS)],

@@ -56,7 +56,7 @@ impl AdminApi for BindCache {
             draining: false,
             mode: Default::default(),
             state_file: None,
-            cache: CacheReport { entries: 5, capacity: 1000, names: 2 },
+            cache: CacheReport { entries: 5, capacity: 1000, names: 2, account_records: None },
             listeners: vec![ListenerReport { name: "ldap".into(), address: "127.0.0.1:3389".into(), active: 3 }],
             upstreams: vec![UpstreamReport {
                 name: "dc1".into(),

@@ -20,6 +20,7 @@ mod every_directory;
 mod exempt;
 mod first_check;
 mod first_sentence;
+mod full_tables;
 mod guessing;
 mod hanging;
 mod hashing_key;

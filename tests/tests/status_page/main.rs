@@ -8,6 +8,7 @@ mod rights;
 mod sessions;
 mod spraying;
 mod visitor;
+mod warnings;
 
 use std::net::SocketAddr;
 

@@ -15,6 +15,7 @@ mod eviction;
 mod explain;
 mod extra_tries;
 pub(crate) mod fact;
+mod fill;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod flight;
@@ -51,6 +52,7 @@ pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
 pub use fact::{Fact, FailureFact, NameFacts, Stamp, Success};
+pub use fill::Fill;
 pub use flight::{Conclusion, Decision, Lease, Release};
 pub use key::{
     Credential, Digest, HashKey, Keys, LdapVersion, NameKey, NameKeys, NoShortHash, PasswordDigest, PasswordTag,

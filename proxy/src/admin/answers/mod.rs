@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::admin::api::{
-    AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport, LockedAccounts,
-    Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
+    AccountRecords, AdminApi, BindCounts, CacheReport, Explanation, FlushReport, FlushRequest, ListenerReport,
+    LockedAccounts, Offender, Offenders, Report, SprayReport, StatusReport, Unresolved,
 };
 use crate::admin::reach::{CheckReport, reach, sick_servers};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
@@ -27,6 +27,7 @@ mod accounts;
 pub(crate) mod directory_lookup;
 mod explain;
 mod flush;
+mod full_tables;
 mod hints;
 mod merge_explain;
 mod merge_offenders;
@@ -226,6 +227,9 @@ impl AdminApi for Api {
         let config = self.shared.status.config();
         let mut warnings = upstreams::warnings(&settings, self.shared.clock.now());
         warnings.extend(super::audit_warning::audit_warning(&settings.config, &self.shared.status));
+        let records = self.shared.gate.cache().record_fill();
+        warnings.extend(full_tables::warnings(self.shared.gate.cache().name_fill(), records));
+        let has_records = settings.config.directory.is_some() || records.used > 0;
         StatusReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             config_hash: settings.hash.clone(),
@@ -240,6 +244,8 @@ impl AdminApi for Api {
                 entries: stats.live as u64,
                 capacity: u64::from(settings.config.cache.max_entries),
                 names: stats.names as u64,
+                account_records: has_records
+                    .then_some(AccountRecords { events: records.used as u64, capacity: records.capacity as u64 }),
             },
             listeners: self
                 .listeners
@@ -341,6 +347,8 @@ impl AdminApi for Api {
     fn before_scrape(&self) {
         let live = self.shared.gate.cache().stats().live;
         self.shared.metrics.cache().entries.set(i64::try_from(live).unwrap_or(i64::MAX));
+        self.shared.metrics.cache().name_fill.set(self.shared.gate.cache().name_fill().ratio());
+        self.shared.metrics.cache().record_fill.set(self.shared.gate.cache().record_fill().ratio());
         let sprayed = self.shared.gate.sprays().with(|tables| tables.sprayed(self.shared.clock.now()).count());
         self.shared.metrics.spraying.passwords.set(i64::try_from(sprayed.unwrap_or(0)).unwrap_or(i64::MAX));
         let targets = &self.settings.load().targets;

@@ -23,7 +23,9 @@ pub use offenders::{Offender, Offenders, SourceKey};
 pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
 use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};
-pub use status::{BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport};
+pub use status::{
+    AccountRecords, BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport,
+};
 pub use stop::{StopReport, StoppedSource};
 
 use super::reach::CheckReport;

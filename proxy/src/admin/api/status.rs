@@ -38,8 +38,8 @@ pub struct StatusReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub soft_lockout_limits: Vec<String>,
     /// Problems that the directories' answers have shown: logins fail, or accounts are not protected. Each names its
-    /// server and the remedy. An audit output that cannot be written and members that differ in their mode are
-    /// among them too.
+    /// server and the remedy. An audit output that cannot be written, full tables and members that differ in their
+    /// mode are among them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Binds since the process started.
@@ -55,10 +55,22 @@ pub struct StatusReport {
 pub struct CacheReport {
     /// Remembered failed binds.
     pub entries: u64,
-    /// The most entries that the cache can hold.
+    /// The most entries that the cache can hold, and the most names.
     pub capacity: u64,
     /// Names for which the store has more than failures, such as their last right password.
     pub names: u64,
+    /// Absent without `directory`, and up to the release 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account_records: Option<AccountRecords>,
+}
+
+/// The size of the accounts' records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AccountRecords {
+    /// The logins, failures and other events of all accounts.
+    pub events: u64,
+    pub capacity: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

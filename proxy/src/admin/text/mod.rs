@@ -243,7 +243,7 @@ mod tests {
             draining: false,
             mode: Default::default(),
             state_file: None,
-            cache: CacheReport { entries: 5, capacity: 10, names: 1 },
+            cache: CacheReport { entries: 5, capacity: 10, names: 1, account_records: None },
             listeners: Vec::new(),
             upstreams: vec![upstream],
             relays: vec![RelayReport {

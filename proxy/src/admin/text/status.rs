@@ -4,7 +4,7 @@ use bindproxy_status::{MemberState, RelayReport, RelayTargetReport, StateFileRep
 use bindproxy_terminal::{explanation, safe};
 
 use super::layout::{age, facts, table, yes};
-use crate::admin::api::{BindCounts, StatusReport};
+use crate::admin::api::{AccountRecords, BindCounts, CacheReport, StatusReport};
 use crate::admin::words::counted;
 use crate::cluster::peers::{ClusterReport, MemberStanding};
 
@@ -21,24 +21,15 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
         (false, false) => "starting",
     };
     let binds = &report.binds;
-    let full = percentage(report.cache.entries, report.cache.capacity);
     let mut lines = vec![
         ("state", format!("{condition}, up {}", age(report.uptime_seconds))),
         ("version", safe(&report.version)),
         ("configuration", safe(&report.config_hash)),
     ];
     lines.extend(rejected_configuration(report));
+    lines.push(("mode", report.mode.to_string()));
+    lines.extend(tables(&report.cache));
     lines.extend([
-        ("mode", report.mode.to_string()),
-        (
-            "cache",
-            format!(
-                "{} of {} entries ({full}), {}",
-                report.cache.entries,
-                report.cache.capacity,
-                counted(report.cache.names, "name")
-            ),
-        ),
         ("binds", decisions(binds)),
         (
             "",
@@ -97,6 +88,15 @@ pub(in crate::admin) fn status(report: &StatusReport) -> String {
         text.push_str(&cluster(report));
     }
     text
+}
+
+fn tables(&CacheReport { entries, capacity, names, account_records }: &CacheReport) -> Vec<(&'static str, String)> {
+    let entries = format!("{entries} of {capacity} entries ({})", percentage(entries, capacity));
+    let mut lines = vec![("cache", format!("{entries}, {} ({})", counted(names, "name"), percentage(names, capacity)))];
+    if let Some(AccountRecords { events, capacity }) = account_records {
+        lines.push(("accounts", format!("{events} of {capacity} events ({})", percentage(events, capacity))));
+    }
+    lines
 }
 
 fn endpoints(report: &StatusReport) -> String {

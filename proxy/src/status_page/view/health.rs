@@ -48,6 +48,9 @@ pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spr
                         span.tag.warn { "Old" }
                     }
                 }
+                @for warning in &status.warnings {
+                    li { span { "bindproxy" } span.soft { (warning) } span.tag.warn { "Warning" } }
+                }
             }
         }
     }

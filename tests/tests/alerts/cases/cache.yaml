@@ -17,3 +17,14 @@ tests:
     eval_time: 25m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, pod: corp-0}
+- name: one pod has nearly no room for names, and another got more in time
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_cache_names_fill_ratio{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0.95+0x30'}
+  - {series: 'bindproxy_cache_names_fill_ratio{namespace="mail",bindproxy="corp",pod="corp-1"}', values: '1+0x9 0.5+0x20'}
+  alert_rule_test:
+  - {alertname: BindProxyNameTableFull, eval_time: 10m, exp_alerts: []}
+  - alertname: BindProxyNameTableFull
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, pod: corp-0}

@@ -21,7 +21,7 @@ const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
 
 /// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
 /// series.
-const LEFT_OUT: [(&str, &str); 17] = [
+const LEFT_OUT: [(&str, &str); 18] = [
     ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `sick` shows its gauge"),
     ("BindProxyUpstreamDistrusted", "needs a password backend that fails; the suite `openldap` shows its gauge"),
     (
@@ -30,6 +30,7 @@ const LEFT_OUT: [(&str, &str); 17] = [
     ),
     ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
+    ("BindProxyNameTableFull", "needs hundreds of accounts that log in; the suite `openldap` shows its gauge"),
     ("BindProxyPanic", "needs a bug"),
     ("BindProxyInvalidBindsForwarded", "compares with a full day"),
     ("BindProxySharingRefusesClients", "needs a client that is refused again and again for half an hour"),

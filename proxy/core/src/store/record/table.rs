@@ -94,6 +94,11 @@ impl Records {
         })
     }
 
+    /// Returns the number of events of all accounts, and its limit.
+    pub(in crate::store) fn account_events(&self) -> (usize, usize) {
+        (self.accounts.events, self.accounts.quota)
+    }
+
     pub(in crate::store) fn evicted(&self) -> u64 {
         self.accounts.evicted + self.names.evicted
     }
