@@ -26,7 +26,9 @@ pub(super) use origin::STORED_PASSWORD_TRIES;
 pub use report::{DayReport, Report, ShadowLockouts, ShadowReport};
 use serde::{Deserialize, Serialize};
 pub use sprays::{SprayHit, SprayReport, SprayedPassword};
-pub use status::{BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport};
+pub use status::{
+    AccountRecords, BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport,
+};
 pub use stop::{StopReport, StoppedSource};
 
 use super::reach::CheckReport;
