@@ -102,7 +102,7 @@ mod tests {
             name: NameKey(half(0)),
             digest: Digest(half(16)),
             previous: Some((NameKey(half(8)), Digest(half(4)))),
-            twins: [None; 2],
+            legacy: [None; 2],
         }
     }
 

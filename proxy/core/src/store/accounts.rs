@@ -90,7 +90,7 @@ impl<W> BindCache<W> {
     /// Remembers a failure of the account under one more of its names, so that the next refusal needs no read.
     pub(crate) fn copy_failure_to_name(
         &self,
-        &Credential { name, digest, previous: _, twins: _ }: &Credential,
+        &Credential { name, digest, previous: _, legacy: _ }: &Credential,
         (at, failed): (Tick, FailedAttempt),
         password_version: Option<PasswordVersion>,
         verdict: &Arc<Verdict>,

@@ -190,19 +190,19 @@ impl<W> BindCache<W> {
     /// it would not see the failures that were learned since, and its success would not void them. `hash` must hash its
     /// name and password anew. Returns false if nothing was missing.
     pub fn rehash(&self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
-        let Some(Credential { name, digest, previous: Some(previous), twins: [twin, previous_twin] }) =
+        let Some(Credential { name, digest, previous: Some(previous), legacy: [current_legacy, previous_legacy] }) =
             self.policy.load().keys.has_previous().then(hash).flatten()
         else {
             return false;
         };
         // Its own hashes stay first, because its waiters are filed under them.
         let own = &mut lease.credential;
-        let (other, twins) = match (own.name, own.digest) {
-            hashes if hashes == (name, digest) => (previous, [twin, previous_twin]),
-            hashes if hashes == previous => ((name, digest), [previous_twin, twin]),
+        let (other, legacy) = match (own.name, own.digest) {
+            hashes if hashes == (name, digest) => (previous, [current_legacy, previous_legacy]),
+            hashes if hashes == previous => ((name, digest), [previous_legacy, current_legacy]),
             _ => return false,
         };
-        own.twins = twins;
+        own.legacy = legacy;
         own.previous.replace(other) != Some(other)
     }
 
@@ -228,12 +228,12 @@ impl<W> BindCache<W> {
 
     #[inline]
     fn with_common_hashes_first(&self, credential: Credential) -> Credential {
-        if let Credential { previous: None, twins: [None, _], .. } = credential {
+        if let Credential { previous: None, legacy: [None, _], .. } = credential {
             return credential;
         }
-        let Credential { name, digest, previous, twins } = credential;
-        let ((name, digest), previous, twins) = self.common_first((name, digest), previous, twins);
-        Credential { name, digest, previous, twins }
+        let Credential { name, digest, previous, legacy } = credential;
+        let ((name, digest), previous, legacy) = self.common_first((name, digest), previous, legacy);
+        Credential { name, digest, previous, legacy }
     }
 
     /// Puts first the hashes that every member can compute, because those are the ones that are stored and sent to
@@ -242,21 +242,21 @@ impl<W> BindCache<W> {
         &self,
         mut first: H,
         mut previous: Option<H>,
-        mut twins: [Option<H>; 2],
+        mut legacy: [Option<H>; 2],
     ) -> (H, Option<H>, [Option<H>; 2]) {
-        if let [Some(twin), previous_twin] = &mut twins
+        if let [Some(first_legacy), previous_legacy] = &mut legacy
             && self.with_ascii_folding.load(Ordering::Relaxed)
         {
-            std::mem::swap(&mut first, twin);
-            std::mem::swap(&mut previous, previous_twin);
+            std::mem::swap(&mut first, first_legacy);
+            std::mem::swap(&mut previous, previous_legacy);
         }
         if let Some(previous) = &mut previous
             && self.hashes_with_previous_key()
         {
             std::mem::swap(&mut first, previous);
-            twins.swap(0, 1);
+            legacy.swap(0, 1);
         }
-        (first, previous, twins)
+        (first, previous, legacy)
     }
 
     /// Decides about one attempt. Calls `waiter` only for [`Decision::Wait`], and while a shard is locked.
@@ -300,7 +300,7 @@ impl<W> BindCache<W> {
         mut holds: impl FnMut(Option<PasswordVersion>, u32) -> Option<bool>,
         now: Tick,
     ) -> (bool, Lease) {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let with_previous_key = |(name, digest)| self.shard(&name).entries.answer(&name, &digest, &mut holds, now);
         let answer = previous.and_then(with_previous_key);
         let answer = answer.or_else(|| self.shard(&name).entries.answer(&name, &digest, holds, now));
@@ -352,7 +352,7 @@ impl<W> BindCache<W> {
     /// Returns whether this is the password with which the name last logged in.
     #[must_use]
     pub fn is_last_good(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let is = |(name, digest)| self.shard(&name).names.is_last_good(&name, &digest);
         is((name, digest)) || previous.is_some_and(is)
     }
@@ -360,7 +360,7 @@ impl<W> BindCache<W> {
     /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
     #[must_use]
     pub fn was_right(&self, credential: &Credential) -> bool {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right(&name, &digest);
         was((name, digest)) || previous.is_some_and(was)
     }
@@ -406,9 +406,9 @@ impl<W> BindCache<W> {
     /// Returns the keys of a name under the current and, during a rotation, the previous hashing key.
     #[must_use]
     pub fn name_keys(&self, name: &[u8]) -> NameKeys {
-        let NameKeys { current, previous, twins } = self.policy.load().keys.name_keys(name);
-        let (current, previous, twins) = self.common_first(current, previous, twins);
-        NameKeys { current, previous, twins }
+        let NameKeys { current, previous, legacy } = self.policy.load().keys.name_keys(name);
+        let (current, previous, legacy) = self.common_first(current, previous, legacy);
+        NameKeys { current, previous, legacy }
     }
 
     /// Frees expired entries. Visits `slots_per_shard` slots of every shard, and locks the shard only for a few at a

@@ -170,7 +170,7 @@ impl<W> Flights<W> {
     pub(super) fn lead(&mut self, credential: Credential, source: Source, now: Tick) -> Lease {
         let id = self.next_id;
         self.next_id += 1;
-        let Credential { name, digest, previous: _, twins: _ } = credential;
+        let Credential { name, digest, previous: _, legacy: _ } = credential;
         self.put(Flight { id, name, digest, sent_at: now, closed: false, waiters: VecDeque::new() });
         Lease { credential, source, sent_at: now, flight: Some(id), is_one_time: false }
     }

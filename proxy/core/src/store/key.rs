@@ -201,15 +201,16 @@ pub struct Credential {
     pub digest: Digest,
     /// Both hashes under the previous hashing key, while that is still accepted.
     pub previous: Option<(NameKey, Digest)>,
-    /// The two pairs above under the other folding of names, if that makes a difference. See `twins.rs`.
-    pub twins: [Option<(NameKey, Digest)>; 2],
+    /// The legacy hashes of the two pairs above, if they differ (see `legacy_hashes.rs`). While a member knows only the
+    /// legacy hashes, those stand above, and the newer ones here.
+    pub legacy: [Option<(NameKey, Digest)>; 2],
 }
 
 impl Credential {
     /// Creates the credential of a peer's attempt, of which only these hashes are known.
     #[must_use]
     pub fn of(name: NameKey, digest: Digest) -> Self {
-        Self { name, digest, previous: None, twins: [None; 2] }
+        Self { name, digest, previous: None, legacy: [None; 2] }
     }
 
     /// Returns the hashes under the current hashing key, and then those under the previous one.
@@ -221,7 +222,7 @@ impl Credential {
     #[must_use]
     pub fn name_keys(&self) -> NameKeys {
         let name_of = |pair: Option<(NameKey, Digest)>| pair.map(|(name, _)| name);
-        NameKeys { current: self.name, previous: name_of(self.previous), twins: self.twins.map(name_of) }
+        NameKeys { current: self.name, previous: name_of(self.previous), legacy: self.legacy.map(name_of) }
     }
 }
 
@@ -230,14 +231,14 @@ impl Credential {
 pub struct NameKeys {
     pub current: NameKey,
     pub previous: Option<NameKey>,
-    /// The same two under the other folding of names, if that makes a difference.
-    pub twins: [Option<NameKey>; 2],
+    /// The legacy hashes of the same two, as in [`Credential::legacy`].
+    pub legacy: [Option<NameKey>; 2],
 }
 
 impl NameKeys {
     /// Returns all of them, the current one first.
     pub fn all(self) -> impl Iterator<Item = NameKey> {
-        std::iter::once(self.current).chain(self.previous).chain(self.twins.into_iter().flatten())
+        std::iter::once(self.current).chain(self.previous).chain(self.legacy.into_iter().flatten())
     }
 
     #[must_use]
@@ -304,7 +305,7 @@ impl Keys {
             let (current, previous) = (under(&self.current), self.previous.as_ref().map(under));
             Credential {
                 previous: previous.map(|previous| (previous.name, previous.digest)),
-                twins: [current.twins[0], previous.and_then(|previous| previous.twins[0])],
+                legacy: [current.legacy[0], previous.and_then(|previous| previous.legacy[0])],
                 ..current
             }
         })
@@ -336,7 +337,7 @@ impl Keys {
             NameKeys {
                 current: key(current.folded),
                 previous: previous.map(|previous| key(previous.folded)),
-                twins: [current.ascii_folded.map(key), previous.and_then(|previous| previous.ascii_folded).map(key)],
+                legacy: [current.ascii_folded.map(key), previous.and_then(|previous| previous.ascii_folded).map(key)],
             }
         })
     }
@@ -390,7 +391,7 @@ impl Generation {
     fn credential(&self, version: LdapVersion, name: &NameHashes, password: &[u8]) -> Credential {
         let pair = |hash: &[u8; 32]| (NameKey(first_half(hash)), self.digest(version, hash, password));
         let (key, digest) = pair(&name.folded);
-        Credential { name: key, digest, previous: None, twins: [name.ascii_folded.as_ref().map(pair), None] }
+        Credential { name: key, digest, previous: None, legacy: [name.ascii_folded.as_ref().map(pair), None] }
     }
 
     fn digest(&self, version: LdapVersion, name_hash: &[u8; 32], password: &[u8]) -> Digest {
@@ -498,7 +499,7 @@ mod tests {
         let key = HashKey::from_bytes([1; 32]);
         let keys = Keys::new(&key, None, false);
         assert_ne!(keys.name_keys(b"CN=a"), keys.name_keys(b"cn=a"));
-        assert_eq!(keys.name_keys("cn=Ö  z".as_bytes()).twins, [None; 2]);
+        assert_eq!(keys.name_keys("cn=Ö  z".as_bytes()).legacy, [None; 2]);
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod flight;
 pub(crate) mod guess_queue;
 mod intern;
 pub(crate) mod key;
+mod legacy_hashes;
 mod merge;
 mod name_hash_cache;
 mod name_table;
@@ -41,7 +42,6 @@ mod suspicion;
 mod tree;
 mod trust;
 mod ttl;
-mod twins;
 mod unknown_changes;
 pub mod verdict;
 

@@ -149,7 +149,7 @@ impl<W> BindCache<W> {
     /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
     #[must_use]
     pub fn stored_verdict(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let stored_under = |(name, digest)| self.shard(&name).entries.peek(&name, &digest, now);
         stored_under((name, digest)).or_else(|| previous.and_then(stored_under))
     }
@@ -162,7 +162,7 @@ impl<W> BindCache<W> {
     /// and every node would try it once.
     #[must_use]
     pub fn has_just_succeeded_again(&self, credential: &Credential, now: Tick) -> bool {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right_again_within(&name, &digest, RECENT_SUCCESS, now);
         was((name, digest)) || previous.is_some_and(was)
     }
@@ -170,7 +170,7 @@ impl<W> BindCache<W> {
     /// Returns whether the credential is the last good one of its name and succeeded less than `time` ago.
     #[must_use]
     pub fn has_succeeded_within(&self, credential: &Credential, time: Duration, now: Tick) -> bool {
-        let Credential { name, digest, previous, twins: _ } = *credential;
+        let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.shard(&name).names.was_right_within(&name, &digest, time, now);
         was((name, digest)) || previous.is_some_and(was)
     }

@@ -8,8 +8,8 @@ use super::cache::BindCache;
 use super::effect::StoreEffect;
 use super::fact::{Fact, NameFacts};
 use super::key::Credential;
+use super::legacy_hashes::Hashes;
 use super::ttl::EventTime;
-use super::twins::Hashes;
 use crate::time::Tick;
 
 impl<W> BindCache<W> {

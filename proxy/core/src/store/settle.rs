@@ -69,7 +69,7 @@ impl<W> BindCache<W> {
             }
             VerdictClass::NotAboutPassword => Vec::new(),
         };
-        effects.extend(self.sync_name_foldings(&lease.credential, now));
+        effects.extend(self.sync_legacy_hashes(&lease.credential, now));
         let conclusion = Conclusion::of(class, verdict);
         let released = self.release_waiters(&lease, &conclusion, now);
         Settled { class: Some(class), conclusion, released, effects }
@@ -92,7 +92,7 @@ impl<W> BindCache<W> {
         ttls: &Ttls,
         now: Tick,
     ) -> Vec<StoreEffect> {
-        let Credential { name, digest, previous, twins: _ } = lease.credential;
+        let Credential { name, digest, previous, legacy: _ } = lease.credential;
         let effect = |name, digest, RecordedSuccess { removed, replicate }| match class {
             VerdictClass::Success => StoreEffect::Succeeded { name, digest, removed, replicate, ttl: ttls.max_ttl },
             _ => StoreEffect::PasswordWasRight { name, digest, removed, replicate, ttl: ttls.max_ttl },
@@ -137,7 +137,7 @@ impl<W> BindCache<W> {
         ttls: &Ttls,
         now: Tick,
     ) -> Vec<StoreEffect> {
-        let Credential { name, digest: _, previous, twins: _ } = lease.credential;
+        let Credential { name, digest: _, previous, legacy: _ } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == VerdictClass::WrongPasswordShort;
         let is_distrusted = self.distrusts(upstream);

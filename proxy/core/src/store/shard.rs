@@ -120,7 +120,7 @@ impl<W> Shard<W> {
     /// one forwards its bind.
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
-        let Credential { name, digest, previous: _, twins: _ } = &lease.credential;
+        let Credential { name, digest, previous: _, legacy: _ } = &lease.credential;
         if let Some(verdict) = self.entries.peek(name, digest, now) {
             let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(&verdict)));
             return flight.waiters.into_iter().map(answer).collect();
@@ -137,7 +137,7 @@ impl<W> Shard<W> {
         inherited: FromPreviousKey,
         now: Tick,
     ) -> Vec<StoreEffect> {
-        let Credential { name, digest, previous: _, twins: _ } = lease.credential;
+        let Credential { name, digest, previous: _, legacy: _ } = lease.credential;
         let &NewFailure { verdict, short, is_distrusted, password_version, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];

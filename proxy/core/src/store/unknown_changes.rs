@@ -29,7 +29,7 @@ pub struct UnknownChanges(VecDeque<(UnknownChange, Tick)>);
 
 impl UnknownChange {
     #[must_use]
-    pub fn to(Credential { name, digest, previous: _, twins: _ }: &Credential) -> Self {
+    pub fn to(Credential { name, digest, previous: _, legacy: _ }: &Credential) -> Self {
         Self { name: *name, password: Some(digest.password()) }
     }
 

@@ -369,7 +369,7 @@ impl Pair {
 
     /// Checks that no client is refused with a failure that a fact known to this member voids.
     fn check_answer(&self, at: usize, credential: &Credential) -> Result<(), TestCaseError> {
-        let Credential { name, digest, previous: _, twins: _ } = credential;
+        let Credential { name, digest, previous: _, legacy: _ } = credential;
         let Some(fact) = self.caches[at].failure(name, digest, self.now) else {
             return Err(TestCaseError::fail("an answer out of nothing"));
         };

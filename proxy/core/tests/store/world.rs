@@ -95,7 +95,7 @@ impl World {
 
     pub(crate) fn decide_in(&mut self, version: LdapVersion, name: &str, password: &str, source: Source) -> Decision {
         let credential = self.cache.credential(version, name.as_bytes(), password.as_bytes());
-        self.cache.sync_name_foldings(&credential, self.now);
+        self.cache.sync_legacy_hashes(&credential, self.now);
         self.cache.align_keys(&credential, self.now);
         let waiter = self.waiters + 1;
         let decision = self.cache.decide(&credential, source, self.now, || waiter);

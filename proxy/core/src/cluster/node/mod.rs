@@ -332,7 +332,7 @@ impl Node {
         let with_previous_key = self.members.iter().any(lags);
         step.cache.set_hash_with_previous_key(with_previous_key);
         // The only release without records of accounts is also the only one that folds just ASCII in names (see
-        // `store/twins.rs`).
+        // `store/legacy_hashes.rs`).
         let folds_only_ascii =
             |member: &Member| member.features & ACCOUNT_RECORDS == 0 && member.state() != members::State::Left;
         step.cache.set_hash_with_ascii_folding(self.members.iter().any(folds_only_ascii));

@@ -98,7 +98,7 @@ fn look_up<D: Driver>(
     if cache.suspects_outage() {
         out.effects.extend(cache.grant_extra_try(credential, now));
     }
-    out.add_effects(cache.sync_name_foldings(credential, now));
+    out.add_effects(cache.sync_legacy_hashes(credential, now));
     if credential.previous.is_some() {
         out.effects.extend(cache.align_keys(credential, now));
     }

@@ -1,4 +1,4 @@
-//! Keeps what is known about a name under both of its hashes.
+//! Keeps what is known about a name under both its present hash and its legacy hash, that of an earlier release.
 //!
 //! The release a7f345f folds only the case of ASCII. Later ones also fold other capitals and surplus spaces, so
 //! `CN=Özlem Kaya` has two hashes, and members and state files may know it under either. Only a bind shows that two hashes
@@ -26,14 +26,14 @@ impl<W> BindCache<W> {
     /// Makes both foldings of the name say the same about this password. Call it before a decision; settling calls it
     /// again. Returns what the other members must know.
     #[inline]
-    pub fn sync_name_foldings(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
+    pub fn sync_legacy_hashes(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
         let mut effects = Vec::new();
-        let Credential { name, digest, previous, twins: [twin, previous_twin] } = *credential;
-        if let Some(twin) = twin {
-            self.align((name, digest), twin, now, &mut effects);
+        let Credential { name, digest, previous, legacy: [legacy, previous_legacy] } = *credential;
+        if let Some(legacy) = legacy {
+            self.align((name, digest), legacy, now, &mut effects);
         }
-        if let Some((previous, twin)) = previous.zip(previous_twin) {
-            self.align(previous, twin, now, &mut effects);
+        if let Some((previous, legacy)) = previous.zip(previous_legacy) {
+            self.align(previous, legacy, now, &mut effects);
         }
         effects
     }

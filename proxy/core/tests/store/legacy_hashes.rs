@@ -28,7 +28,7 @@ fn copy(from: &World, to: &mut World) {
 
 fn is_last_good(world: &World, name: &str, password: &str) -> bool {
     let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-    world.cache.sync_name_foldings(&credential, world.now);
+    world.cache.sync_legacy_hashes(&credential, world.now);
     world.cache.is_last_good(&credential)
 }
 
@@ -56,7 +56,7 @@ fn a_purge_at_one_release_voids_failures_at_the_other() {
         |world, name| {
             let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), b"next");
             assert_eq!(world.cache.account_changed(&credential, world.now).len(), 1);
-            world.cache.sync_name_foldings(&credential, world.now);
+            world.cache.sync_legacy_hashes(&credential, world.now);
         },
     ];
     for (name, purge) in NAMES.into_iter().flat_map(|name| purges.map(|purge| (name, purge))) {
@@ -102,7 +102,7 @@ fn a_copy_is_made_once_and_is_no_second_failure() {
     for password in ["right", "stale"] {
         world.present(name, password, 0, "");
         let credential = world.cache.credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
-        assert_eq!(world.cache.sync_name_foldings(&credential, world.now), []);
+        assert_eq!(world.cache.sync_legacy_hashes(&credential, world.now), []);
     }
     assert_eq!(world.cache.explain(NameQuery::Name(name.as_bytes()), world.now).unwrap().entries.len(), 1);
     assert_eq!(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now).removed, 1);
