@@ -7,7 +7,7 @@ use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, Permit};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{self, Driver, Output, Protection, Request, SprayCheck, StepResult};
-use bindproxy_core::store::{BindCache, Credential, DoubtfulFailure, Release, Source, Verdict};
+use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
 use tokio::sync::oneshot;
 
@@ -110,13 +110,13 @@ impl Presented<'_> {
 impl Attempt {
     /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
     /// account.
-    pub fn advance(&mut self, presented: &Presented<'_>, happened: StepResult) -> (Step, Option<DoubtfulFailure>) {
+    pub fn advance(&mut self, presented: &Presented<'_>, happened: StepResult) -> (Step, Option<ProvisionalFailure>) {
         let mut out = Output::default();
         self.step_began = presented.now;
         let step = self.flow.advance(presented, happened, &mut out);
-        let doubtful = DoubtfulFailure::among(&out.effects);
+        let provisional = ProvisionalFailure::among(&out.effects);
         self.pass_on(out);
-        (step, doubtful)
+        (step, provisional)
     }
 
     /// Performs [`Step::AskOwner`], for up to `limit`.

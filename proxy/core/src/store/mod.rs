@@ -8,7 +8,6 @@
 
 mod accounts;
 mod cache;
-mod doubtful;
 mod effect;
 mod entries;
 mod eviction;
@@ -26,6 +25,7 @@ mod merge;
 mod name_hash_cache;
 mod name_table;
 mod origin;
+mod provisional_failures;
 mod purge;
 pub mod record;
 mod replicate;
@@ -46,7 +46,6 @@ mod unknown_changes;
 pub mod verdict;
 
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD, Stats, StorePolicy};
-pub use doubtful::{DoubtfulFailure, DoubtfulFailures};
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use explain::{EntryExplanation, Explanation, NameQuery};
 pub use extra_tries::Withdrawn;
@@ -58,6 +57,7 @@ pub use key::{
 };
 pub use name_hash_cache::NameHashCache;
 pub use origin::Origin;
+pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};
 pub use purge::{FlushScope, Flushed};
 pub use replicate::{ComparedFacts, Export};
 pub use rules::{VerdictClass, VerdictRules};

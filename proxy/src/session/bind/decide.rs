@@ -13,7 +13,7 @@ use bindproxy_core::decision::step::{
     FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, Settlement, SlotResult, StepResult,
 };
 use bindproxy_core::stats::{Failed, PasswordCounter};
-use bindproxy_core::store::{DoubtfulFailure, Outcome, Verdict};
+use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
@@ -42,7 +42,7 @@ pub(super) struct Decision<'e, 'a> {
     /// The reason why the last read or bind reached no directory.
     unanswered: Option<ErrorAnswer>,
     /// Set if the directory has refused the password without showing that it has the account.
-    doubtful: Option<DoubtfulFailure>,
+    provisional: Option<ProvisionalFailure>,
 }
 
 impl<'e, 'a> Decision<'e, 'a> {
@@ -55,7 +55,7 @@ impl<'e, 'a> Decision<'e, 'a> {
             has_read: false,
             answer: None,
             unanswered: None,
-            doubtful: None,
+            provisional: None,
         }
     }
 
@@ -108,7 +108,7 @@ impl<'e, 'a> Decision<'e, 'a> {
                 Step::Fail(error) => return self.answer_error(error),
             };
             let session = &*self.exchange.session;
-            (step, self.doubtful) =
+            (step, self.provisional) =
                 simple.present(session, session.worker.now(), |presented| self.attempt.advance(presented, happened));
         }
     }
@@ -198,8 +198,8 @@ impl<'e, 'a> Decision<'e, 'a> {
         let Some((target, address)) = self.answer.as_ref().and_then(|(answer, _)| answer.refused_at.as_ref()) else {
             return;
         };
-        if let Some(failure) = self.doubtful.take() {
-            target.observe(address, Observation::DoubtfulFailure(failure));
+        if let Some(failure) = self.provisional.take() {
+            target.observe(address, Observation::ProvisionalFailure(failure));
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::store::{DoubtfulFailure, DoubtfulFailures};
+use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
@@ -43,7 +43,7 @@ pub enum Observation<'a> {
     NoLogonServer { login: LoginHash, now: ProcessTick },
     /// The server has refused a password without showing that it has the account. If it turns out to be empty, the
     /// password may have been right.
-    DoubtfulFailure(DoubtfulFailure),
+    ProvisionalFailure(ProvisionalFailure),
     /// A request other than a bind has failed in a way that a sickness could explain, such as `noSuchObject`.
     RequestFailed,
     /// A logged-in client can read one of [`AddressHealth::entries_to_prove`].
@@ -102,7 +102,7 @@ impl AddressHealth {
                 self.failed_logins.failed_elsewhere(login, now);
             }
             Observation::NoLogonServer { login, now } => self.failed_logins.found_no_logon_server(login, now),
-            Observation::DoubtfulFailure(failure) => self.withdrawal.add(failure),
+            Observation::ProvisionalFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.check_diagnosis.is_some(),
             Observation::ShowedEntry => self.showed_entry(),
         }
@@ -343,7 +343,12 @@ impl AddressHealth {
 
     /// Ends the sicknesses whose time is over. Returns the failed binds that must be withdrawn from the negative cache,
     /// because the server has turned out to have refused them without having its entries. Each is returned once.
-    pub fn sweep(&mut self, is_distrusted: bool, is_any_healthy: bool, now: ProcessTick) -> Option<DoubtfulFailures> {
+    pub fn sweep(
+        &mut self,
+        is_distrusted: bool,
+        is_any_healthy: bool,
+        now: ProcessTick,
+    ) -> Option<ProvisionalFailures> {
         self.failed_logins.sweep(is_distrusted, is_any_healthy, now);
         if !self.sickness_by_checks().is_some_and(Sickness::lacks_entries) {
             return self.withdrawal.take_due();

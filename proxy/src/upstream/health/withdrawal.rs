@@ -4,19 +4,19 @@
 //! password, and the negative cache remembers that. Without the withdrawal, the proxy would go on refusing her although
 //! a healthy server has taken over.
 
-use bindproxy_core::store::{DoubtfulFailure, DoubtfulFailures};
+use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
-    since_last_check: DoubtfulFailures,
+    since_last_check: ProvisionalFailures,
     /// From before the last check. They are kept until a check shows that the server had its accounts then.
-    earlier: DoubtfulFailures,
+    earlier: ProvisionalFailures,
     /// To be withdrawn at the next sweep.
-    due: Option<DoubtfulFailures>,
+    due: Option<ProvisionalFailures>,
 }
 
 impl Withdrawal {
-    pub(super) fn add(&mut self, failure: DoubtfulFailure) {
+    pub(super) fn add(&mut self, failure: ProvisionalFailure) {
         self.since_last_check.add(failure);
     }
 
@@ -24,7 +24,7 @@ impl Withdrawal {
     /// failures up to then were real.
     pub(super) fn checked(&mut self, confirms_earlier: bool) {
         if confirms_earlier {
-            self.earlier = DoubtfulFailures::default();
+            self.earlier = ProvisionalFailures::default();
         }
         self.earlier.append(std::mem::take(&mut self.since_last_check));
     }
@@ -33,14 +33,14 @@ impl Withdrawal {
         !self.since_last_check.is_empty() || !self.earlier.is_empty()
     }
 
-    /// Makes all doubtful failures due. An empty list is reported too, because the caller then flushes the search
+    /// Makes all provisional failures due. An empty list is reported too, because the caller then flushes the search
     /// cache, which may hold the empty answers of this server.
     pub(super) fn withdraw_all(&mut self) {
         self.earlier.append(std::mem::take(&mut self.since_last_check));
         self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));
     }
 
-    pub(super) fn take_due(&mut self) -> Option<DoubtfulFailures> {
+    pub(super) fn take_due(&mut self) -> Option<ProvisionalFailures> {
         self.due.take()
     }
 }

@@ -1,6 +1,6 @@
 //! Passes what checks and clients find at a server on to its health, and logs what changes.
 
-use bindproxy_core::store::{DoubtfulFailures, Verdict};
+use bindproxy_core::store::{ProvisionalFailures, Verdict};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UpstreamReason;
 
@@ -34,7 +34,7 @@ impl Target {
         is_distrusted: bool,
         is_any_healthy: bool,
         now: ProcessTick,
-    ) -> Option<DoubtfulFailures> {
+    ) -> Option<ProvisionalFailures> {
         self.update(address, |health| health.sweep(is_distrusted, is_any_healthy, now))
     }
 

@@ -20,8 +20,9 @@ const MAX_FAILURES: usize = 16_384;
 /// Otherwise a server that keeps seeming empty would give an old password a new attempt each time, until it locks.
 const MAX_LEVEL: u8 = 2;
 
+/// A failure at a server that has not shown that it has the account. It is cached, but may be withdrawn.
 #[derive(Clone, Debug)]
-pub struct DoubtfulFailure {
+pub struct ProvisionalFailure {
     name: NameKey,
     digest: Digest,
     stamp: Stamp,
@@ -29,12 +30,12 @@ pub struct DoubtfulFailure {
     in_record: Option<Box<AccountFact>>,
 }
 
-/// The doubtful failures of one server. It is a list, because any client can fill it with unknown names and a map would
+/// The provisional failures of one server. It is a list, because any client can fill it with unknown names and a map would
 /// take several times the memory.
 #[derive(Debug, Default)]
-pub struct DoubtfulFailures(Vec<DoubtfulFailure>);
+pub struct ProvisionalFailures(Vec<ProvisionalFailure>);
 
-impl DoubtfulFailure {
+impl ProvisionalFailure {
     /// Returns the failure among the effects of one answer, unless the server has shown that it has the account.
     #[must_use]
     pub fn among(effects: &[StoreEffect]) -> Option<Self> {
@@ -61,8 +62,8 @@ impl DoubtfulFailure {
     }
 }
 
-impl DoubtfulFailures {
-    pub fn add(&mut self, failure: DoubtfulFailure) {
+impl ProvisionalFailures {
+    pub fn add(&mut self, failure: ProvisionalFailure) {
         if self.0.len() < MAX_FAILURES {
             self.0.push(failure);
         }
@@ -99,11 +100,16 @@ impl DoubtfulFailures {
 
 impl<W> BindCache<W> {
     /// Ends the failures that `server` has caused without having their accounts, and the distrust that came of them.
-    pub fn withdraw_failures(&self, server: &Arc<str>, mut failures: DoubtfulFailures, now: Tick) -> Vec<StoreEffect> {
+    pub fn withdraw_failures(
+        &self,
+        server: &Arc<str>,
+        mut failures: ProvisionalFailures,
+        now: Tick,
+    ) -> Vec<StoreEffect> {
         failures.keep_latest();
         let max_ttl = self.policy.load().max_ttl;
         let mut effects = Vec::new();
-        for DoubtfulFailure { name, digest, stamp, level: _, in_record } in failures.0 {
+        for ProvisionalFailure { name, digest, stamp, level: _, in_record } in failures.0 {
             let stored = self.shard(&name).entries.fact(&name, &digest, max_ttl, now);
             // Another server may have refused the password since.
             let Some(stored) = stored.filter(|stored| stored.stamp == stamp) else { continue };
